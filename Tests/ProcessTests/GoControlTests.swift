@@ -11,7 +11,7 @@ extension BlackBox {
         ]
 
         @Test func theOriginalAnswersAsItsManifestsSay() async throws {
-            guard let weed = GoOriginal.path(neededFor: "golden control") else {
+            guard let weed = SeaweedFSBinary.path(neededFor: "golden control") else {
                 try Test.cancel("the Go original is not installed")
             }
             let result = try await onThread { try Self.run(weed) }
@@ -26,7 +26,7 @@ extension BlackBox {
                 let directory = try TemporaryDirectory("golden-go")
                 for setup in group.cases { try setup.install(in: directory.path) }
                 var configuration = ServerProcess.Configuration(directory: directory.path)
-                configuration.program = .goOriginal(weed)
+                configuration.program = .seaweedFSBinary(weed)
                 configuration.maxVolumes = 200
                 let server = try ServerProcess(configuration)
                 let client = HTTPClient(port: server.volumePort)

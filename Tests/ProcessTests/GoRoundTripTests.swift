@@ -5,7 +5,7 @@ extension BlackBox {
     /// Volumes written by us, served by the Go original, and back.
     @Suite struct GoRoundTrip {
         @Test func oursIsServedByTheOriginalAndBack() async throws {
-            guard let weed = GoOriginal.path(neededFor: "round trip") else {
+            guard let weed = SeaweedFSBinary.path(neededFor: "round trip") else {
                 try Test.cancel("the Go original is not installed")
             }
             let seed = Seed("round trip")
@@ -98,7 +98,7 @@ struct RoundTrip {
             try Files.copy(ours.file(name), to: target.file(name))
         }
         if withIndex { try exportIndexes(to: target) }
-        let server = try start(.goOriginal(weed), target.path)
+        let server = try start(.seaweedFSBinary(weed), target.path)
         compare(here, try responses(here.map(\.fid), server), "the original, \(moment)")
         let log = server.log
         for line in log.split(separator: "\n") where line.contains("marking readonly") {
@@ -133,7 +133,7 @@ struct RoundTrip {
     private mutating func comeBack(
         _ fids: [String], _ untouched: Set<String>, _ theirs: TemporaryDirectory
     ) throws {
-        var server = try start(.goOriginal(weed), theirs.path)
+        var server = try start(.seaweedFSBinary(weed), theirs.path)
         let client = HTTPClient(port: server.volumePort)
         for (number, fid) in fids.enumerated() where !untouched.contains(fid) {
             if number % 5 == 0 {
@@ -163,7 +163,7 @@ struct RoundTrip {
         }
         let here = try responses(fids, server)
         stop(server, "at the end")
-        server = try start(.goOriginal(weed), ours.path)
+        server = try start(.seaweedFSBinary(weed), ours.path)
         compare(here, try responses(fids, server), "the original, on our directory")
         server.kill()
     }

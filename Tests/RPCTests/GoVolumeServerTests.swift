@@ -10,13 +10,13 @@ import WireMessages
 @Suite(.serialized, .timeLimit(.minutes(3))) struct GoVolumeServerTests {
     @Test("Our calls do to its volumes what they say")
     func calls() async throws {
-        guard let program = GoOriginal.path(neededFor: "calls of a Go volume server") else {
+        guard let program = SeaweedFSBinary.path(neededFor: "calls of a Go volume server") else {
             return
         }
         let directory = try TemporaryDirectory("go-server")
         let go = try await onThread {
             var configuration = ServerProcess.Configuration(directory: directory.path)
-            configuration.program = .goOriginal(program)
+            configuration.program = .seaweedFSBinary(program)
             configuration.maxVolumes = 20
             return try ServerProcess(configuration)
         }

@@ -33,7 +33,7 @@ public final class ServerProcess: Sendable {
         /// The one under test.
         case ours
         /// The Go original at this path.
-        case goOriginal(String)
+        case seaweedFSBinary(String)
     }
 
     /// How to start it.
@@ -76,7 +76,7 @@ public final class ServerProcess: Sendable {
         let path: String
         switch configuration.program {
         case .ours: path = Repository.weed
-        case .goOriginal(let given):
+        case .seaweedFSBinary(let given):
             path = given
             arguments += ["-master.telemetry=false", "-master.peers=none", "-filer=false"]
         }

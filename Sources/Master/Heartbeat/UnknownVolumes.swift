@@ -19,19 +19,19 @@ extension MasterCore {
     /// servers may have that are away.
     func raiseVolumeID(_ beat: Heartbeat) async throws(ProposalError) {
         let known = shared.withLock { $0.topology.acceptedVolumeID }
-        let original = known == 0 ? await findOriginal() : nil
+        let seaweedFS = known == 0 ? await findSeaweedFSState() : nil
         var steps: [VolumeID] = []
         var largest = known
-        while let told = original?.largest, told > largest {
+        while let told = seaweedFS?.largest, told > largest {
             largest += min(told - largest, MasterState.volumeIDJump)
             steps.append(largest)
         }
         raise(&largest, by: &steps, toWhatIsIn: beat)
-        let isUnknown = original.map { $0.largest == nil } ?? false
+        let isUnknown = seaweedFS.map { $0.largest == nil } ?? false
         guard largest > known || isUnknown else { return }
         let range = configuration.unknownVolumeIDs
         // The original writes an id down before it makes the volume.
-        let isTold = original?.largest == largest
+        let isTold = seaweedFS?.largest == largest
         let skipped = isTold ? RescueMargins.lastVolumeIDs : VolumeID.random(in: range)
         let first = largest + min(skipped, .max - 1 - largest)
         // One step, so that a crash leaves both or none.
@@ -43,7 +43,7 @@ extension MasterCore {
             let result = try await consensus.propose(.raiseMaxVolumeID(id))
             if case .maxVolumeID(let max) = result { change { $0.topology.accept(max) } }
         }
-        if range.upperBound > 0 { noteUnknownVolumes(original, beat, upTo: largest, first) }
+        if range.upperBound > 0 { noteUnknownVolumes(seaweedFS, beat, upTo: largest, first) }
     }
 
     /// Goes through the ids in a message, as far as one can follow from another.
@@ -77,32 +77,32 @@ extension MasterCore {
     }
 
     /// What masters of the original left in this master's directory.
-    private func findOriginal() async -> OriginalState? {
+    private func findSeaweedFSState() async -> SeaweedFSMasterState? {
         let directory = configuration.directory
-        guard let lane else { return OriginalState.find(in: directory) }
-        return (try? await lane.run { OriginalState.find(in: directory) }) ?? nil
+        guard let lane else { return SeaweedFSMasterState.find(in: directory) }
+        return (try? await lane.run { SeaweedFSMasterState.find(in: directory) }) ?? nil
     }
 
     /// Says why ids are skipped, and waits for servers that may be on their way.
     private func noteUnknownVolumes(
-        _ original: OriginalState?, _ beat: Heartbeat, upTo largest: VolumeID, _ first: VolumeID
+        _ seaweedFS: SeaweedFSMasterState?, _ beat: Heartbeat, upTo largest: VolumeID, _ first: VolumeID
     ) {
         shared.withLock { shared in
             guard !configuration.hasVolumeServer, shared.warmUpSecondsLeft == nil else { return }
             shared.leader?.warmUp = WarmUp(seconds: configuration.warmUpSeconds, now: .now)
         }
         let next = "new volume ids start above \(first) to avoid those of disconnected volumes"
-        for problem in original?.problems ?? [] {
+        for problem in seaweedFS?.problems ?? [] {
             logger.error("cannot read the SeaweedFS master state: \(problem)")
         }
-        if let original, let told = original.largest {
+        if let seaweedFS, let told = seaweedFS.largest {
             logger.notice(
                 "found SeaweedFS master state with volume ids up to \(told); \(next)",
-                metadata: ["directory": "\(original.directory)"])
-        } else if let original {
+                metadata: ["directory": "\(seaweedFS.directory)"])
+        } else if let seaweedFS {
             logger.warning(
                 "found SeaweedFS master state without a maximum volume id; \(next)",
-                metadata: ["directory": "\(original.directory)"])
+                metadata: ["directory": "\(seaweedFS.directory)"])
         } else {
             logger.notice(
                 "found volumes that this cluster did not create, up to id \(largest); \(next)",

@@ -108,7 +108,7 @@ public final class MasterService: Sendable {
         ) { peers.admits($0) }
         settings.settings = configuration.raft
         // The mark says that nothing relies on unlisted callers yet; SeaweedFS's cluster may.
-        settings.marksCluster = !OriginalState.isThere(in: configuration.directory)
+        settings.marksCluster = !SeaweedFSMasterState.isThere(in: configuration.directory)
         settings.isUntouched = { $0.maxVolumeID == 0 }
         do {
             return try await RaftNode.open(settings, logger: logger)

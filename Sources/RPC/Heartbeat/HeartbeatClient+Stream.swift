@@ -122,7 +122,7 @@ extension HeartbeatClient {
                 throw PeerError(
                     .unreachable, "\(leader.address) did not respond to the first heartbeat")
             }
-            if responded.namedCluster.load(ordering: .acquiring) { composer.isOurs = true }
+            if responded.namedCluster.load(ordering: .acquiring) { composer.hasClusterID = true }
             let isDue = clock.now - lastSummary >= configuration.pulse * 0.9
             let isWanted = responded.wantsFullList.exchange(false, ordering: .acquiring)
             if !isWanted, responded.acceptsDeltas.load(ordering: .acquiring) {

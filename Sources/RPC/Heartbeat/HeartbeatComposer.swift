@@ -8,9 +8,9 @@ struct HeartbeatComposer {
     static let deltaLimit = 1000
 
     private let id: String
-    private let isOriginal: Bool
+    private let isSeaweedFS: Bool
     /// The master has named a cluster, so it is no SeaweedFS; a new cluster's leader may only do so in its response.
-    var isOurs: Bool
+    var hasClusterID: Bool
     private var told: [VolumeID: VolumeInfo] = [:]
     private var toldSlots: [DirectorySlots] = []
     private var toldProblems: [String: String] = [:]
@@ -28,8 +28,8 @@ struct HeartbeatComposer {
 
     init(id: String, leader: FoundLeader) {
         self.id = id
-        isOriginal = leader.topologyID.isEmpty
-        isOurs = !isOriginal
+        isSeaweedFS = leader.topologyID.isEmpty
+        hasClusterID = !isSeaweedFS
     }
 
     /// What every message says: who this is.
@@ -41,14 +41,14 @@ struct HeartbeatComposer {
             $0.dataCenter = report.dataCenter
             $0.rack = report.rack
             // tools of the original expect ip:port, which is what an empty id means
-            $0.id = !id.isEmpty ? id : isOriginal ? "" : report.id
+            $0.id = !id.isEmpty ? id : isSeaweedFS ? "" : report.id
             $0.takesDirectives = report.takesDirectives
         }
     }
 
     /// SeaweedFS would ignore statuses and absences, so their changes are no reason to send it anything.
     private func reportsReplicas(_ report: ServerReport) -> Bool {
-        report.takesDirectives && isOurs
+        report.takesDirectives && hasClusterID
     }
 
     private func entry(_ volume: VolumeInfo, of report: ServerReport)
@@ -96,7 +96,7 @@ struct HeartbeatComposer {
         message.hasNoEcShards_p = true
         let directories = report.directoryIDs.isEmpty ? [report.id] : report.directoryIDs
         // the original would take two empty ones for one directory
-        message.locationUuids = isOriginal ? directories.filter { !$0.isEmpty } : directories
+        message.locationUuids = isSeaweedFS ? directories.filter { !$0.isEmpty } : directories
         message.heldVolumes = report.heldVolumes
         message.closedDirectories = report.closedDirectories.sorted()
         message.directoryPaths = report.directoryPaths

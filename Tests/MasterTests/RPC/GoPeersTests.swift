@@ -55,7 +55,7 @@ import Testing
 
     /// Runs `body` with a master whose ports are 10000 apart, as the original expects.
     private func withCluster(_ body: (Cluster) async throws -> Void) async throws {
-        guard let weed = GoOriginal.path(neededFor: "Go peers") else {
+        guard let weed = SeaweedFSBinary.path(neededFor: "Go peers") else {
             try Test.cancel("the Go original is not installed")
         }
         let directory = try TemporaryDirectory("go-peers")

@@ -20,14 +20,14 @@ struct VolumeCopyRoundsTests {
         /// How long the volume is at each question; the last one stays.
         private let lengths: [UInt64]
         /// As a server of the original it sends every file from its begin.
-        private let isOriginal: Bool
+        private let isSeaweedFS: Bool
         private let state = Mutex((questions: 0, ranges: [Range<UInt64>]()))
 
         /// What was sent.
         var ranges: [Range<UInt64>] { state.withLock { $0.ranges } }
 
-        init(_ data: [UInt8], _ lengths: [UInt64], isOriginal: Bool) {
-            (self.data, self.lengths, self.isOriginal) = (data, lengths, isOriginal)
+        init(_ data: [UInt8], _ lengths: [UInt64], isSeaweedFS: Bool) {
+            (self.data, self.lengths, self.isSeaweedFS) = (data, lengths, isSeaweedFS)
         }
 
         func register(in routes: inout RPCRoutes) {
@@ -53,7 +53,7 @@ struct VolumeCopyRoundsTests {
             response: RPCWriter<VolumeServerPb_CopyFileResponse>, context: ServerContext
         ) async throws {
             guard request.ext == ".dat" else { return }
-            let range = (isOriginal ? 0 : request.startOffset)..<request.stopOffset
+            let range = (isSeaweedFS ? 0 : request.startOffset)..<request.stopOffset
             state.withLock { $0.ranges.append(range) }
             try await response.write(
                 .with {
@@ -68,7 +68,7 @@ struct VolumeCopyRoundsTests {
     ///
     /// `body` also gets the length of the data file after each change.
     private func run(
-        _ changes: [Int], isOriginal: Bool = false, content: [UInt8] = [1],
+        _ changes: [Int], isSeaweedFS: Bool = false, content: [UInt8] = [1],
         _ body: (VolumeCopyTests.Remote, PeerAddress, Growing, [UInt64]) async throws -> Void
     ) async throws {
         try await VolumeRPCTests.run { writer in
@@ -83,7 +83,7 @@ struct VolumeCopyRoundsTests {
             let file = URL(filePath: "\(writer.fixture.directory)/3.dat")
             let source = Growing(
                 Array(try Data(contentsOf: file)), changes.map { lengths[$0] },
-                isOriginal: isOriginal)
+                isSeaweedFS: isSeaweedFS)
             var logger = Logger(label: "test")
             logger.logLevel = .critical
             let server = try await RPCServer.start(
@@ -98,23 +98,23 @@ struct VolumeCopyRoundsTests {
     }
 
     @Test("What is appended meanwhile is fetched too, and nothing twice", arguments: [false, true])
-    func grows(isOriginal: Bool) async throws {
-        try await run([9, 11, 12], isOriginal: isOriginal) { target, address, source, lengths in
+    func grows(isSeaweedFS: Bool) async throws {
+        try await run([9, 11, 12], isSeaweedFS: isSeaweedFS) { target, address, source, lengths in
             _ = try await VolumeCopyTests.copy(from: address.long, to: target)
             #expect(try await target.fixture.send("GET", "/3,20aabbccdd").status == 200)
             #expect(try await target.fixture.send("GET", "/3,10aabbccdd").status == 404)
             #expect(try await target.fixture.send("GET", "/3,11aabbccdd").status == 200)
             let ends = [lengths[9], lengths[11], lengths[12]]
-            let starts = isOriginal ? [0, 0, 0] : [0, lengths[9], lengths[11]]
+            let starts = isSeaweedFS ? [0, 0, 0] : [0, lengths[9], lengths[11]]
             #expect(source.ranges == zip(starts, ends).map { $0..<$1 })
         }
     }
 
     @Test(
         "What a source sends again from its begin is within the budget", arguments: [false, true])
-    func budget(isOriginal: Bool) async throws {
+    func budget(isSeaweedFS: Bool) async throws {
         let content = [UInt8](repeating: 0, count: 300_000)
-        try await run([1, 2, 3], isOriginal: isOriginal, content: content) {
+        try await run([1, 2, 3], isSeaweedFS: isSeaweedFS, content: content) {
             target, address, _, _ in
             let payments = Atomic<UInt64>(0)
             target.fixture.service.store.maintenance.giveWay {
@@ -122,7 +122,7 @@ struct VolumeCopyRoundsTests {
             }
             _ = try await VolumeCopyTests.copy(from: address.long, to: target)
             let paid = payments.load(ordering: .relaxed)
-            #expect(paid == (isOriginal ? 3 : 1))
+            #expect(paid == (isSeaweedFS ? 3 : 1))
         }
     }
 

@@ -5,7 +5,7 @@ import Platform
 ///
 /// Both of its logs, and the snapshots of both, hold the largest id as text, again and again; one of the
 /// snapshots in Base64. So it is looked for in the bytes: files that are damaged or cut tell what is left.
-struct OriginalState: Sendable, Hashable {
+struct SeaweedFSMasterState: Sendable, Hashable {
     /// Where it was found.
     var directory: String
     /// The largest id; `nil` when no file tells.
@@ -28,7 +28,7 @@ struct OriginalState: Sendable, Hashable {
 
     /// Looks in a directory and in those that the original makes in it for each port; `nil` when none of its
     /// masters was there.
-    static func find(in directory: String) -> OriginalState? {
+    static func find(in directory: String) -> SeaweedFSMasterState? {
         let found =
             [look(in: directory, isOwn: false)]
             + foldersOfPorts(in: directory).map { look(in: $0, isOwn: true) }
@@ -42,7 +42,7 @@ struct OriginalState: Sendable, Hashable {
     }
 
     /// Looks in one directory; in one that is not the original's own others may have files of these names.
-    private static func look(in directory: String, isOwn: Bool) -> OriginalState? {
+    private static func look(in directory: String, isOwn: Bool) -> SeaweedFSMasterState? {
         let disk = PosixDisk()
         func files(in folder: String) -> [String] {
             ((try? disk.list("\(directory)/\(folder)")) ?? []).map { "\(folder)/\($0)" }
@@ -52,7 +52,7 @@ struct OriginalState: Sendable, Hashable {
             files(in: "snapshot")
             + files(in: "snapshots").map { "\($0)/state.bin" }
             .filter { disk.exists("\(directory)/\($0)") }
-        var state = OriginalState(directory: directory)
+        var state = SeaweedFSMasterState(directory: directory)
         for name in logs + snapshots {
             do throws(DiskError) {
                 let found = try largest(in: disk.open("\(directory)/\(name)", .read))

@@ -1,7 +1,7 @@
 import FoundationEssentials
 
 /// The Go original, for round trips; installed by `tools/go-original` unless `GO_WEED` names one.
-public enum GoOriginal {
+public enum SeaweedFSBinary {
     /// Its binary, or why there is none.
     public enum Availability: Sendable {
         /// The path of the binary.

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Master
 
-@Suite struct OriginalStateTests {
+@Suite struct SeaweedFSMasterStateTests {
     private let root: TemporaryDirectory
 
     init() throws { root = try TemporaryDirectory("original") }
@@ -16,7 +16,7 @@ import Testing
         try Files.write(Array(text.utf8), to: root.file(path))
     }
 
-    private var found: OriginalState? { OriginalState.find(in: root.path) }
+    private var found: SeaweedFSMasterState? { SeaweedFSMasterState.find(in: root.path) }
 
     /// An entry of its older log.
     private func entry(_ id: Int) -> String {
@@ -26,18 +26,18 @@ import Testing
 
     @Test func nothingIsFoundWhereNoMasterWas() throws {
         #expect(found == nil)
-        #expect(OriginalState.find(in: "/nowhere") == nil)
+        #expect(SeaweedFSMasterState.find(in: "/nowhere") == nil)
         // Others have files of such names, too.
         try write("a line of somebody's", to: "log")
         try write("", to: "music/log")
         try write("", to: "m/log")
-        #expect(found == nil && !OriginalState.isThere(in: root.path))
+        #expect(found == nil && !SeaweedFSMasterState.isThere(in: root.path))
     }
 
     @Test func theLargestIDIsReadFromTheOlderLog() throws {
         try write((0...21).map(entry).joined(), to: "m9333/log")
-        #expect(found == OriginalState(directory: root.file("m9333"), largest: 21))
-        #expect(OriginalState.isThere(in: root.path))
+        #expect(found == SeaweedFSMasterState(directory: root.file("m9333"), largest: 21))
+        #expect(SeaweedFSMasterState.isThere(in: root.path))
         // What follows damage counts as well.
         try write(
             entry(4) + "\u{0}\u{1}{{\"maxVol" + entry(19) + "\"maxVolumeId\":", to: "m9333/log")
@@ -63,7 +63,7 @@ import Testing
             page + #"\#u{c0}Data\#u{5a}{"maxVolumeId":28,"topologyId":""}"#, to: "m9333/logs.dat")
         #expect(found?.largest == 28)
         try write(entry(30), to: "m9334/log")
-        #expect(found == OriginalState(directory: root.file("m9334"), largest: 30))
+        #expect(found == SeaweedFSMasterState(directory: root.file("m9334"), largest: 30))
         // Before there was a directory for each port.
         try write(entry(31), to: "log")
         #expect(found?.largest == 31)
@@ -71,7 +71,7 @@ import Testing
 
     @Test func whatCannotBeReadIsNamed() throws {
         try write("\u{0}\u{0}", to: "m9333/logs.dat")
-        #expect(found == OriginalState(directory: root.file("m9333")))
+        #expect(found == SeaweedFSMasterState(directory: root.file("m9333")))
         try write("", to: "m9333/log/oops")
         #expect(found?.largest == nil)
         #expect(found?.problems.first?.contains("m9333/log") == true)
