@@ -18,7 +18,7 @@ extension Contents {
             let last = try last(txn.reading, &refuse)
             let own = Membership([Member(id: node, role: .voter, address: "")])
             let hardState = try hardState(txn.reading, &refuse)
-            try putStanding(Standing(), txn)
+            try putNodeState(StoredNodeState(), txn)
             if let identity, let state {
                 guard state.index > 0, state.index <= last.index, hardState.commit <= last.index,
                     let term = try term(at: state.index, txn.reading, &refuse)
@@ -28,7 +28,7 @@ extension Contents {
                             "state", "one of an entry up to \(last.index)",
                             "of entry \(state.index)"))
                 }
-                try putStanding(Standing(phase: .member, identity: identity), txn)
+                try putNodeState(StoredNodeState(phase: .member, identity: identity), txn)
                 try putSnapshot(
                     Snapshot(
                         index: state.index, term: term, identity: identity, membership: own,

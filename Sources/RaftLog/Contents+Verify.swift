@@ -19,9 +19,9 @@ extension Contents {
     }
 
     /// Returns the id and the stored phase of the node that owns the log.
-    func owner() throws(RaftLogError) -> (node: NodeID, standing: Standing) {
+    func owner() throws(RaftLogError) -> (node: NodeID, nodeState: StoredNodeState) {
         try inspect { (txn, refuse) throws(LMDBError) in
-            (try nodeID(txn, &refuse), try standing(txn, &refuse))
+            (try nodeID(txn, &refuse), try nodeState(txn, &refuse))
         }
     }
 
@@ -35,7 +35,7 @@ extension Contents {
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> LogImage {
         try checkNames(txn, &refuse)
-        let standing = try standing(txn, &refuse)
+        let nodeState = try nodeState(txn, &refuse)
         let start = try start(txn, &refuse)
         guard start.index > 0 else { throw refuse(damage("first_index", "above 0", "0")) }
         var link = Schema.Link(
@@ -44,7 +44,7 @@ extension Contents {
         var image = LogImage(
             hardState: try hardState(txn, &refuse), snapshot: try snapshot(txn, &refuse),
             entries: entries)
-        try check(image, start, link, standing, &refuse)
+        try check(image, start, link, nodeState, &refuse)
         image.hardState.commit = max(image.hardState.commit, image.snapshot?.index ?? 0)
         return image
     }
@@ -113,7 +113,7 @@ extension Contents {
 
     /// Checks the invariants that span several records.
     private func check(
-        _ image: LogImage, _ start: Schema.Start, _ last: Schema.Link, _ standing: Standing,
+        _ image: LogImage, _ start: Schema.Start, _ last: Schema.Link, _ nodeState: StoredNodeState,
         _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
         let hardState = image.hardState
@@ -124,16 +124,16 @@ extension Contents {
         guard hardState.term >= last.term else {
             throw refuse(damage("hard_state", "term \(last.term) or above", "\(hardState.term)"))
         }
-        if standing.phase == .blank, last.index > 0 || image.snapshot != nil {
+        if nodeState.phase == .blank, last.index > 0 || image.snapshot != nil {
             throw refuse(damage("meta record phase", "another, there is a log", "blank"))
         }
         if let snapshot = image.snapshot {
-            try check(snapshot, image, start, last, standing, &refuse)
+            try check(snapshot, image, start, last, nodeState, &refuse)
         } else if start.index != 1 {
             throw refuse(damage("snapshot", "one, the log begins at \(start.index)", "none"))
         }
         for entry in image.entries {
-            if let error = Self.rejectionReason(to: entry, in: standing) {
+            if let error = Self.rejectionReason(to: entry, in: nodeState) {
                 throw refuse(damage("log entry \(entry.index)", "one of this cluster", error))
             }
         }
@@ -141,7 +141,7 @@ extension Contents {
 
     private func check(
         _ snapshot: Snapshot, _ image: LogImage, _ start: Schema.Start, _ last: Schema.Link,
-        _ standing: Standing, _ refuse: inout ErrorCarrier
+        _ nodeState: StoredNodeState, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
         guard snapshot.index <= last.index, snapshot.index >= start.index - 1 else {
             throw refuse(
@@ -155,19 +155,19 @@ extension Contents {
         guard term == snapshot.term else {
             throw refuse(damage("snapshot", "term \(term)", "\(snapshot.term)"))
         }
-        if let error = Self.rejectionReason(to: snapshot.identity, in: standing) {
+        if let error = Self.rejectionReason(to: snapshot.identity, in: nodeState) {
             throw refuse(damage("snapshot", "one of this cluster", error))
         }
     }
 
     /// Returns why an entry is invalid for this node's cluster, or `nil` if it is valid.
-    static func rejectionReason(to entry: Entry, in standing: Standing) -> String? {
+    static func rejectionReason(to entry: Entry, in nodeState: StoredNodeState) -> String? {
         do throws(RaftCodingError) {
             switch EntryType(rawValue: entry.type) {
             case .membership: _ = try Membership(decoding: entry.payload)
             case .genesis:
                 let genesis = try Genesis(decoding: entry.payload)
-                return rejectionReason(to: genesis.identity, in: standing)
+                return rejectionReason(to: genesis.identity, in: nodeState)
             case .command, .noop: break
             case nil: return "an entry of type \(entry.type)"
             }
@@ -178,8 +178,8 @@ extension Contents {
     }
 
     /// Returns why data of this cluster and epoch cannot be in the node's log, or `nil` if it can.
-    static func rejectionReason(to identity: ClusterIdentity, in standing: Standing) -> String? {
-        guard let own = standing.identity else { return "cluster \(identity.cluster), none chosen" }
+    static func rejectionReason(to identity: ClusterIdentity, in nodeState: StoredNodeState) -> String? {
+        guard let own = nodeState.identity else { return "cluster \(identity.cluster), none chosen" }
         guard identity.cluster == own.cluster else { return "cluster \(identity.cluster)" }
         guard identity.epoch <= own.epoch else {
             return "epoch \(identity.epoch), this node is of epoch \(own.epoch)"

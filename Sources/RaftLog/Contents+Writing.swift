@@ -3,7 +3,7 @@ import LMDB
 
 /// The state carried from one batch to the next within a transaction.
 private struct Tail {
-    var standing: Standing
+    var nodeState: StoredNodeState
     var hardState: HardState
     var link: Schema.Link
     /// Whether an installed snapshot lists this node as a member.
@@ -16,10 +16,10 @@ extension Contents {
     func persist(
         _ batches: [PersistBatch], of node: NodeID, _ txn: borrowing WriteTransaction,
         _ refuse: inout ErrorCarrier
-    ) throws(LMDBError) -> Standing {
+    ) throws(LMDBError) -> StoredNodeState {
         let before = try hardState(txn.reading, &refuse)
         var tail = Tail(
-            standing: try standing(txn.reading, &refuse), hardState: before,
+            nodeState: try nodeState(txn.reading, &refuse), hardState: before,
             link: try last(txn.reading, &refuse))
         for batch in batches { try apply(batch, to: &tail, of: node, txn, &refuse) }
         // Write even an unchanged hard state, because the core uses such writes to measure the
@@ -28,11 +28,11 @@ extension Contents {
             try putHardState(tail.hardState, txn)
         }
         let isMember = try isMember(node, tail, since: before.commit, txn.reading, &refuse)
-        if isMember, tail.standing.phase == .pledged || tail.standing.phase == .joining {
-            tail.standing.phase = .member
-            try putStanding(tail.standing, txn)
+        if isMember, tail.nodeState.phase == .pledged || tail.nodeState.phase == .joining {
+            tail.nodeState.phase = .member
+            try putNodeState(tail.nodeState, txn)
         }
-        return tail.standing
+        return tail.nodeState
     }
 
     private func apply(
@@ -40,7 +40,7 @@ extension Contents {
         _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
         let hasLog = batch.snapshot != nil || !batch.entries.isEmpty
-        guard tail.standing.phase != .blank || !hasLog else {
+        guard tail.nodeState.phase != .blank || !hasLog else {
             throw refuse("this node has not joined a cluster yet")
         }
         if let snapshot = batch.snapshot {
@@ -53,7 +53,7 @@ extension Contents {
             tail.link = try last(txn.reading, &refuse)
         }
         for entry in batch.entries {
-            if let rejectionReason = Self.rejectionReason(to: entry, in: tail.standing) {
+            if let rejectionReason = Self.rejectionReason(to: entry, in: tail.nodeState) {
                 throw refuse("entry \(entry.index) is not from this node's cluster: \(rejectionReason)")
             }
             try append(entry, after: &tail.link, txn, &refuse)
@@ -75,7 +75,7 @@ extension Contents {
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> Bool {
         if tail.isNamed { return true }
-        switch tail.standing.phase {
+        switch tail.nodeState.phase {
         case .pledged: return tail.hardState.commit > 1
         case .joining: break
         case .blank, .member, .removed: return false
@@ -154,7 +154,7 @@ extension Contents {
         _ snapshot: Snapshot, _ tail: Tail, _ txn: borrowing WriteTransaction,
         _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
-        try checkIdentity(of: snapshot, tail.standing, &refuse)
+        try checkIdentity(of: snapshot, tail.nodeState, &refuse)
         let stored = try snapshotIndex(txn.reading)
         guard snapshot.index >= max(tail.hardState.commit, stored, 1) else {
             throw refuse(
@@ -175,7 +175,7 @@ extension Contents {
     func save(
         _ snapshot: Snapshot, _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
-        try checkIdentity(of: snapshot, try standing(txn.reading, &refuse), &refuse)
+        try checkIdentity(of: snapshot, try nodeState(txn.reading, &refuse), &refuse)
         let stored = try snapshotIndex(txn.reading)
         let last = try last(txn.reading, &refuse).index
         guard snapshot.index >= max(stored, 1), snapshot.index <= last else {
@@ -193,9 +193,9 @@ extension Contents {
     }
 
     private func checkIdentity(
-        of snapshot: Snapshot, _ standing: Standing, _ refuse: inout ErrorCarrier
+        of snapshot: Snapshot, _ nodeState: StoredNodeState, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
-        if let rejectionReason = Self.rejectionReason(to: snapshot.identity, in: standing) {
+        if let rejectionReason = Self.rejectionReason(to: snapshot.identity, in: nodeState) {
             throw refuse("the snapshot is not from this node's cluster: \(rejectionReason)")
         }
     }

@@ -189,7 +189,7 @@ extension Contents {
             var name: [UInt8] = []
             name.append(number: node)
             try put(.nodeID, name, txn)
-            try putStanding(Standing(), txn)
+            try putNodeState(StoredNodeState(), txn)
             try putStart(Schema.Start(), txn)
             try putHardState(HardState(), txn)
         }

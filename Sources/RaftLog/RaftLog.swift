@@ -25,7 +25,7 @@ public final class RaftLog: Sendable {
     let environment: Environment
     let tables: Tables
     private let disk = PosixDisk()
-    private let cachedState: Mutex<Standing>
+    private let cachedState: Mutex<StoredNodeState>
     private let created: String
     private let lock: Mutex<DirectoryLock?>
 
@@ -76,7 +76,7 @@ public final class RaftLog: Sendable {
         }
         if version == nil, opening != .start { throw .blankDirectory(directory) }
         let owner =
-            version == nil ? (try contents.begin(), Standing()) : try contents.owner()
+            version == nil ? (try contents.begin(), StoredNodeState()) : try contents.owner()
         created = identity?.created ?? Identity.now()
         let current = Identity(node: owner.0, cluster: owner.1.identity?.cluster, created: created)
         if let identity { try Self.compare(identity, current, directory) }
@@ -92,16 +92,16 @@ public final class RaftLog: Sendable {
     }
 
     /// Phase, cluster and epoch as last made durable.
-    public var standing: Standing { cachedState.withLock { $0 } }
+    public var nodeState: StoredNodeState { cachedState.withLock { $0 } }
 
     /// The cluster the node belongs to, `nil` until that is known.
-    public var clusterID: ClusterID? { standing.identity?.cluster }
+    public var clusterID: ClusterID? { nodeState.identity?.cluster }
 
     /// The node id as 16 hexadecimal digits.
     public var nodeName: String { Hexadecimal.text(nodeID) }
 
     /// Updates the cached phase and identity after a transaction.
-    func adopt(_ standing: Standing) { cachedState.withLock { $0 = standing } }
+    func adopt(_ nodeState: StoredNodeState) { cachedState.withLock { $0 = nodeState } }
 
     /// Rewrites `IDENTITY` with the current cluster id.
     func storeIdentity() throws(RaftLogError) {

@@ -1,7 +1,7 @@
 public import Raft
 
 /// A node's persisted phase and cluster identity.
-public struct Standing: Sendable, Hashable {
+public struct StoredNodeState: Sendable, Hashable {
     /// The node's progress towards membership.
     public var phase: Phase
     /// The cluster's id and epoch, or `nil` while the node is blank.

@@ -36,7 +36,7 @@ import Testing
         cluster.masters.elect(nil)
         recovered.alter(isAnnounced: false) { $0.epoch = 1 }
         let core = try await makeCore(state: recovered)
-        #expect(core.topology.catalog.authority == core.consensus.standing.authority)
+        #expect(core.topology.catalog.authority == core.consensus.raftStatus.authority)
         #expect(core.topology.catalog[3]?.stage == .adopting)
     }
 

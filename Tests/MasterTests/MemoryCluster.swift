@@ -18,7 +18,7 @@ final class MemoryCluster: Sendable {
         var isHandover = false
         var successor: NodeID?
         var members: [NodeID: String] = [1: "127.0.0.1:9333"]
-        var alteration: (@Sendable (inout Standing) -> Void)?
+        var alteration: (@Sendable (inout ConsensusStatus) -> Void)?
         var removed: [NodeID] = []
         var added: [String] = []
         var observers: [@Sendable () -> Void] = []
@@ -87,7 +87,7 @@ final class MemoryCluster: Sendable {
     }
 
     /// Changes what every master is told of itself from now on.
-    func alter(isAnnounced: Bool, _ body: @escaping @Sendable (inout Standing) -> Void) {
+    func alter(isAnnounced: Bool, _ body: @escaping @Sendable (inout ConsensusStatus) -> Void) {
         kept.withLock { $0.alteration = body }
         if isAnnounced { notifyObservers() }
     }
@@ -100,22 +100,22 @@ final class MemoryCluster: Sendable {
         kept.withLock { $0.observers.append(body) }
     }
 
-    fileprivate func standing(_ node: NodeID) -> Standing {
+    fileprivate func raftStatus(_ node: NodeID) -> ConsensusStatus {
         kept.withLock { kept in
-            var standing = Standing()
-            standing.node = node
-            standing.term = kept.term
-            standing.isHandover = kept.isHandover
-            standing.topologyID = kept.members.isEmpty ? "" : "a-topology"
-            standing.membership = Membership(
+            var raftStatus = ConsensusStatus()
+            raftStatus.node = node
+            raftStatus.term = kept.term
+            raftStatus.isHandover = kept.isHandover
+            raftStatus.topologyID = kept.members.isEmpty ? "" : "a-topology"
+            raftStatus.membership = Membership(
                 kept.members.map { Member(id: $0.key, role: .voter, address: $0.value) })
-            standing.isLeading = kept.leader == node
-            standing.isServing = standing.isLeading && kept.serves
-            standing.supportsCatalog = standing.isLeading
-            standing.leader = kept.leader.flatMap { standing.membership[$0] }
-            standing.successor = kept.successor.flatMap { standing.membership[$0] }
-            kept.alteration?(&standing)
-            return standing
+            raftStatus.isLeading = kept.leader == node
+            raftStatus.isServing = raftStatus.isLeading && kept.serves
+            raftStatus.supportsCatalog = raftStatus.isLeading
+            raftStatus.leader = kept.leader.flatMap { raftStatus.membership[$0] }
+            raftStatus.successor = kept.successor.flatMap { raftStatus.membership[$0] }
+            kept.alteration?(&raftStatus)
+            return raftStatus
         }
     }
 
@@ -160,7 +160,7 @@ final class MemoryConsensus: Consensus {
         self.node = node
     }
 
-    var standing: Standing { cluster.standing(node) }
+    var raftStatus: ConsensusStatus { cluster.raftStatus(node) }
     var state: MasterState { cluster.state }
 
     func onChange(_ body: @escaping @Sendable () -> Void) { cluster.observe(body) }
@@ -178,10 +178,10 @@ final class MemoryConsensus: Consensus {
     func remove(_ id: NodeID) async throws(ProposalError) { cluster.remove(id) }
 
     func transfer(to id: NodeID?) async throws(ProposalError) {
-        cluster.elect(id ?? standing.membership.members.map(\.id).first { $0 != node })
+        cluster.elect(id ?? raftStatus.membership.members.map(\.id).first { $0 != node })
     }
 
     func shutdown(grace: Duration) async {
-        if standing.isLeading { cluster.elect(nil) }
+        if raftStatus.isLeading { cluster.elect(nil) }
     }
 }

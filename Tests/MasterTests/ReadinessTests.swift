@@ -11,14 +11,14 @@ import Testing
             let port = masters.ports[1]
             let before = try await http(port, "GET", "/readyz")
             #expect(before.status == 200)
-            masters.cluster.alter(isAnnounced: true) { standing in
-                guard standing.node == 2 else { return }
+            masters.cluster.alter(isAnnounced: true) { raftStatus in
+                guard raftStatus.node == 2 else { return }
                 switch reason {
-                case "catching up": standing.isCatchingUp = true
+                case "catching up": raftStatus.isCatchingUp = true
                 case "has no vote yet":
-                    standing.membership.set(Member(id: 2, role: .learner, address: "127.0.0.1:2"))
-                case "shut down": standing.stopped = "it was shut down"
-                default: standing.timing.pendingWrite = 7000
+                    raftStatus.membership.set(Member(id: 2, role: .learner, address: "127.0.0.1:2"))
+                case "shut down": raftStatus.stopped = "it was shut down"
+                default: raftStatus.timing.pendingWrite = 7000
                 }
             }
             #expect(try await http(port, "GET", "/readyz").status == 503)
@@ -31,10 +31,10 @@ import Testing
     /// Raft has moved on to the next term, and the master has not been told yet.
     @Test func theStatusOfAnOldLeaderKeepsItsOwnTerm() async throws {
         try await withMasters { masters in
-            masters.cluster.alter(isAnnounced: false) { standing in
-                standing.term = 2
-                standing.isLeading = standing.node == 2
-                standing.leader = standing.membership[2]
+            masters.cluster.alter(isAnnounced: false) { raftStatus in
+                raftStatus.term = 2
+                raftStatus.isLeading = raftStatus.node == 2
+                raftStatus.leader = raftStatus.membership[2]
             }
             let status = try await http(masters.ports[0], "GET", "/cluster/status").body
             #expect(status.hasPrefix(#"{"IsLeader":true"#) && status.contains(#""Term":1,"#))

@@ -25,7 +25,7 @@ import Testing
                 log = try directory.open()
             }
             #expect(try log.load() == oracle.image, "seed \(seed) step \(step): \(operation)")
-            #expect(log.standing == oracle.standing, "seed \(seed) step \(step): \(operation)")
+            #expect(log.nodeState == oracle.nodeState, "seed \(seed) step \(step): \(operation)")
             #expect(try log.last == oracle.last)
             #expect(try log.firstIndex == oracle.before.index + 1)
             if isTaken != isRight { return }
@@ -98,7 +98,7 @@ enum Operation: CustomStringConvertible {
 
     static func random(_ oracle: Oracle, _ random: inout Seed) -> Operation {
         let kind = random.below(10)
-        if kind == 0 || oracle.standing.phase == .blank && kind < 8 {
+        if kind == 0 || oracle.nodeState.phase == .blank && kind < 8 {
             let epoch = random.below(8) == 0 ? 1 : 0 as UInt64
             return .pledge(
                 Genesis(
@@ -125,7 +125,7 @@ enum Operation: CustomStringConvertible {
 
     private static func snapshot(_ index: UInt64, _ term: UInt64, _ oracle: Oracle) -> Snapshot {
         Snapshot(
-            index: index, term: term, identity: oracle.standing.identity ?? cluster,
+            index: index, term: term, identity: oracle.nodeState.identity ?? cluster,
             membership: Membership([Member(id: oracle.node, role: .voter, address: "h:1")]),
             state: [UInt8](repeating: UInt8(truncatingIfNeeded: index), count: 30))
     }

@@ -4,7 +4,7 @@ import RaftLog
 /// What a log must hold, kept in memory by the plainest means: a list and the rules.
 struct Oracle {
     let node: NodeID
-    var standing = Standing()
+    var nodeState = StoredNodeState()
     var hardState = HardState()
     var snapshot: Snapshot?
     /// All that was not compacted; ``before`` is what the first one follows.
@@ -37,10 +37,10 @@ struct Oracle {
 
     private mutating func apply(_ batch: PersistBatch) throws {
         try require(
-            standing.phase != .blank || (batch.snapshot == nil && batch.entries.isEmpty))
+            nodeState.phase != .blank || (batch.snapshot == nil && batch.entries.isEmpty))
         if let new = batch.snapshot {
             try require(
-                new.identity == standing.identity && new.index > 0
+                new.identity == nodeState.identity && new.index > 0
                     && new.index >= max(hardState.commit, snapshot?.index ?? 0))
             if term(at: new.index) != new.term {
                 entries = []
@@ -66,25 +66,25 @@ struct Oracle {
             hardState = new
         }
         try require(last.term <= hardState.term)
-        if standing.phase == .pledged, hardState.commit > 1 { join() }
+        if nodeState.phase == .pledged, hardState.commit > 1 { join() }
     }
 
     private mutating func join() {
-        if standing.phase == .pledged || standing.phase == .joining { standing.phase = .member }
+        if nodeState.phase == .pledged || nodeState.phase == .joining { nodeState.phase = .member }
     }
 
     mutating func pledge(_ genesis: Genesis) throws {
-        if standing.identity != nil {
+        if nodeState.identity != nil {
             return try require(entries.first == genesis.entry)
         }
-        standing = Standing(phase: .pledged, identity: genesis.identity)
+        nodeState = StoredNodeState(phase: .pledged, identity: genesis.identity)
         entries = [genesis.entry]
         hardState.term = max(hardState.term, 1)
     }
 
     mutating func save(_ new: Snapshot, compactTo index: UInt64) throws {
         try require(
-            new.identity == standing.identity && new.index > 0
+            new.identity == nodeState.identity && new.index > 0
                 && new.index >= snapshot?.index ?? 0 && new.index <= last.index
                 && term(at: new.index) == new.term)
         snapshot = new

@@ -9,7 +9,7 @@ import Testing
         let directory = try MasterDirectory()
         let (node, name) = try directory.withLog { log throws in
             #expect(log.nodeID != 0)
-            #expect(log.standing == Standing())
+            #expect(log.nodeState == StoredNodeState())
             #expect(try log.firstIndex == 1)
             #expect(try log.last == (0, 0))
             #expect(try log.load() == LogImage())

@@ -42,7 +42,7 @@ import Testing
         #expect(identities.count == 1)
         #expect(next.cluster == cluster.cluster && next.epoch >> 32 == 1)
         try members[1].directory.withLog { log throws in
-            #expect(log.standing == Standing(phase: .member, identity: next))
+            #expect(log.nodeState == StoredNodeState(phase: .member, identity: next))
             let image = try log.load()
             #expect(image.entries.map(\.index) == Array(1...10))
             #expect(image.entries.last?.payload == [7])
@@ -55,7 +55,7 @@ import Testing
         }
         for place in [0, 3] {
             try members[place].directory.withLog { log throws in
-                #expect(log.standing == Standing(phase: .joining, identity: next))
+                #expect(log.nodeState == StoredNodeState(phase: .joining, identity: next))
                 #expect(log.nodeID == members[place].id)
                 #expect(try log.load() == LogImage())
             }
@@ -102,7 +102,7 @@ import Testing
         }
         try members[0].directory.withLog { log throws in
             #expect(try log.load() == before)
-            #expect(log.standing == Standing(phase: .member, identity: cluster))
+            #expect(log.nodeState == StoredNodeState(phase: .member, identity: cluster))
         }
         let blank = try MasterDirectory()
         try blank.withLog { log throws in _ = log.nodeID }

@@ -27,11 +27,11 @@ import Testing
         let directory = try MasterDirectory()
         let next = ClusterIdentity(cluster: cluster.cluster, epoch: 5)
         // an attempt before was cut off
-        try directory.withLog { log throws in #expect(log.standing.phase == .blank) }
+        try directory.withLog { log throws in #expect(log.nodeState.phase == .blank) }
         let node = try RaftOffline.adopt(
             directory.raft, next, address: "a:1", commands: commands)
         try directory.withLog { log throws in
-            #expect(log.nodeID == node && log.standing.identity == next)
+            #expect(log.nodeID == node && log.nodeState.identity == next)
             #expect(
                 try log.genesis?.membership.members == [
                     .init(id: node, role: .voter, address: "a:1")

@@ -101,7 +101,7 @@ extension RaftLog {
 
     /// Appends entries and commits them; the log's first is the genesis.
     func grow(to last: UInt64, term: UInt64 = 1, commit: UInt64? = nil) throws(RaftLogError) {
-        if standing.phase == .blank { try pledge(genesis()) }
+        if nodeState.phase == .blank { try pledge(genesis()) }
         let first = try self.last.index + 1
         for start in stride(from: first, through: last, by: Self.maxBatchEntries) {
             let end = min(last, start + UInt64(Self.maxBatchEntries) - 1)
@@ -116,7 +116,7 @@ extension RaftLog {
     /// A snapshot of an entry of this log, of this node alone.
     func snapshot(at index: UInt64, term: UInt64 = 1, _ state: [UInt8] = [1]) -> Snapshot {
         Snapshot(
-            index: index, term: term, identity: standing.identity ?? cluster,
+            index: index, term: term, identity: nodeState.identity ?? cluster,
             membership: genesis().membership, state: state)
     }
 }

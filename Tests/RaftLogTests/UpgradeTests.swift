@@ -58,7 +58,7 @@ import Testing
         for _ in 0..<2 {
             try directory.withLog { log throws in
                 #expect(log.nodeID == node)
-                #expect(log.standing == Standing(phase: .member, identity: cluster))
+                #expect(log.nodeState == StoredNodeState(phase: .member, identity: cluster))
                 let image = try log.load()
                 #expect(image.entries == Self.entries)
                 #expect(image.hardState == HardState(term: 1, vote: node, commit: 5))
@@ -76,7 +76,7 @@ import Testing
     @Test func `a cluster that was named and never used becomes a pledge`() throws {
         let (directory, node) = try old(entries: [], state: nil)
         try directory.withLog { log throws in
-            #expect(log.standing == Standing(phase: .pledged, identity: cluster))
+            #expect(log.nodeState == StoredNodeState(phase: .pledged, identity: cluster))
             #expect(try log.genesis?.membership.voters == [node])
         }
     }

@@ -151,7 +151,7 @@ MUTANTS = {
         "let index = status.removedAt,",
         "aRemovalThatIsReadLateIsNoRemoval"),
     "the log takes a second pledge": (
-        LOG + "Contents+Standing.swift",
+        LOG + "Contents+StoredNodeState.swift",
         "guard let first = try entry(1, txn.reading, &refuse), first.entry == genesis.entry",
         "guard try entry(1, txn.reading, &refuse) != nil",
         "ContractTests"),

@@ -15,10 +15,10 @@ protocol Proposer: Sendable {
 /// The real one is a Raft node; tests have one that does as they say.
 protocol Consensus: Proposer {
     /// Where this master stands; cheap, may be asked for anywhere.
-    var standing: Standing { get }
+    var raftStatus: ConsensusStatus { get }
     /// The state as of the last applied command.
     var state: MasterState { get }
-    /// Calls `body` after each change of ``standing``, on any thread; `body` does not block.
+    /// Calls `body` after each change of ``raftStatus``, on any thread; `body` does not block.
     func onChange(_ body: @escaping @Sendable () -> Void)
     /// Has every term that this master leads begin with `command`.
     ///
@@ -52,7 +52,7 @@ extension Consensus {
 }
 
 /// Where a master stands among the masters.
-struct Standing: Sendable, Hashable {
+struct ConsensusStatus: Sendable, Hashable {
     /// Who this master is.
     var node: NodeID = 0
     var term: Term = 0
@@ -100,7 +100,7 @@ struct Standing: Sendable, Hashable {
     var extraWait: Duration { .milliseconds(timing.extraWait) }
 
     /// Whether another standing has the same term, leader and members.
-    func hasSameRoles(as other: Standing) -> Bool {
+    func hasSameRoles(as other: ConsensusStatus) -> Bool {
         term == other.term && isLeading == other.isLeading && leader == other.leader
             && membership == other.membership && stopped == other.stopped
     }

@@ -7,7 +7,7 @@ import Synchronization
 
 /// A snapshot of what this master knows about all masters.
 struct MastersView: Sendable {
-    var standing = Standing()
+    var raftStatus = ConsensusStatus()
     /// The address at which this master reaches the leader; `nil` if no leader is known.
     var leader: PeerAddress?
     /// The leader's advertised address, which clients and volume servers are given.
@@ -80,30 +80,30 @@ final class MasterGroup: Sendable {
     /// Applies a new Raft status; `isOwn` is whether this master serves as the leader.
     ///
     /// The caller holds the topology's lock, which keeps updates in order.
-    func update(_ standing: Standing, isOwn: Bool) {
-        if let advertised = PeerAddress(standing.advertise) {
+    func update(_ raftStatus: ConsensusStatus, isOwn: Bool) {
+        if let advertised = PeerAddress(raftStatus.advertise) {
             address.withLock {
                 $0.host = advertised.host
                 $0.port = advertised.port
             }
         }
         let own = ownAddress
-        let others = standing.membership.members.filter { $0.id != standing.node }
+        let others = raftStatus.membership.members.filter { $0.id != raftStatus.node }
             .map(\.address)
         let wanted = Set(
             (others + configuration.peers.addresses).compactMap { PeerAddress($0)?.host })
         let isNew = state.withLock { view in
-            if standing.isHandover, standing.term != view.standing.term { view.handoverAt = .now }
+            if raftStatus.isHandover, raftStatus.term != view.raftStatus.term { view.handoverAt = .now }
             let previous = view.shownLeader
-            view.standing = standing
+            view.raftStatus = raftStatus
             view.isOwn = isOwn
             if isOwn {
                 view.leader = own
                 view.shownLeader = own
-            } else if let leader = standing.leader, leader.id != standing.node {
+            } else if let leader = raftStatus.leader, leader.id != raftStatus.node {
                 view.shownLeader = configuration.master(leader.address)
                 view.leader =
-                    standing.leaderRoute.flatMap(configuration.master) ?? view.shownLeader
+                    raftStatus.leaderRoute.flatMap(configuration.master) ?? view.shownLeader
             } else {
                 view.leader = nil
                 view.shownLeader = nil
@@ -136,13 +136,13 @@ final class MasterGroup: Sendable {
     var view: MastersView { state.withLock { $0 } }
 
     /// The cluster's identity; empty before there is a cluster.
-    var topologyID: String { state.withLock { $0.standing.topologyID } }
+    var topologyID: String { state.withLock { $0.raftStatus.topologyID } }
 
     /// The number of times that the cluster was recovered with fewer masters.
-    var topologyEpoch: UInt64 { state.withLock { $0.standing.epoch } }
+    var topologyEpoch: UInt64 { state.withLock { $0.raftStatus.epoch } }
 
     /// Whether this master was elected and has not served yet.
-    var isElected: Bool { state.withLock { $0.standing.isLeading && !$0.isOwn } }
+    var isElected: Bool { state.withLock { $0.raftStatus.isLeading && !$0.isOwn } }
 
     var leader: PeerAddress? { state.withLock { $0.leader } }
 
@@ -162,7 +162,7 @@ final class MasterGroup: Sendable {
     var whyNotLeader: String {
         state.withLock { view in
             if let leader = view.shownLeader, !view.isOwn { return "the leader is \(leader.http)" }
-            return view.standing.whyNoLeader
+            return view.raftStatus.whyNoLeader
         }
     }
 
@@ -182,7 +182,7 @@ final class MasterGroup: Sendable {
     func isMember(_ mark: String, at address: String) -> Bool {
         guard let id = Hexadecimal.parse(mark) else { return false }
         let isOther = state.withLock { view in
-            view.standing.membership[id] != nil && id != view.standing.node
+            view.raftStatus.membership[id] != nil && id != view.raftStatus.node
         }
         return isOther && isMemberHost(address)
     }
@@ -199,13 +199,13 @@ final class MasterGroup: Sendable {
     }
 
     /// The sorted addresses of all members; only that of this master before it has joined a cluster.
-    var masterAddresses: [PeerAddress] { masterAddresses(of: state.withLock { $0.standing }) }
+    var masterAddresses: [PeerAddress] { masterAddresses(of: state.withLock { $0.raftStatus }) }
 
     /// Returns ``masterAddresses`` for a given Raft status.
-    func masterAddresses(of standing: Standing) -> [PeerAddress] {
+    func masterAddresses(of raftStatus: ConsensusStatus) -> [PeerAddress] {
         let own = ownAddress
-        let members = standing.membership.members.compactMap { member in
-            member.id == standing.node ? own : configuration.master(member.address)
+        let members = raftStatus.membership.members.compactMap { member in
+            member.id == raftStatus.node ? own : configuration.master(member.address)
         }
         return (members.isEmpty ? [own] : members).sorted {
             ($0.host, $0.port) < ($1.host, $1.port)
@@ -214,16 +214,16 @@ final class MasterGroup: Sendable {
 
     /// The member addresses that volume servers store; empty before there is a cluster.
     var memberNames: [String] {
-        state.withLock { $0.standing.membership.members.isEmpty }
+        state.withLock { $0.raftStatus.membership.members.isEmpty }
             ? [] : masterAddresses.map(\.long)
     }
 
     /// This master's Raft node id, as 16 hexadecimal digits.
-    var nodeName: String { Hexadecimal.text(state.withLock { $0.standing.node }) }
+    var nodeName: String { Hexadecimal.text(state.withLock { $0.raftStatus.node }) }
 
     /// The target of a leadership transfer in progress.
     private var successor: PeerAddress? {
-        state.withLock { $0.standing.successor.flatMap { configuration.master($0.address) } }
+        state.withLock { $0.raftStatus.successor.flatMap { configuration.master($0.address) } }
     }
 
     /// Waits up to `limit` for a leader other than `old`, and returns the leader known by then.
@@ -250,6 +250,6 @@ final class MasterGroup: Sendable {
         // The `min` keeps a series of transfers from extending the wait indefinitely.
         let expected = [handover, started].compactMap { $0 }
             .map { min($0, usual) + Self.handoverTimeout }
-        return expected.reduce(usual, max) + consensus.standing.extraWait - .now
+        return expected.reduce(usual, max) + consensus.raftStatus.extraWait - .now
     }
 }

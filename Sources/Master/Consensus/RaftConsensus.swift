@@ -10,7 +10,7 @@ final class RaftConsensus: Consensus {
 
     init(_ node: RaftNode<MasterState>) { self.node = node }
 
-    var standing: Standing { Standing(node.leadership) }
+    var raftStatus: ConsensusStatus { ConsensusStatus(node.leadership) }
 
     var state: MasterState { node.state }
 
@@ -78,7 +78,7 @@ extension ProposalError {
     }
 }
 
-extension Standing {
+extension ConsensusStatus {
     fileprivate init(_ leadership: Leadership) {
         self.init()
         node = leadership.node

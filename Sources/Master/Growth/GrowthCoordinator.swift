@@ -168,7 +168,7 @@ final class GrowthCoordinator: Sendable {
     private func start(_ plan: GrowthPlan, _ key: Key) {
         let timer = Task {
             guard (try? await Task.sleep(for: timeout)) != nil,
-                (try? await Task.sleep(for: creator.consensus.standing.extraWait)) != nil
+                (try? await Task.sleep(for: creator.consensus.raftStatus.extraWait)) != nil
             else { return }
             resumeWaiters(of: key, with: .timedOut) { $0?.isOverdue = true }
         }

@@ -118,7 +118,7 @@ struct VolumeCreator: Sendable {
     ///
     /// The master may have been restored from a backup, and that server may have the volumes created since.
     private func skipIDsOfAbsentServers() async throws(ProposalError) {
-        guard consensus.standing.membership.members.count == 1 else { return }
+        guard consensus.raftStatus.membership.members.count == 1 else { return }
         let largest = shared.withLock { shared -> VolumeID? in
             guard let leader = shared.leader, !leader.hasAllocatedIDs else { return nil }
             guard

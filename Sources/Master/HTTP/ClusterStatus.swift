@@ -9,9 +9,9 @@ extension MasterHandler {
     /// `/cluster/status`: the fields of the original, then what this master knows beyond them.
     func clusterStatus(pretty: Bool) -> Reply {
         let view = core.currentMasters
-        let standing = view.standing
+        let raftStatus = view.raftStatus
         let own = core.ownAddress
-        let peers = core.masters.masterAddresses(of: standing).filter { $0 != own }
+        let peers = core.masters.masterAddresses(of: raftStatus).filter { $0 != own }
         let max = core.largestVolumeID
         return .json(pretty: pretty) {
             $0.object {
@@ -21,21 +21,21 @@ extension MasterHandler {
                     $0.array("Peers") { for peer in peers { $0.value(peer.long) } }
                 }
                 if max > 0 { $0.field("MaxVolumeId", max) }
-                if !standing.topologyID.isEmpty { $0.field("TopologyId", standing.topologyID) }
-                if standing.epoch > 0 { $0.field("TopologyEpoch", standing.epoch) }
-                $0.field("Node", Hexadecimal.text(standing.node))
-                $0.field("Term", standing.term)
-                $0.field("Committed", standing.commit)
-                if !standing.membership.members.isEmpty {
+                if !raftStatus.topologyID.isEmpty { $0.field("TopologyId", raftStatus.topologyID) }
+                if raftStatus.epoch > 0 { $0.field("TopologyEpoch", raftStatus.epoch) }
+                $0.field("Node", Hexadecimal.text(raftStatus.node))
+                $0.field("Term", raftStatus.term)
+                $0.field("Committed", raftStatus.commit)
+                if !raftStatus.membership.members.isEmpty {
                     $0.array("Members") { json in
                         for row in core.memberRows(view) { row.write(to: &json) }
                     }
                 }
-                if !standing.waiting.isEmpty {
-                    $0.array("Waiting") { for line in standing.waiting { $0.value(line) } }
+                if !raftStatus.waiting.isEmpty {
+                    $0.array("Waiting") { for line in raftStatus.waiting { $0.value(line) } }
                 }
                 if let reason = view.whyNotReady { $0.field("NotReady", reason) }
-                if let stopped = standing.stopped { $0.field("Stopped", stopped) }
+                if let stopped = raftStatus.stopped { $0.field("Stopped", stopped) }
             }
         }
     }
@@ -72,16 +72,16 @@ struct MemberRow: Sendable, Hashable {
 extension MastersView {
     /// Why this master could not stand in if another stopped; `nil` when it is ready.
     var whyNotReady: String? {
-        if let stopped = standing.stopped { return stopped }
-        if standing.timing.isDiskStalled {
+        if let stopped = raftStatus.stopped { return stopped }
+        if raftStatus.timing.isDiskStalled {
             return "a write to the Raft log has not finished for "
-                + "\(standing.timing.pendingWrite / 1000) s"
+                + "\(raftStatus.timing.pendingWrite / 1000) s"
         }
         guard leader != nil else { return "no leader is known" }
-        guard standing.membership.isVoter(standing.node) else {
+        guard raftStatus.membership.isVoter(raftStatus.node) else {
             return "this master has no vote yet"
         }
-        return standing.isCatchingUp ? "this master is catching up with the leader's log" : nil
+        return raftStatus.isCatchingUp ? "this master is catching up with the leader's log" : nil
     }
 }
 
@@ -92,8 +92,8 @@ extension MasterCore {
     /// too, ``masters`` is about to follow, and is given as it is until then.
     var currentMasters: MastersView {
         var view = masters.view
-        let standing = consensus.standing
-        if standing.hasSameRoles(as: view.standing) { view.standing = standing }
+        let raftStatus = consensus.raftStatus
+        if raftStatus.hasSameRoles(as: view.raftStatus) { view.raftStatus = raftStatus }
         return view
     }
 
@@ -105,16 +105,16 @@ extension MasterCore {
 
     /// The members, by address.
     func memberRows(_ view: MastersView) -> [MemberRow] {
-        let standing = view.standing
-        let rows = standing.membership.members.map { member in
-            let progress = standing.progress.first { $0.id == member.id }
-            let isOwn = member.id == standing.node
+        let raftStatus = view.raftStatus
+        let rows = raftStatus.membership.members.map { member in
+            let progress = raftStatus.progress.first { $0.id == member.id }
+            let isOwn = member.id == raftStatus.node
             return MemberRow(
                 id: Hexadecimal.text(member.id), address: isOwn ? advertised : member.address,
                 role: member.role == .voter ? "voter" : "learner",
-                isLeader: standing.leader?.id == member.id && view.leader != nil,
+                isLeader: raftStatus.leader?.id == member.id && view.leader != nil,
                 behind: view.isOwn && !isOwn
-                    ? progress.map { standing.lastIndex - min($0.match, standing.lastIndex) } : nil,
+                    ? progress.map { raftStatus.lastIndex - min($0.match, raftStatus.lastIndex) } : nil,
                 isSilent: view.isOwn && !isOwn && progress?.isAlive != true,
                 hasRegressed: progress?.hasRegressed ?? false,
                 isStalled: progress?.isStalled ?? false)

@@ -10,7 +10,7 @@ extension MasterCore {
     var isLeading: Bool { leading.load(ordering: .relaxed) }
 
     /// The time to add to a wait for an election or a few commits; zero on fast disks and networks.
-    var extraWait: Duration { consensus.standing.extraWait }
+    var extraWait: Duration { consensus.raftStatus.extraWait }
 
     /// Whether a leader term has not ended.
     func isCurrent(_ term: LeaderTerm) -> Bool { shared.withLock { $0.leader?.term == term } }
@@ -26,28 +26,28 @@ extension MasterCore {
                 shared.firstKeys = (term, window)
             }
         }
-        consensus.onChange { [weak self] in self?.standingChanged() }
-        standingChanged()
+        consensus.onChange { [weak self] in self?.handleRaftStatus() }
+        handleRaftStatus()
     }
 
     /// Begins or ends a leader term to match Raft's current status.
-    func standingChanged() {
+    func handleRaftStatus() {
         let (begun, ended, needsKeys) = shared.withLock { shared in
             // The status is read under the lock, so that the later of two calls sees the newer one.
-            let standing = consensus.standing
+            let raftStatus = consensus.raftStatus
             var begun: LeaderTerm?
             var ended: LeaderState?
-            if let term = shared.leader?.term, !standing.isLeading || standing.term != term.term {
+            if let term = shared.leader?.term, !raftStatus.isLeading || raftStatus.term != term.term {
                 ended = shared.endTerm()
             }
-            if shared.leader == nil, standing.isServing {
+            if shared.leader == nil, raftStatus.isServing {
                 let term = shared.beginTerm(
-                    standing.term, consensus.state, configuration, isSuccessor: isSuccessor)
+                    raftStatus.term, consensus.state, configuration, isSuccessor: isSuccessor)
                 shared.leader?.task = Task { await self.lead(term) }
                 begun = term
             }
             leading.store(shared.leader != nil, ordering: .relaxed)
-            masters.update(standing, isOwn: shared.leader != nil)
+            masters.update(raftStatus, isOwn: shared.leader != nil)
             return (begun, ended, begun != nil && shared.leader?.keys.startRefill() == true)
         }
         if let ended {
@@ -71,7 +71,7 @@ extension MasterCore {
     /// Records the ports after binding them; a `grpcPort` of 0 stands for the default.
     func bound(port: Int, grpcPort: Int) {
         masters.setPorts(http: port, grpc: grpcPort > 0 ? grpcPort : port + PeerAddress.grpcOffset)
-        shared.withLock { masters.update(consensus.standing, isOwn: $0.leader != nil) }
+        shared.withLock { masters.update(consensus.raftStatus, isOwn: $0.leader != nil) }
     }
 
     /// Waits until a leader term has ended, or the task is cancelled.

@@ -107,10 +107,10 @@ extension MasterCore {
     private func enableCatalog(within timeout: Duration?) async -> Bool {
         let deadline = timeout.map { ContinuousClock.now + $0 }
         while !Task.isCancelled {
-            let standing = consensus.standing
-            if consensus.state.catalog.authority == standing.authority { return true }
-            if standing.supportsCatalog {
-                let command = MasterCommand.enableCatalog(authority: standing.authority)
+            let raftStatus = consensus.raftStatus
+            if consensus.state.catalog.authority == raftStatus.authority { return true }
+            if raftStatus.supportsCatalog {
+                let command = MasterCommand.enableCatalog(authority: raftStatus.authority)
                 if (try? await consensus.propose(command)) == .catalogEnabled {
                     logger.info("the volume catalog is on")
                 } else {
@@ -121,7 +121,7 @@ extension MasterCore {
             let left = deadline.map { $0 - .now } ?? .seconds(1)
             guard left > .zero else { break }
             await masters.raftStatusChanged.wait(within: left) {
-                consensus.standing.supportsCatalog
+                consensus.raftStatus.supportsCatalog
             }
         }
         return false

@@ -22,7 +22,7 @@ extension MasterCore {
     private func clusterTroubles(_ view: ClusterView) -> [Trouble] {
         guard view.masters.shownLeader != nil else { return [noLeader(view.masters)] }
         guard let leader = view.leader else { return [] }
-        let advice = Advice(leader, master: advertised, view.masters.standing.catalogBlockers)
+        let advice = Advice(leader, master: advertised, view.masters.raftStatus.catalogBlockers)
         let told = advice.servers + leader.drains.map(advice.drain)
         // Until every server has reported, volumes only seem to lack replicas.
         guard !leader.health.isWarmingUp else { return [leader.view.warmUp] + told }
@@ -34,11 +34,11 @@ extension MasterCore {
     }
 
     private func noLeader(_ view: MastersView) -> Trouble {
-        let others = view.standing.membership.members.filter { $0.id != view.standing.node }
+        let others = view.raftStatus.membership.members.filter { $0.id != view.raftStatus.node }
             .map(\.address).sorted()
         return Trouble(
             .unwritable, "No leader: uploads fail, reads continue",
-            seconds: view.leaderlessSince?.secondsAgo, reasons: [view.standing.whyNoLeader],
+            seconds: view.leaderlessSince?.secondsAgo, reasons: [view.raftStatus.whyNoLeader],
             remedy: "An election normally takes a few seconds. If no leader is elected, start "
                 + (others.isEmpty ? "the other masters" : others.listed(separator: " and "))
                 + " again, each with its `-mdir`. If they are running, check name resolution, the "
@@ -56,7 +56,7 @@ extension MasterCore {
                         + "writes. Remove it with `weed raft remove \(row.id) "
                         + "-master=\(advertised.shellWord)`, then start it with an empty `-mdir`.")
             }
-            if row.isStalled || row.isLeader && view.standing.timing.isDiskStalled {
+            if row.isStalled || row.isLeader && view.raftStatus.timing.isDiskStalled {
                 return Trouble(
                     .attention, "Master \(row.address) is not storing new Raft entries",
                     remedy: "Check the disk of its `-mdir`, and stop no other master until then.")

@@ -10,12 +10,12 @@ extension MasterRPC {
         request: MasterPb_RaftListClusterServersRequest, context: ServerContext
     ) async throws -> MasterPb_RaftListClusterServersResponse {
         let view = core.masters.view
-        let (standing, leader) = (view.standing, view.shownLeader)
+        let (raftStatus, leader) = (view.raftStatus, view.shownLeader)
         let own = core.ownAddress
         return .with {
-            $0.clusterServers = standing.membership.members.map { member in
+            $0.clusterServers = raftStatus.membership.members.map { member in
                 let address =
-                    member.id == standing.node ? own : core.configuration.master(member.address)
+                    member.id == raftStatus.node ? own : core.configuration.master(member.address)
                 return .with {
                     $0.id = address?.long ?? member.address
                     $0.address = address?.grpc ?? member.address
@@ -102,8 +102,8 @@ extension MasterRPC {
 
     /// The member that an id or address names: 16 digits, or an address in any form.
     private func member(_ id: String, _ address: String) throws -> NodeID {
-        let standing = core.masters.view.standing
-        let membership = standing.membership
+        let raftStatus = core.masters.view.raftStatus
+        let membership = raftStatus.membership
         if let node = Hexadecimal.parse(id), membership[node] != nil { return node }
         let candidates =
             MasterRPC.candidates(id: id, address: address)
@@ -112,7 +112,7 @@ extension MasterRPC {
         for candidate in candidates {
             let found = membership.members.first { member in
                 PeerAddress(member.address) == candidate
-                    || member.id == standing.node && own == candidate
+                    || member.id == raftStatus.node && own == candidate
             }
             if let found { return found.id }
         }

@@ -29,7 +29,7 @@ extension MasterCore {
         text.histogram(
             "weed_raft_commit_seconds", "Time to commit a Raft proposal."
         ) { $0.add(consensus.commitTimes) }
-        MasterCore.write(consensus.standing.timing, to: &text)
+        MasterCore.write(consensus.raftStatus.timing, to: &text)
         counters.write(overflows: shared.withLock { $0.watchers.overflows }, to: &text)
         guard isLeading else { return }
         var short: [LayoutKey: Int] = [:]

@@ -141,21 +141,21 @@ public final class MasterService: Sendable {
     /// Where this master stands, one line each: its cluster, who leads or why nobody, its state.
     public var report: [String] {
         let view = core.masters.view
-        let standing = view.standing
+        let raftStatus = view.raftStatus
         var lines: [String] = []
-        if !standing.topologyID.isEmpty {
-            let count = max(standing.membership.members.count, 1)
+        if !raftStatus.topologyID.isEmpty {
+            let count = max(raftStatus.membership.members.count, 1)
             lines.append(
-                "\(standing.topologyID), \(count == 1 ? "1 master" : "\(count) masters")")
+                "\(raftStatus.topologyID), \(count == 1 ? "1 master" : "\(count) masters")")
         }
         if view.isOwn {
             lines.append("this master is the leader")
         } else if let leader = view.shownLeader {
             lines.append("the leader is \(leader.http)")
-        } else if standing.waiting.isEmpty {
-            lines.append(standing.whyNoLeader)
+        } else if raftStatus.waiting.isEmpty {
+            lines.append(raftStatus.whyNoLeader)
         } else {
-            lines += standing.waiting
+            lines += raftStatus.waiting
         }
         return lines
     }

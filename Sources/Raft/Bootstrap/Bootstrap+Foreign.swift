@@ -97,19 +97,19 @@ extension Bootstrap {
     }
 
     /// The error for another master that has the same `-ip`, as happens behind a load balancer.
-    private var addressConflictLines: [StandingLine] {
+    private var addressConflictLines: [RepeatedLogLine] {
         guard let addressConflict, membership[addressConflict.node] == nil else { return [] }
         let text =
             "another master, which is not in this cluster, responds at this master's address "
             + "\(advertise): give each master its own -ip"
         return [
-            StandingLine(subject: "twin", text: text, severity: .error, issue: .otherCluster)
+            RepeatedLogLine(subject: "twin", text: text, severity: .error, issue: .otherCluster)
         ]
     }
 
     /// The warnings about nodes of other clusters, or of an earlier epoch of this cluster.
-    var foreignLines: [StandingLine] {
-        var lines: [StandingLine] = []
+    var foreignLines: [RepeatedLogLine] {
+        var lines: [RepeatedLogLine] = []
         var named: [NodeID] = []
         for (contact, hello) in responding where !named.contains(hello.node) {
             guard let theirs = hello.identity, let identity, theirs != identity else { continue }
@@ -122,7 +122,7 @@ extension Bootstrap {
                 : "\(address) is in stale epoch \(theirs.epoch) of this cluster, which is in epoch "
                     + "\(identity.epoch); run weed raft reset there"
             lines.append(
-                StandingLine(
+                RepeatedLogLine(
                     subject: "foreign \(address)", text: text, issue: isOther ? .otherCluster : nil)
             )
         }
@@ -132,7 +132,7 @@ extension Bootstrap {
         {
             guard let claim = Bootstrap.claim(in: visitor.hello, against: me) else { continue }
             lines.append(
-                StandingLine(
+                RepeatedLogLine(
                     subject: "claim \(visitor.hello.node)",
                     text: BootstrapMessages.claimed(claim, visitor.hello, mine: name, isFenced: false),
                     severity: .error, interval: 2 * settings.lineInterval, issue: .otherCluster))
@@ -143,14 +143,14 @@ extension Bootstrap {
                 "\(address) is in -peers, but is not a member of this cluster and rejects this "
                 + "master; to see its cluster, add this master to its -peers or -whiteList"
             lines.append(
-                StandingLine(subject: "foreign \(address)", text: text, issue: .otherCluster))
+                RepeatedLogLine(subject: "foreign \(address)", text: text, issue: .otherCluster))
         }
         return lines + addressConflictLines + reportedForeignLines(besides: named)
     }
 
     /// Returns, on the leader, warnings about other clusters that members have found through their
     /// own `-peers`.
-    private func reportedForeignLines(besides named: [NodeID]) -> [StandingLine] {
+    private func reportedForeignLines(besides named: [NodeID]) -> [RepeatedLogLine] {
         guard status?.leader == me else { return [] }
         let hellos = hellos.filter { $0.phase == .member && $0.identity == identity }
         return membership.members.compactMap { member in
@@ -160,7 +160,7 @@ extension Bootstrap {
             let text =
                 "the -peers of \(member.address) (\(hello.peers.joined(separator: ", "))) include a "
                 + "master of another cluster; its /cluster/status names it"
-            return StandingLine(
+            return RepeatedLogLine(
                 subject: "foreign at \(member.id)", text: text, issue: .otherCluster)
         }
     }

@@ -7,7 +7,7 @@ extension Bootstrap {
     public static let refusal = "refused"
 
     /// Returns the status messages that explain why this node is waiting or needs attention.
-    func currentLines(_ now: Milliseconds) -> [StandingLine] {
+    func currentLines(_ now: Milliseconds) -> [RepeatedLogLine] {
         switch phase {
         case .blank: isListed ? formingLines(now) : seekingLines
         case .pledged: pledgedLines + foreignLines
@@ -18,12 +18,12 @@ extension Bootstrap {
     }
 
     /// The status message of a node that has stopped serving.
-    var stopLines: [StandingLine] {
-        [StandingLine(subject: "ending", text: stopReason ?? "", severity: .error)]
+    var stopLines: [RepeatedLogLine] {
+        [RepeatedLogLine(subject: "ending", text: stopReason ?? "", severity: .error)]
     }
 
     /// Returns the status messages of a blank node that is listed in its own `-peers`.
-    private func formingLines(_ now: Milliseconds) -> [StandingLine] {
+    private func formingLines(_ now: Milliseconds) -> [RepeatedLogLine] {
         if let line = severalClustersLine { return [line] }
         // A name that was expanded counts once for each of its addresses.
         let expanded = names.filter { !$0.addresses.isEmpty }.map(\.entry)
@@ -32,7 +32,7 @@ extension Bootstrap {
         if !missing.isEmpty {
             let names = missing.map { "\($0.address) (\($0.failure ?? "no response yet"))" }
             return [
-                StandingLine(
+                RepeatedLogLine(
                     subject: "forming",
                     text: "waiting to form a new cluster: "
                         + "\(listed.count - missing.count)/\(listed.count) responded; missing "
@@ -47,7 +47,7 @@ extension Bootstrap {
         if met.count > Membership.limit {
             let text =
                 "-peers lists \(met.count) masters, the maximum is \(Membership.limit)"
-            return [StandingLine(subject: "forming", text: text, severity: .error)]
+            return [RepeatedLogLine(subject: "forming", text: text, severity: .error)]
         }
         let mine = settings.peers.addresses.joined(separator: ", ")
         for (contact, hello) in respondingListed where hello.met != met {
@@ -57,16 +57,16 @@ extension Bootstrap {
                 ? "waiting to form a new cluster: \(contact.address) has reached only "
                     + "\(hello.met.count) of \(met.count)"
                 : "-peers differ: this master has \(mine), \(contact.address) has \(theirs)"
-            return [StandingLine(subject: "forming", text: text)]
+            return [RepeatedLogLine(subject: "forming", text: text)]
         }
         let text =
             "waiting to form a new cluster: \(listed.count)/\(listed.count) responded; "
             + "\(BootstrapMessages.id(met.first ?? me)) will bootstrap it"
-        return [StandingLine(subject: "forming", text: text)]
+        return [RepeatedLogLine(subject: "forming", text: text)]
     }
 
     /// Returns a message if the host names in `-peers` delay the creation of a cluster.
-    private func namesLine(_ now: Milliseconds) -> StandingLine? {
+    private func namesLine(_ now: Milliseconds) -> RepeatedLogLine? {
         let reason: String
         if let entry = nameAdvertisedTwice {
             reason = "several masters advertise \(entry). Give each its own address with -ip"
@@ -82,13 +82,13 @@ extension Bootstrap {
         } else {
             return nil
         }
-        return StandingLine(subject: "forming", text: "waiting to form a new cluster: \(reason)")
+        return RepeatedLogLine(subject: "forming", text: "waiting to form a new cluster: \(reason)")
     }
 
     /// The status messages of a blank node that has not found itself in `-peers`.
-    private var seekingLines: [StandingLine] {
+    private var seekingLines: [RepeatedLogLine] {
         if let line = severalClustersLine { return [line] }
-        var lines: [StandingLine] = []
+        var lines: [RepeatedLogLine] = []
         for contact in contacts where contact.isListed && !contact.isSelf {
             let subject = "peer \(contact.address)"
             if let hello = contact.hello {
@@ -98,7 +98,7 @@ extension Bootstrap {
                     let text =
                         "\(contact.address) is also waiting. Start exactly one master without "
                         + "-peers, or give every master the full list"
-                    lines.append(StandingLine(subject: subject, text: text))
+                    lines.append(RepeatedLogLine(subject: subject, text: text))
                 }
             } else {
                 let reason = contact.failure ?? "no response yet"
@@ -110,13 +110,13 @@ extension Bootstrap {
                     isRefusal
                     ? "\(contact.address) rejects this master; retrying; \(reason)"
                     : "cannot reach \(contact.address) (\(reason)); retrying. \(advice)"
-                lines.append(StandingLine(subject: subject, text: text))
+                lines.append(RepeatedLogLine(subject: subject, text: text))
             }
         }
         return lines
     }
 
-    private var severalClustersLine: StandingLine? {
+    private var severalClustersLine: RepeatedLogLine? {
         let members = respondingListed.filter { $0.hello.phase == .member }
         guard foundClusters.count > 1 else { return nil }
         let names = members.map {
@@ -125,11 +125,11 @@ extension Bootstrap {
         let text =
             "-peers are members of different clusters: \(names.joined(separator: ", ")). Not joining "
             + "any; list the masters of one cluster only"
-        return StandingLine(subject: "clusters", text: text, severity: .error)
+        return RepeatedLogLine(subject: "clusters", text: text, severity: .error)
     }
 
     /// Returns a message about a peer that is neither blank nor a member.
-    private func unavailablePeerLine(_ hello: Hello, _ address: String) -> StandingLine? {
+    private func unavailablePeerLine(_ hello: Hello, _ address: String) -> RepeatedLogLine? {
         let cluster = hello.identity?.cluster.description ?? ""
         let text: String
         switch hello.phase {
@@ -140,12 +140,12 @@ extension Bootstrap {
         case .removed: text = "\(address) was removed from cluster \(cluster)"
         case .blank, .member: return nil
         }
-        return StandingLine(subject: "peer \(address)", text: text)
+        return RepeatedLogLine(subject: "peer \(address)", text: text)
     }
 
     /// The status messages of a pledged node, which waits for a quorum to pledge and elect a
     /// leader.
-    private var pledgedLines: [StandingLine] {
+    private var pledgedLines: [RepeatedLogLine] {
         guard status?.leader == nil else { return [] }
         let missing = membership.members.map(\.id).filter { $0 != me && !isReachable($0) }
         let isEnough = membership.members.count - missing.count >= membership.quorum
@@ -153,15 +153,15 @@ extension Bootstrap {
             isEnough
             ? "waiting for cluster \(name) to elect a leader"
             : "waiting for \(BootstrapMessages.ids(missing)); if their data is lost, run weed raft reset here"
-        return [StandingLine(subject: "pledged", text: text)]
+        return [RepeatedLogLine(subject: "pledged", text: text)]
     }
 
-    private var joiningLines: [StandingLine] {
+    private var joiningLines: [RepeatedLogLine] {
         let via = responding.first { $0.hello.phase == .member && $0.hello.identity == identity }
         if let via {
             let pendingReason = joining.pendingReason.map { ": \($0)" } ?? ""
             let text = "joining cluster \(name) at \(via.contact.address)\(pendingReason)"
-            return [StandingLine(subject: "joining", text: text)]
+            return [RepeatedLogLine(subject: "joining", text: text)]
         }
         let places = contacts.filter { !$0.isSelf && $0.hello == nil }.map {
             "\($0.address) (\($0.failure ?? "no response yet"))"
@@ -170,6 +170,6 @@ extension Bootstrap {
             places.isEmpty ? "an address (set -peers)" : places.joined(separator: ", ")
         let text =
             "waiting for \(whom) of cluster \(name); if their data is lost, run weed raft reset here"
-        return [StandingLine(subject: "joining", text: text)]
+        return [RepeatedLogLine(subject: "joining", text: text)]
     }
 }

@@ -5,8 +5,8 @@ extension Bootstrap {
     }
 
     /// Returns the status messages of a member.
-    func memberLines(_ now: Milliseconds) -> [StandingLine] {
-        var lines: [StandingLine] = []
+    func memberLines(_ now: Milliseconds) -> [RepeatedLogLine] {
+        var lines: [RepeatedLogLine] = []
         if let line = noQuorumLine { lines.append(line) }
         lines += sharedAddressLines + oneWayLines
         for (contact, hello) in respondingListed
@@ -15,25 +15,25 @@ extension Bootstrap {
             && now >= contact.heardAt + settings.lineDelay
         {
             lines.append(
-                StandingLine(
+                RepeatedLogLine(
                     subject: "no member \(contact.address)",
                     text: "\(contact.address) is not a member; use weed raft add"))
         }
         if let stranger, now < stranger.until, membership.members == [membership[me]], !hasAllocated
         {
             lines.append(
-                StandingLine(
+                RepeatedLogLine(
                     subject: "stranger", text: BootstrapMessages.rejectedHost(stranger.host), severity: .error))
         }
         if let pendingReason = announcing.pendingReason {
             let text = "this master is now at \(advertise), not yet recorded: \(pendingReason)"
-            lines.append(StandingLine(subject: "address", text: text))
+            lines.append(RepeatedLogLine(subject: "address", text: text))
         }
         return lines
     }
 
     /// The message that says how many voters are reachable while there is no leader.
-    private var noQuorumLine: StandingLine? {
+    private var noQuorumLine: RepeatedLogLine? {
         guard status?.leader == nil else { return nil }
         let voters = membership.voters
         let missing = voters.filter { $0 != me && !isReachable($0) }
@@ -41,7 +41,7 @@ extension Bootstrap {
         guard reachable < membership.quorum else {
             guard voters.count > 1 else { return nil }
             let text = "no leader yet: \(reachable)/\(voters.count) reachable"
-            return StandingLine(subject: "quorum", text: text)
+            return RepeatedLogLine(subject: "quorum", text: text)
         }
         let reasons = missing.map { node in
             let address = addresses(of: node).first ?? membership[node]?.address ?? ""
@@ -57,20 +57,20 @@ extension Bootstrap {
             "no quorum: \(reachable)/\(voters.count) reachable "
             + "(\(reasons.joined(separator: ", "))). Start them, and check DNS, network and firewalls"
             + (isLookup ? "" : BootstrapMessages.lastResort)
-        return StandingLine(subject: "quorum", text: text)
+        return RepeatedLogLine(subject: "quorum", text: text)
     }
 
     /// The errors about unreachable members whose recorded address leads to this node.
-    private var sharedAddressLines: [StandingLine] {
+    private var sharedAddressLines: [RepeatedLogLine] {
         membership.members.filter { $0.id != me && isOwn($0.address) && !isReachable($0.id) }.map {
-            StandingLine(
+            RepeatedLogLine(
                 subject: "shared \($0.id)", text: BootstrapMessages.recordedAsMe($0.id, $0.address),
                 severity: .error)
         }
     }
 
     /// The warnings about running members that are reachable in only one direction.
-    private var oneWayLines: [StandingLine] {
+    private var oneWayLines: [RepeatedLogLine] {
         membership.members.compactMap { member in
             guard member.id != me, isReachable(member.id) else { return nil }
             let text: String
@@ -85,7 +85,7 @@ extension Bootstrap {
             } else {
                 return nil
             }
-            return StandingLine(
+            return RepeatedLogLine(
                 subject: "one way \(member.id)", text: text,
                 interval: 12 * settings.lineInterval, issue: .unreachableAddress,
                 hiddenFor: 2 * settings.lineInterval)

@@ -56,7 +56,7 @@ public struct Bootstrap: Sendable {
     static let strangerMemory: Milliseconds = 10_000
     /// Another master that responded at the address this one advertises.
     var addressConflict: (node: NodeID, until: Milliseconds)?
-    var lines = StandingLines()
+    var lines = RepeatedLogLines()
     var lastVoters: [NodeID] = []
     var votersSince: Milliseconds = 0
     var actions: [Action] = []

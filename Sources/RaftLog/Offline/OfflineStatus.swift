@@ -19,7 +19,7 @@ public struct OfflineStatus: Sendable {
     /// The contents of a fully verified log.
     public struct Contents: Sendable {
         /// The node's phase, cluster and epoch.
-        public let standing: Standing
+        public let nodeState: StoredNodeState
         /// The term, vote and commit index.
         public let hardState: HardState
         /// The index of the first entry, or of the next one if the log is empty.
@@ -48,7 +48,7 @@ public struct OfflineStatus: Sendable {
 extension OfflineStatus.Contents {
     init(_ log: RaftLog) throws(RaftLogError) {
         image = try log.load()
-        standing = log.standing
+        nodeState = log.nodeState
         hardState = image.hardState
         firstIndex = try log.firstIndex
         (lastIndex, lastTerm) = try log.last

@@ -93,7 +93,7 @@ extension RaftOffline {
         let log = try RaftLog(directory: directory)
         defer { log.close() }
         // A blank log is accepted, since an interrupted attempt leaves one behind.
-        guard log.standing.phase == .blank else {
+        guard log.nodeState.phase == .blank else {
             throw .refused(
                 path: directory,
                 reason:
@@ -134,10 +134,10 @@ extension RaftOffline {
         func refused(_ reason: String) -> RaftLogError {
             .refused(path: log.directory, reason: reason)
         }
-        let standing = log.standing
-        guard standing.phase == .member, let identity = standing.identity else {
+        let nodeState = log.nodeState
+        guard nodeState.phase == .member, let identity = nodeState.identity else {
             throw refused(
-                "this node is \(standing.phase), only a member has a log to recover; run weed raft "
+                "this node is \(nodeState.phase), only a member has a log to recover; run weed raft "
                     + "reset to make it a new node")
         }
         guard keep.contains(log.nodeID) else {
@@ -193,7 +193,7 @@ extension Contents {
                     payload: payload), after: &link, txn, &refuse)
         }
         try putHardState(hardState, txn)
-        try putStanding(Standing(phase: .member, identity: genesis.identity), txn)
+        try putNodeState(StoredNodeState(phase: .member, identity: genesis.identity), txn)
     }
 
     /// Empties the log, so that the new leader can replicate its own.
@@ -207,6 +207,6 @@ extension Contents {
         try putVersion(Schema.version, txn)
         try putStart(Schema.Start(), txn)
         try putHardState(HardState(), txn)
-        try putStanding(Standing(phase: .joining, identity: identity), txn)
+        try putNodeState(StoredNodeState(phase: .joining, identity: identity), txn)
     }
 }

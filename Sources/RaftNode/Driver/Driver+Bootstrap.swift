@@ -123,7 +123,7 @@ extension Driver {
                 }
             isStateNew = true
             core = try RaftCore(
-                id: node, image: image, epoch: storage.log.standing.identity?.epoch ?? 0,
+                id: node, image: image, epoch: storage.log.nodeState.identity?.epoch ?? 0,
                 settings: settings,
                 seed: UInt64.random(in: 0 ... .max), now: now)
             propagatedStatus = nil

@@ -33,19 +33,19 @@ extension Driver {
     }
 
     private func stored(_ log: RaftLog, _ image: LogImage) throws -> StoredBootstrapState {
-        let standing = log.standing
-        var stored = StoredBootstrapState(node: node, phase: standing.phase, identity: standing.identity)
+        let nodeState = log.nodeState
+        var stored = StoredBootstrapState(node: node, phase: nodeState.phase, identity: nodeState.identity)
         stored.genesis = try log.genesis
         stored.membership = image.membership
         for hint in try log.hints() {
             stored.hints.append(.init(node: hint.node, address: hint.address))
         }
-        if standing.phase == .joining {
+        if nodeState.phase == .joining {
             for hint in stored.hints where !stored.joiningVia.contains(hint.address) {
                 stored.joiningVia.append(hint.address)
             }
         }
-        stored.removedAt = standing.removedAt ?? 0
+        stored.removedAt = nodeState.removedAt ?? 0
         stored.hasAllocated = image.hasCommands
         if let snapshot = image.snapshot, !stored.hasAllocated {
             let state = try State(decoding: snapshot.state, pages: snapshot.pages)

@@ -156,7 +156,7 @@ extension RaftCommand {
         /// A leader with a newer epoch is ignored: it was recovered first, and this master is to
         /// join it.
         private func requireClusterDown(_ log: OfflineStatus.Contents?) throws {
-            guard let log, let identity = log.standing.identity else { return }
+            guard let log, let identity = log.nodeState.identity else { return }
             let addresses =
                 log.membership.members.map(\.address) + log.hints.map(\.address)
             let living = try MasterStatus.first(of: addresses) {

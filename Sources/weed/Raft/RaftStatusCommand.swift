@@ -58,10 +58,10 @@ extension RaftCommand {
 enum RaftStatusText {
     static func lines(_ log: OfflineStatus.Contents) -> [String] {
         let vote = log.hardState.vote
-        let removal = log.standing.removedAt.map { " at entry \($0)" } ?? ""
+        let removal = log.nodeState.removedAt.map { " at entry \($0)" } ?? ""
         var lines = [
-            "  epoch     \(log.standing.identity?.epoch ?? 0)",
-            "  phase     \(log.standing.phase)\(removal)",
+            "  epoch     \(log.nodeState.identity?.epoch ?? 0)",
+            "  phase     \(log.nodeState.phase)\(removal)",
             "  term      \(log.hardState.term), voted for \(vote == 0 ? "none" : Hexadecimal.text(vote))",
             "  last      entry \(log.lastIndex) of term \(log.lastTerm)",
             "  committed \(log.hardState.commit)",
@@ -89,8 +89,8 @@ enum RaftStatusText {
 
     /// Writes the log's status as fields of a JSON object.
     static func write(_ log: OfflineStatus.Contents, to json: inout JSONWriter) {
-        json.field("epoch", log.standing.identity?.epoch ?? 0)
-        json.field("phase", "\(log.standing.phase)")
+        json.field("epoch", log.nodeState.identity?.epoch ?? 0)
+        json.field("phase", "\(log.nodeState.phase)")
         json.field("term", log.hardState.term)
         if log.hardState.vote != 0 { json.field("votedFor", Hexadecimal.text(log.hardState.vote)) }
         json.field("firstEntry", log.firstIndex)

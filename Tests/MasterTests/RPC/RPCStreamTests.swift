@@ -87,7 +87,7 @@ import WireMessages
                 cluster.alter(isAnnounced: true) { _ in }
                 return response.catalogAuthority == 0
             }
-            #expect(authorities.withLock { $0 } == [0, core.consensus.standing.authority])
+            #expect(authorities.withLock { $0 } == [0, core.consensus.raftStatus.authority])
         }
     }
 

@@ -134,7 +134,7 @@ import WireMessages
             }
             #expect(response.volumeSizeLimit == 1 << 20)
             #expect(response.topologyID == "a-topology")
-            #expect(response.catalogAuthority == core.consensus.standing.authority)
+            #expect(response.catalogAuthority == core.consensus.raftStatus.authority)
             #expect(response.masters == ["127.0.0.1:9333.\(address.grpcPort)"])
             #expect(response.leader == response.masters.first)
             try await settled(core) { $0.servers.isEmpty }

@@ -181,7 +181,7 @@ extension MastersWorld: MeetingPlace {
         switch action {
         case .persistPledge(let genesis): write(.pledge(genesis), node)
         case .persistJoining(let identity, let via): write(.joining(identity, via: via), node)
-        case .persistMember: coverage.joins += master.store.standing.genesis == nil ? 1 : 0
+        case .persistMember: coverage.joins += master.store.nodeState.genesis == nil ? 1 : 0
         case .persistRemoved(let index): write(.removed(at: index), node)
         case .persistHints(let hints): master.store.remember(hints)
         case .startCore: if master.process == nil { try startCore(node) }
@@ -262,7 +262,7 @@ extension MastersWorld: MeetingPlace {
         masters.indices.allSatisfy { node in
             guard !spared.contains(node), !masters[node].isDead else { return true }
             guard let bootstrap = masters[node].bootstrap else {
-                return [.member, .removed].contains(masters[node].store.standing.phase)
+                return [.member, .removed].contains(masters[node].store.nodeState.phase)
             }
             return bootstrap.isEnded || bootstrap.phase == .member
         }

@@ -10,7 +10,7 @@ extension MastersWorld {
         let node = dice.below(masters.count)
         let master = masters[node]
         guard !master.isDead else { return }
-        if master.backup == nil, master.store.standing.phase == .member {
+        if master.backup == nil, master.store.nodeState.phase == .member {
             master.backup = master.store
             try master.backup?.crash(keepsInFlight: false, nil)
         }
@@ -61,7 +61,7 @@ extension MastersWorld {
         lost = [old.id]
         // whoever began the cluster alone must not do so again
         let isBeginner = old.peers.addresses.allSatisfy { $0 == old.address }
-        let isNews = isBeginner && old.store.standing.phase != .blank
+        let isNews = isBeginner && old.store.nodeState.phase != .blank
         addBlank(at: old.address, peers: isNews ? .list(addresses) : old.peers)
         events.add(
             .restart(node: masters.count - 1, boot: 0),
@@ -76,7 +76,7 @@ extension MastersWorld {
     func tellAll() throws {
         guard history.lastCommitted > 1 else { return }
         for node in masters.indices {
-            let phase = masters[node].bootstrap?.phase ?? masters[node].store.standing.phase
+            let phase = masters[node].bootstrap?.phase ?? masters[node].store.nodeState.phase
             guard phase == .blank || phase == .joining, !masters[node].isDead else { continue }
             masters[node].peers = .list(addresses)
             try crash(node)
@@ -98,7 +98,7 @@ extension MastersWorld {
 
     /// Two members change places while they are down.
     private func swapAddresses(_ a: Int, _ b: Int) throws {
-        guard a != b, [a, b].allSatisfy({ masters[$0].store.standing.phase == .member }),
+        guard a != b, [a, b].allSatisfy({ masters[$0].store.nodeState.phase == .member }),
             !masters[b].isDead
         else { return }
         coverage.addressesSwapped += 1

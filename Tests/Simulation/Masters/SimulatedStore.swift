@@ -15,14 +15,14 @@ struct SimulatedStore {
 
     var durable: LogImage
     /// How far the node has come on its way into a cluster; of whole masters only.
-    var standing: StoredBootstrapState
+    var nodeState: StoredBootstrapState
     private(set) var queue: [Write] = []
     /// Writes of the commit that runs now; what comes later waits for the next.
     private(set) var inFlight = 0
 
     init(_ image: LogImage, of node: NodeID) {
         durable = image
-        standing = StoredBootstrapState(node: node)
+        nodeState = StoredBootstrapState(node: node)
     }
 
     var isIdle: Bool { queue.isEmpty }

@@ -1,5 +1,5 @@
 /// A status message that is logged repeatedly for as long as its condition lasts.
-struct StandingLine: Sendable, Hashable {
+struct RepeatedLogLine: Sendable, Hashable {
     /// The key of the condition; a new text with the same key keeps the timers.
     var subject: String
     var text: String
@@ -14,9 +14,9 @@ struct StandingLine: Sendable, Hashable {
 }
 
 /// The current status messages, and the schedule on which they are logged.
-struct StandingLines: Sendable {
-    private(set) var lines: [StandingLine] = []
-    private var shown: [StandingLine] = []
+struct RepeatedLogLines: Sendable {
+    private(set) var lines: [RepeatedLogLine] = []
+    private var shown: [RepeatedLogLine] = []
 
     /// The lines, as `/cluster/status` shows them.
     var texts: [String] { shown.map(\.text) }
@@ -26,7 +26,7 @@ struct StandingLines: Sendable {
     }
 
     /// Replaces the messages, keeping the timers of conditions that persist.
-    mutating func update(_ current: [StandingLine], _ now: Milliseconds) {
+    mutating func update(_ current: [RepeatedLogLine], _ now: Milliseconds) {
         lines = current.map { line in
             var line = line
             let known = lines.first { $0.subject == line.subject }

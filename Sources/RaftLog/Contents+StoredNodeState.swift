@@ -2,9 +2,9 @@ import Raft
 import LMDB
 
 extension Contents {
-    func standing(
+    func nodeState(
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
-    ) throws(LMDBError) -> Standing {
+    ) throws(LMDBError) -> StoredNodeState {
         let fields = try required(.phase, count: 9...9, txn, &refuse)
         guard let phase = Phase(rawValue: fields[0]) else {
             throw refuse(damage("meta record phase", "1 to 5", "\(fields[0])"))
@@ -16,7 +16,7 @@ extension Contents {
                     "meta record cluster_id", phase == .blank ? "none" : "one",
                     identity == nil ? "none" : "one"))
         }
-        return Standing(
+        return StoredNodeState(
             phase: phase, identity: identity,
             removedAt: phase == .removed ? fields.number(at: 1) : nil)
     }
@@ -31,11 +31,11 @@ extension Contents {
             epoch: epoch?.number(at: 0) ?? 0)
     }
 
-    func putStanding(
-        _ standing: Standing, _ txn: borrowing WriteTransaction
+    func putNodeState(
+        _ nodeState: StoredNodeState, _ txn: borrowing WriteTransaction
     ) throws(LMDBError) {
-        try put(.phase, Standing.fields(standing.phase, standing.removedAt), txn)
-        guard let identity = standing.identity else { return }
+        try put(.phase, StoredNodeState.fields(nodeState.phase, nodeState.removedAt), txn)
+        guard let identity = nodeState.identity else { return }
         var cluster: [UInt8] = []
         cluster.append(number: identity.cluster.high)
         cluster.append(number: identity.cluster.low)
@@ -50,7 +50,7 @@ extension Contents {
     }
 }
 
-extension Standing {
+extension StoredNodeState {
     fileprivate static func fields(_ phase: Phase, _ removedAt: LogIndex?) -> [UInt8] {
         var fields: [UInt8] = [phase.rawValue]
         fields.append(number: removedAt ?? 0)
@@ -64,16 +64,16 @@ extension Contents {
     func pledge(
         _ genesis: Genesis, of node: NodeID, _ txn: borrowing WriteTransaction,
         _ refuse: inout ErrorCarrier
-    ) throws(LMDBError) -> Standing {
-        let standing = try standing(txn.reading, &refuse)
-        if let identity = standing.identity {
+    ) throws(LMDBError) -> StoredNodeState {
+        let nodeState = try nodeState(txn.reading, &refuse)
+        if let identity = nodeState.identity {
             guard let first = try entry(1, txn.reading, &refuse), first.entry == genesis.entry
             else {
                 throw refuse(
                     "this node is already bootstrapping cluster \(identity.cluster) and cannot also "
                         + "bootstrap \(genesis.identity.cluster)")
             }
-            return standing
+            return nodeState
         }
         guard genesis.membership.isVoter(node) else {
             throw refuse(
@@ -84,49 +84,49 @@ extension Contents {
         var hardState = try hardState(txn.reading, &refuse)
         hardState.term = max(hardState.term, genesis.entry.term)
         try putHardState(hardState, txn)
-        let pledged = Standing(phase: .pledged, identity: genesis.identity)
-        try putStanding(pledged, txn)
+        let pledged = StoredNodeState(phase: .pledged, identity: genesis.identity)
+        try putNodeState(pledged, txn)
         return pledged
     }
 
     /// See ``RaftLog/markJoining(_:)``.
     func join(
         _ identity: ClusterIdentity, _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
-    ) throws(LMDBError) -> Standing {
-        let standing = try standing(txn.reading, &refuse)
-        if let own = standing.identity {
+    ) throws(LMDBError) -> StoredNodeState {
+        let nodeState = try nodeState(txn.reading, &refuse)
+        if let own = nodeState.identity {
             guard own.cluster == identity.cluster else {
                 throw refuse(
                     "this node belongs to cluster \(own.cluster), not to \(identity.cluster)")
             }
-            if let index = standing.removedAt {
+            if let index = nodeState.removedAt {
                 throw refuse("this node was removed from its cluster at entry \(index)")
             }
-            if own.epoch == identity.epoch { return standing }
-            guard standing.phase == .joining, own.epoch < identity.epoch,
+            if own.epoch == identity.epoch { return nodeState }
+            guard nodeState.phase == .joining, own.epoch < identity.epoch,
                 try last(txn.reading, &refuse).index == 0
             else {
                 throw refuse(
                     "this node is in epoch \(own.epoch) of its cluster, not \(identity.epoch)")
             }
         }
-        let joining = Standing(phase: .joining, identity: identity)
-        try putStanding(joining, txn)
+        let joining = StoredNodeState(phase: .joining, identity: identity)
+        try putNodeState(joining, txn)
         return joining
     }
 
     /// See ``RaftLog/markRemoved(at:)``.
     func remove(
         at index: LogIndex, _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
-    ) throws(LMDBError) -> Standing {
-        var standing = try standing(txn.reading, &refuse)
-        guard standing.phase != .blank else {
+    ) throws(LMDBError) -> StoredNodeState {
+        var nodeState = try nodeState(txn.reading, &refuse)
+        guard nodeState.phase != .blank else {
             throw refuse("a node that belongs to no cluster cannot be removed from one")
         }
-        if standing.phase == .removed { return standing }
-        standing.phase = .removed
-        standing.removedAt = index
-        try putStanding(standing, txn)
-        return standing
+        if nodeState.phase == .removed { return nodeState }
+        nodeState.phase = .removed
+        nodeState.removedAt = index
+        try putNodeState(nodeState, txn)
+        return nodeState
     }
 }

@@ -4,7 +4,7 @@ import Raft
 extension SimulatedStore {
     /// What a start finds.
     var stored: StoredBootstrapState {
-        var stored = standing
+        var stored = nodeState
         stored.membership = newestMembership
         stored.hasAllocated =
             durable.snapshot != nil
@@ -31,43 +31,43 @@ extension SimulatedStore {
     mutating func advance(_ write: Write) throws(MastersViolation) {
         switch write {
         case .pledge(let genesis):
-            guard standing.phase == .blank else {
-                throw MastersViolation("node \(standing.node) pledges as \(standing.phase)")
+            guard nodeState.phase == .blank else {
+                throw MastersViolation("node \(nodeState.node) pledges as \(nodeState.phase)")
             }
-            standing.phase = .pledged
-            standing.identity = genesis.identity
-            standing.genesis = genesis
+            nodeState.phase = .pledged
+            nodeState.identity = genesis.identity
+            nodeState.genesis = genesis
         case .joining(let identity, let via):
-            guard standing.phase == .blank || standing.phase == .joining else {
-                throw MastersViolation("node \(standing.node) joins as \(standing.phase)")
+            guard nodeState.phase == .blank || nodeState.phase == .joining else {
+                throw MastersViolation("node \(nodeState.node) joins as \(nodeState.phase)")
             }
-            standing.phase = .joining
-            standing.identity = identity
-            standing.joiningVia = via
+            nodeState.phase = .joining
+            nodeState.identity = identity
+            nodeState.joiningVia = via
         case .removed(let index):
-            standing.phase = .removed
-            standing.removedAt = index
+            nodeState.phase = .removed
+            nodeState.removedAt = index
         case .batch, .snapshot:
-            if isMember { standing.phase = .member }
+            if isMember { nodeState.phase = .member }
         }
     }
 
     /// Whether what is committed makes a pledged or joining node a member.
     private var isMember: Bool {
         let commit = durable.hardState.commit
-        switch standing.phase {
+        switch nodeState.phase {
         case .pledged: return commit > 1
         case .joining:
-            if durable.snapshot?.membership[standing.node] != nil { return true }
+            if durable.snapshot?.membership[nodeState.node] != nil { return true }
             return durable.entries.contains { entry in
                 entry.index <= commit
-                    && SimulatedStore.members(entry)?[standing.node] != nil
+                    && SimulatedStore.members(entry)?[nodeState.node] != nil
             }
         case .blank, .member, .removed: return false
         }
     }
 
-    mutating func remember(_ hints: [AddressHint]) { standing.hints = hints }
+    mutating func remember(_ hints: [AddressHint]) { nodeState.hints = hints }
 
     // MARK: Damage
 
