@@ -73,11 +73,11 @@ extension MasterCommand {
         case .raiseKeyCeiling(let key):
             out.put(5 as UInt8)
             out.put(key)
-        case .setHolders(let id, let marks):
+        case .setLegacyMembers(let id, let marks):
             out.put(6 as UInt8)
             out.put(id)
             out.put(marks)
-        case .forgetHolders: out.put(7 as UInt8)
+        case .clearLegacyMembers: out.put(7 as UInt8)
         case .expectCopy(let id, let marks):
             out.put(8 as UInt8)
             out.put(id)
@@ -114,9 +114,9 @@ extension MasterCommand {
         case 3: self = .raiseMaxVolumeID(try input.integer())
         case 4: self = .reserveKeys(count: try input.integer())
         case 5: self = .raiseKeyCeiling(try input.integer())
-        case 6: self = .setHolders(try input.integer(), try input.holderMarks())
-        case 7: self = .forgetHolders
-        case 8: self = .expectCopy(try input.integer(), try input.holderMarks())
+        case 6: self = .setLegacyMembers(try input.integer(), try input.legacyMembers())
+        case 7: self = .clearLegacyMembers
+        case 8: self = .expectCopy(try input.integer(), try input.legacyMembers())
         case 9: self = .enableCatalog(authority: try input.integer())
         case 10:
             let length = Int(try input.integer(UInt32.self))
@@ -135,7 +135,7 @@ extension MasterState {
     package static let version: UInt8 = 3
     /// Older versions, written whenever the state allows it so that earlier releases can read it.
     private static let versionWithoutCatalog: UInt8 = 2
-    private static let versionWithoutHolders: UInt8 = 1
+    private static let versionWithoutLegacyMembers: UInt8 = 1
 
     /// The bytes of a snapshot, apart from ``pages``.
     package var encoded: [UInt8] {
@@ -143,10 +143,10 @@ extension MasterState {
         let version =
             if catalog.isEnabled {
                 MasterState.version
-            } else if holders != VolumeHolders() {
+            } else if legacyMembership != LegacyMembership() {
                 MasterState.versionWithoutCatalog
             } else {
-                MasterState.versionWithoutHolders
+                MasterState.versionWithoutLegacyMembers
             }
         out.put(version)
         out.put(predecessor ?? "")
@@ -159,9 +159,9 @@ extension MasterState {
             out.put(allocation.first)
             out.put(allocation.count)
         }
-        guard version > MasterState.versionWithoutHolders else { return out.bytes }
-        out.put(holders.members)
-        out.put(holders.expected)
+        guard version > MasterState.versionWithoutLegacyMembers else { return out.bytes }
+        out.put(legacyMembership.members)
+        out.put(legacyMembership.expected)
         guard version > MasterState.versionWithoutCatalog else { return out.bytes }
         out.put(catalog.authority)
         return out.bytes
@@ -175,7 +175,7 @@ extension MasterState {
     {
         var input = ByteReader(bytes, faults: MasterFaults())
         let version = try input.integer(UInt8.self)
-        guard (MasterState.versionWithoutHolders...MasterState.version).contains(version) else {
+        guard (MasterState.versionWithoutLegacyMembers...MasterState.version).contains(version) else {
             throw .version(found: version, expected: MasterState.version)
         }
         let predecessor = try input.text()
@@ -191,22 +191,22 @@ extension MasterState {
                 Allocation(
                     request: RequestID(high: high, low: low), first: first, count: count))
         }
-        let holders =
-            version > MasterState.versionWithoutHolders
-            ? try input.volumeHolders() : VolumeHolders()
+        let legacyMembership =
+            version > MasterState.versionWithoutLegacyMembers
+            ? try input.legacyMembership() : LegacyMembership()
         var catalog = Catalog()
         if version > MasterState.versionWithoutCatalog {
             let authority = try input.integer(UInt64.self)
             guard authority != 0 else { throw .contradictory }
             catalog = try Catalog(authority: authority, pages: pages)
-        } else if version == MasterState.versionWithoutCatalog, holders == VolumeHolders() {
+        } else if version == MasterState.versionWithoutCatalog, legacyMembership == LegacyMembership() {
             throw .contradictory
         }
         try input.end()
         guard catalog.isEnabled || pages.isEmpty,
             let state = MasterState(
                 predecessor: predecessor.isEmpty ? nil : predecessor, maxVolumeID: maxVolumeID,
-                keyCeiling: keyCeiling, allocations: allocations, holders: holders, catalog: catalog
+                keyCeiling: keyCeiling, allocations: allocations, legacyMembership: legacyMembership, catalog: catalog
             )
         else { throw .contradictory }
         self = state
@@ -214,7 +214,7 @@ extension MasterState {
 }
 
 extension ByteWriter {
-    fileprivate mutating func put(_ volumes: [VolumeID: [PlaceID]]) {
+    fileprivate mutating func put(_ volumes: [VolumeID: [DirectoryID]]) {
         put(UInt32(volumes.count))
         for (id, marks) in volumes.sorted(by: { $0.key < $1.key }) {
             put(id)
@@ -222,41 +222,41 @@ extension ByteWriter {
         }
     }
 
-    fileprivate mutating func put(_ marks: [PlaceID]) {
+    fileprivate mutating func put(_ marks: [DirectoryID]) {
         put(UInt32(marks.count))
         for mark in marks { put(mark.bits) }
     }
 }
 
 extension ByteReader where Faults == MasterFaults {
-    fileprivate mutating func holderMarks() throws(MasterCodingError) -> [PlaceID] {
-        var marks: [PlaceID] = []
-        for _ in 0..<(try integer(UInt32.self)) { marks.append(PlaceID(bits: try integer())) }
+    fileprivate mutating func legacyMembers() throws(MasterCodingError) -> [DirectoryID] {
+        var marks: [DirectoryID] = []
+        for _ in 0..<(try integer(UInt32.self)) { marks.append(DirectoryID(bits: try integer())) }
         return marks
     }
 
-    /// Decodes ``VolumeHolders``, accepting only the canonical form that ``MasterState/encoded``
+    /// Decodes ``LegacyMembership``, accepting only the canonical form that ``MasterState/encoded``
     /// writes.
-    fileprivate mutating func volumeHolders() throws(MasterCodingError) -> VolumeHolders {
-        var holders = VolumeHolders()
+    fileprivate mutating func legacyMembership() throws(MasterCodingError) -> LegacyMembership {
+        var legacyMembership = LegacyMembership()
         let marks = try volumeMarks()
-        for (id, marks) in marks { holders.set(marks, of: id) }
+        for (id, marks) in marks { legacyMembership.set(marks, of: id) }
         let expected = try volumeMarks()
-        for (id, marks) in expected { holders.expect(marks, of: id) }
-        guard holders.members.count == marks.count,
-            holders.expected.count == expected.count,
-            marks.allSatisfy({ holders.members[$0.0] == $0.1 }),
-            expected.allSatisfy({ holders.expected[$0.0] == $0.1 })
+        for (id, marks) in expected { legacyMembership.expect(marks, of: id) }
+        guard legacyMembership.members.count == marks.count,
+            legacyMembership.expected.count == expected.count,
+            marks.allSatisfy({ legacyMembership.members[$0.0] == $0.1 }),
+            expected.allSatisfy({ legacyMembership.expected[$0.0] == $0.1 })
         else { throw .contradictory }
-        return holders
+        return legacyMembership
     }
 
-    private mutating func volumeMarks() throws(MasterCodingError) -> [(VolumeID, [PlaceID])] {
-        var volumes: [(VolumeID, [PlaceID])] = []
+    private mutating func volumeMarks() throws(MasterCodingError) -> [(VolumeID, [DirectoryID])] {
+        var volumes: [(VolumeID, [DirectoryID])] = []
         for _ in 0..<(try integer(UInt32.self)) {
             let id = try integer(VolumeID.self)
             guard volumes.last.map({ $0.0 < id }) ?? true else { throw .contradictory }
-            volumes.append((id, try holderMarks()))
+            volumes.append((id, try legacyMembers()))
         }
         return volumes
     }

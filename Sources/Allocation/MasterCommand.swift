@@ -32,11 +32,11 @@ package enum MasterCommand: Sendable, Hashable {
     /// Restricts a volume's valid replicas to these directories.
     ///
     /// An empty list lifts the restriction.
-    case setHolders(VolumeID, [PlaceID])
-    /// Clears all of ``VolumeHolders``.
-    case forgetHolders
+    case setLegacyMembers(VolumeID, [DirectoryID])
+    /// Clears all of ``LegacyMembership``.
+    case clearLegacyMembers
     /// Records that a replica is being copied to these directories and is not valid yet.
-    case expectCopy(VolumeID, [PlaceID])
+    case expectCopy(VolumeID, [DirectoryID])
     /// Turns the catalog on, or takes it over after a recovery; see ``Catalog/enable(authority:)``.
     ///
     /// A master of release 0.1 cannot apply this command, and exits.
@@ -61,8 +61,8 @@ package enum MasterResult: Sendable, Hashable {
     case keys(Range<NeedleKey>)
     /// The lowest key that has not been reserved.
     case keyCeiling(NeedleKey)
-    /// The change to ``VolumeHolders`` was applied.
-    case holdersSet
+    /// The change to ``LegacyMembership`` was applied.
+    case legacyMembersSet
     /// The catalog is on, with the proposed authority.
     case catalogEnabled
     /// The outcome of each change, in order.

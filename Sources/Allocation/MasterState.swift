@@ -43,7 +43,7 @@ package struct MasterState: Sendable, Hashable {
     /// The last allocations, oldest first.
     package private(set) var allocations: [Allocation] = []
     /// The active drains, and the record of valid replicas that predates the catalog.
-    package private(set) var holders = VolumeHolders()
+    package private(set) var legacyMembership = LegacyMembership()
     /// Every volume with its replicas; empty until it is turned on.
     package private(set) var catalog = Catalog()
 
@@ -52,7 +52,7 @@ package struct MasterState: Sendable, Hashable {
     /// Creates a state from decoded fields, or returns `nil` if they are inconsistent.
     package init?(
         predecessor: String?, maxVolumeID: VolumeID, keyCeiling: NeedleKey,
-        allocations: [Allocation], holders: VolumeHolders = VolumeHolders(),
+        allocations: [Allocation], legacyMembership: LegacyMembership = LegacyMembership(),
         catalog: Catalog = Catalog()
     ) {
         guard maxVolumeID < .max, keyCeiling > 0,
@@ -67,7 +67,7 @@ package struct MasterState: Sendable, Hashable {
         self.maxVolumeID = maxVolumeID
         self.keyCeiling = keyCeiling
         self.allocations = allocations
-        self.holders = holders
+        self.legacyMembership = legacyMembership
         self.catalog = catalog
     }
 
@@ -81,8 +81,8 @@ package struct MasterState: Sendable, Hashable {
         case .raiseMaxVolumeID(let id): raiseMaxVolumeID(id)
         case .reserveKeys(let count): reserveKeys(count)
         case .raiseKeyCeiling(let key): raiseKeyCeiling(key)
-        case .setHolders(let id, let marks): setHolders(id, marks)
-        case .forgetHolders: forgetHolders()
+        case .setLegacyMembers(let id, let marks): setLegacyMembers(id, marks)
+        case .clearLegacyMembers: clearLegacyMembers()
         case .expectCopy(let id, let marks): expectCopy(id, marks)
         case .enableCatalog(let authority): enableCatalog(authority)
         case .changeCatalog(let changes): changeCatalog(changes)
@@ -150,18 +150,18 @@ package struct MasterState: Sendable, Hashable {
         return .keyCeiling(keyCeiling)
     }
 
-    private mutating func setHolders(_ id: VolumeID, _ marks: [PlaceID]) -> MasterResult {
-        holders.set(marks, of: id)
-        return .holdersSet
+    private mutating func setLegacyMembers(_ id: VolumeID, _ marks: [DirectoryID]) -> MasterResult {
+        legacyMembership.set(marks, of: id)
+        return .legacyMembersSet
     }
 
-    private mutating func expectCopy(_ id: VolumeID, _ marks: [PlaceID]) -> MasterResult {
-        holders.expect(marks, of: id)
-        return .holdersSet
+    private mutating func expectCopy(_ id: VolumeID, _ marks: [DirectoryID]) -> MasterResult {
+        legacyMembership.expect(marks, of: id)
+        return .legacyMembersSet
     }
 
-    private mutating func forgetHolders() -> MasterResult {
-        holders = VolumeHolders()
-        return .holdersSet
+    private mutating func clearLegacyMembers() -> MasterResult {
+        legacyMembership = LegacyMembership()
+        return .legacyMembersSet
     }
 }

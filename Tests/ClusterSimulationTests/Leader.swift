@@ -11,7 +11,7 @@ struct Report: Equatable {
         var info: VolumeInfo
         var status: ReplicaStatus
         var isHeld: Bool
-        var directory: PlaceID
+        var directory: DirectoryID
     }
 
     var replicas: [VolumeID: Entry] = [:]
@@ -80,7 +80,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     let term: Int
     var scheduler: Scheduler
     var catalog: Catalog
-    var legacyMembership: VolumeHolders
+    var legacyMembership: LegacyMembership
     var lockHolder: String?
     private(set) var hasEnded = false
     /// By address.
@@ -98,7 +98,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         node = Network.firstMaster + term % 3
         began = world.now
         scheduler = Scheduler(world.settings)
-        (catalog, legacyMembership) = (world.register.catalog, world.register.holders)
+        (catalog, legacyMembership) = (world.register.catalog, world.register.legacyMembership)
         task = world.timeline.spawn { await Executor(self).run() }
         tick()
     }
@@ -199,7 +199,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
 
     func server(_ key: ServerKey) -> ConnectedServer? { connection(key)?.facts }
 
-    func server(holding directory: PlaceID) -> ConnectedServer? {
+    func server(holding directory: DirectoryID) -> ConnectedServer? {
         connections.first { $0.facts.directories.contains { $0.id == directory } }?.facts
     }
 

@@ -17,10 +17,10 @@ final class Machine: @unchecked Sendable {
     struct Directory {
         let path: String
         let name: String
-        let id: PlaceID
+        let id: DirectoryID
 
         init(path: String, name: String) {
-            (self.path, self.name, id) = (path, name, PlaceID(name))
+            (self.path, self.name, id) = (path, name, DirectoryID(name))
         }
     }
 
@@ -76,7 +76,7 @@ final class Machine: @unchecked Sendable {
     }
 
     /// The first directory, which stands for both in the oracle: see ``World/folded(_:)``.
-    var directory: PlaceID { directories[0].id }
+    var directory: DirectoryID { directories[0].id }
     var hasWrongKey: Bool { world.now < wrongKey.until }
     var wallClock: UInt64 { UInt64(World.origin + world.now + clockOffset) * 1000 }
 

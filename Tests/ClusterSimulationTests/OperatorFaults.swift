@@ -100,7 +100,7 @@ struct OperatorFaults {
         else { return }
         volume.write(NeedleKey(file.key + 1), cookie: Oracle.cookie, file.content) { _ in }
         try? volume.updateReplicaFile { file in
-            file = ReplicaFile(directory: PlaceID("another cluster's").bits, wasActive: true)
+            file = ReplicaFile(directory: DirectoryID("another cluster's").bits, wasActive: true)
             file?.epoch = world.generator.next()
             return true
         }

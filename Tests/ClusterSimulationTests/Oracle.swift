@@ -103,7 +103,7 @@ final class History {
     /// It is outside the protocol's guarantees: in compatibility mode, or after more faults than it tolerates.
     var isUnprotected = true
     /// Replicas that may lack acknowledged changes by a fault, until they are reconciled.
-    var rolledBack: Set<PlaceID> = []
+    var rolledBack: Set<DirectoryID> = []
     var lastRollback: Ticks = -1
     /// Whether the key in the header of some record was damaged.
     var hasGarbledKey = false

@@ -133,11 +133,11 @@ extension World {
         machine.has(id) && (isDrained(machine) || isDrained(machine.directory(of: id)))
     }
 
-    private var drains: [PlaceID] { register.holders.members[VolumeHolders.drained] ?? [] }
+    private var drains: [DirectoryID] { register.legacyMembership.members[LegacyMembership.drained] ?? [] }
 
-    func setDrains(_ marks: [PlaceID]) {
-        propose(.setHolders(VolumeHolders.drained, marks.sorted()))
-        leader?.legacyMembership = register.holders
+    func setDrains(_ marks: [DirectoryID]) {
+        propose(.setLegacyMembers(LegacyMembership.drained, marks.sorted()))
+        leader?.legacyMembership = register.legacyMembership
         leader?.notifyStateChanged()
     }
 
@@ -176,7 +176,7 @@ extension Server {
 }
 
 extension Machine {
-    fileprivate var drainMarks: [PlaceID] {
+    fileprivate var drainMarks: [DirectoryID] {
         DrainMark.server(id: directories[0].name, directories: directories.map(\.name))
     }
 }

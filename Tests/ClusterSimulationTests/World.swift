@@ -92,7 +92,7 @@ final class World: @unchecked Sendable {
 
     func machine(at url: String) -> Machine { machines[Int(url.utf8.dropFirst().first ?? 48) - 48] }
 
-    func machine(with directory: PlaceID) -> Machine? {
+    func machine(with directory: DirectoryID) -> Machine? {
         machines.first { $0.directories.contains { $0.id == directory } }
     }
 

@@ -13,7 +13,7 @@ import Testing
 
     private static func row(_ id: VolumeID, _ directories: [String]) -> VolumeRow {
         var row = VolumeRow(VolumeInfo(id: id), stage: .established, mode: .epochs)
-        row.replicas = directories.map { CatalogReplica(PlaceID($0), .member) }
+        row.replicas = directories.map { CatalogReplica(DirectoryID($0), .member) }
         return row
     }
 
@@ -29,7 +29,7 @@ import Testing
         (row.isResizing, row.hasDiverged) = (random.next() % 2 == 0, random.next() % 2 == 0)
         row.replicas = (0..<random.next() % 5).map { _ in
             CatalogReplica(
-                PlaceID(bits: random.next()), CatalogReplica.Role.allCases[Int(random.next() % 5)])
+                DirectoryID(bits: random.next()), CatalogReplica.Role.allCases[Int(random.next() % 5)])
         }
         return row
     }
@@ -39,7 +39,7 @@ import Testing
         var state = MasterState()
         _ = state.apply(.enableCatalog(authority: 7))
         var rows: [VolumeID: VolumeRow] = [:]
-        var directories: [PlaceID: DirectoryRow] = [:]
+        var directories: [DirectoryID: DirectoryRow] = [:]
         for step in 0..<3000 {
             let id = [0, 230, VolumeID.max - 59][step % 3] + VolumeID(random.next() % 60)
             let revision = (rows[id]?.revision ?? 0) + (random.next() % 8 == 0 ? 1 : 0)
@@ -57,7 +57,7 @@ import Testing
                 )
                 (change, directories[row.id]) = (.putDirectory(row), row)
             case 2:
-                (change, directories[PlaceID("d\(id)")]) = (.dropDirectory(PlaceID("d\(id)")), nil)
+                (change, directories[DirectoryID("d\(id)")]) = (.dropDirectory(DirectoryID("d\(id)")), nil)
             default:
                 var row = Self.randomRow(id, &random)
                 row.revision = revision
@@ -92,13 +92,13 @@ import Testing
         #expect(state.apply(.changeCatalog([.put(Self.row(1, ["a"]))])) == .refused(.catalogOff))
         #expect(state.apply(.enableCatalog(authority: 0)) == .refused(.catalogOff))
         #expect(state == MasterState() && state.encoded.first == 1 && state.pages.isEmpty)
-        _ = state.apply(.setHolders(1, [PlaceID("a")]))
+        _ = state.apply(.setLegacyMembers(1, [DirectoryID("a")]))
         #expect(state.encoded.first == 2)
     }
 
     @Test func aNewAuthorityVoidsWhatMayBeOutOfDate() throws {
         var (kept, deleted) = (Self.row(1, ["a", "b"]), Self.row(999, ["a"]))
-        kept[PlaceID("c")] = .redundant
+        kept[DirectoryID("c")] = .redundant
         deleted.stage = .deleted
         var state = MasterState()
         _ = state.apply(.enableCatalog(authority: 7))
@@ -170,7 +170,7 @@ import Testing
         (expected.replication, expected.ttl) = (try .init(parsing: "010"), try .init(parsing: "3d"))
         (expected.revision, expected.epoch, expected.memberEpoch) = (1, 500, 499)
         expected.isResizing = true
-        (expected[PlaceID("c")], expected[PlaceID("d")]) = (.joining, .retired)
+        (expected[DirectoryID("c")], expected[DirectoryID("d")]) = (.joining, .retired)
         #expect(catalog[70_000] == expected)
         var directory = DirectoryRow(name: "a", serverID: "s", url: "10.0.0.5:8080")
         (directory.path, directory.dataCenter, directory.rack) = ("/data", "dc1", "rack1")
@@ -181,13 +181,13 @@ import Testing
     @Test func aRecoveryKeepsRowsAndDrains() throws {
         let root = try unpack()
         let before = try stored(root)
-        #expect(before.state.holders.members.count == 2)
+        #expect(before.state.legacyMembership.members.count == 2)
         let members = try #require(try RaftOffline.status(root.file("raft")).log).membership
         _ = try RaftOffline.recover(
             root.file("raft"), keep: members.voters,
             commands: RescueMargins.recovery + before.drainCommands)
         let after = try stored(root).state
         #expect(after.catalog == before.state.catalog)
-        #expect(after.holders.members == [VolumeHolders.drained: [PlaceID("server s")]])
+        #expect(after.legacyMembership.members == [LegacyMembership.drained: [DirectoryID("server s")]])
     }
 }

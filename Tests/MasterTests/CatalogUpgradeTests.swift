@@ -42,13 +42,13 @@ import Testing
 
     @Test func theReplicaSetOfAnEarlierReleaseDecidesOnceAndIsCleared() async throws {
         let masters = MemoryCluster()
-        _ = try await MemoryConsensus(masters, 1).propose(.setHolders(3, [PlaceID("id-s1:1")]))
+        _ = try await MemoryConsensus(masters, 1).propose(.setLegacyMembers(3, [DirectoryID("id-s1:1")]))
         let servers = ["s0:1", "s1:1"].map { FakeServer($0) }
         for server in servers { server.add(VolumeInfo(id: 3, fileCount: 1)) }
         let cluster = try await ManagedCluster(servers, masters: masters)
         #expect(cluster.lookup == ["s1:1"])
-        await settled { !masters.state.holders.know(3) }
-        #expect(cluster.lookup == ["s1:1"] && cluster.row?.members == [PlaceID("id-s1:1")])
+        await settled { !masters.state.legacyMembership.know(3) }
+        #expect(cluster.lookup == ["s1:1"] && cluster.row?.members == [DirectoryID("id-s1:1")])
     }
 
     @Test func changesThatComeTogetherShareEntries() async throws {
@@ -97,7 +97,7 @@ import Testing
         await settled { cluster.masters.state.catalog.directories.count == 3 }
         cluster.core.disconnected(cluster.servers[2].id)
         await settled {
-            cluster.masters.state.catalog.directories[PlaceID("id-s2:1")]?.lastSeen != 0
+            cluster.masters.state.catalog.directories[DirectoryID("id-s2:1")]?.lastSeen != 0
         }
         let next = try await makeCore(state: cluster.masters.afterCrash())
         for server in cluster.servers.prefix(2) {

@@ -274,7 +274,7 @@ import WireMessages
 
     @Test func warmUpEndsWhenAwaitedServersReported() {
         let now = ContinuousClock.now
-        var warmUp = WarmUp(seconds: 15, awaited: ["a:1": [], "b:1": [PlaceID("disk")]], now: now)
+        var warmUp = WarmUp(seconds: 15, awaited: ["a:1": [], "b:1": [DirectoryID("disk")]], now: now)
         #expect(warmUp.secondsLeft(now: now + .milliseconds(14_500)) == 1)
         _ = warmUp.reported(ServerIdentity(id: "a", url: "a:1"), now: now)
         #expect(warmUp.secondsLeft(now: now) != nil)

@@ -7,7 +7,7 @@ import Testing
 /// A catalog with volume 1 on the servers `a` and `b`, and a third server `c`.
 private struct FixedMap: ClusterMap {
     var catalog = Catalog()
-    var legacyMembership = VolumeHolders()
+    var legacyMembership = LegacyMembership()
     let acceptedVolumeID: VolumeID = 100
     let volumeSizeLimit: UInt64 = 1 << 20
     var connectedServers: [ConnectedServer] = [0, 1, 2].map { FixedMap.server($0) }
@@ -50,7 +50,7 @@ private struct FixedMap: ClusterMap {
     }
 
     func server(_ key: ServerKey) -> ConnectedServer? { connectedServers.first { $0.key == key } }
-    func server(holding directory: PlaceID) -> ConnectedServer? {
+    func server(holding directory: DirectoryID) -> ConnectedServer? {
         connectedServers.first { $0.directories[0].id == directory }
     }
     func capacity(of server: ServerKey, diskType: String) -> Capacity { Capacity() }
@@ -78,14 +78,14 @@ private struct FixedMap: ClusterMap {
     /// Gives `c` a replica too.
     mutating func add(_ role: CatalogReplica.Role?) throws {
         var replica = open[0]
-        (replica.server, replica.directory) = (FixedMap.server(2), PlaceID("c"))
+        (replica.server, replica.directory) = (FixedMap.server(2), DirectoryID("c"))
         open.append(replica)
-        try edit { $0[PlaceID("c")] = role }
+        try edit { $0[DirectoryID("c")] = role }
     }
 
     mutating func drain(_ name: String) {
         legacyMembership.set(
-            DrainMark.server(id: name, directories: [name]), of: VolumeHolders.drained)
+            DrainMark.server(id: name, directories: [name]), of: LegacyMembership.drained)
     }
 }
 

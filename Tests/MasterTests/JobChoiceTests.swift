@@ -39,6 +39,6 @@ import Testing
         cluster.core.disconnected(cluster.servers[0].id)
         let refusal = await #expect(throws: Obstacle.self) { try await cluster.perform(.forget) }
         #expect(refusal?.description.contains("s1:1") == true)
-        #expect(cluster.row?.members == [PlaceID("id-s0:1")])
+        #expect(cluster.row?.members == [DirectoryID("id-s0:1")])
     }
 }

@@ -68,7 +68,7 @@ struct ManagedCluster: Sendable {
         try await #require(core.executor).perform(request, for: 3)
     }
 
-    func drainMarks(_ server: Int, place: Int = 0) throws -> [PlaceID] {
+    func drainMarks(_ server: Int, place: Int = 0) throws -> [DirectoryID] {
         let topology = core.topology
         return topology.drainPlaces(try #require(topology.servers[try key(server)]))[place].marks
     }
@@ -92,7 +92,7 @@ struct ManagedCluster: Sendable {
         #expect(try await cluster.perform(.move(from: nil, to: nil)).state == .done)
         #expect(cluster.lookup == ["s1:1"] && cluster.reason == nil)
         #expect(cluster.servers.map(\.calls) == [["delete 3"], ["copy 3 from s0:1"]])
-        #expect(cluster.masters.state.catalog[3]?.members == [PlaceID("id-s1:1")])
+        #expect(cluster.masters.state.catalog[3]?.members == [DirectoryID("id-s1:1")])
         cluster.core.topology.checkInvariants()
     }
 
@@ -169,7 +169,7 @@ struct ManagedCluster: Sendable {
             for one in marks { group.addTask { try await cluster.core.setDrained(one, true) } }
         }
         #expect(
-            cluster.masters.state.holders.members[VolumeHolders.drained] == marks.joined().sorted())
+            cluster.masters.state.legacyMembership.members[LegacyMembership.drained] == marks.joined().sorted())
         #expect(cluster.core.topology.drainedDirectories(of: "id-s1:1") == ["id-s1:1"])
     }
 

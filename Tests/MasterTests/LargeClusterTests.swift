@@ -51,7 +51,7 @@ import Testing
             }
         }
         for role in CatalogReplica.Role.allCases where role != .member {
-            #expect(lookUp { $0[PlaceID("id-s1:1")] = role } == ["s0:1"])
+            #expect(lookUp { $0[DirectoryID("id-s1:1")] = role } == ["s0:1"])
         }
         for stage in Allocation.VolumeRow.Stage.allCases where stage != .established {
             #expect(lookUp { $0.stage = stage }.isEmpty)
@@ -72,16 +72,16 @@ import Testing
         copy.add(VolumeInfo(id: 3, replication: try ReplicaPlacement(parsing: "001"), size: 500))
         try await core.report(copy.report, from: copy)
         #expect(found(core) == ["s0:1 s0:1 18080", "s1:1 s1:1 18080"])
-        #expect(core.topology.announcedLocations.holders(of: 3).isEmpty)
+        #expect(core.topology.announcedLocations.locations(of: 3).isEmpty)
         core.change { $0.leader?.warmUp = WarmUp(seconds: 0, now: .now) }
         #expect(found(core) == ["copy:1 copy:1 18080"])
-        #expect(core.topology.announcedLocations.holders(of: 3).map(\.url) == ["copy:1"])
+        #expect(core.topology.announcedLocations.locations(of: 3).map(\.url) == ["copy:1"])
     }
 
     @Test func theWarmUpEndsWhenServersHaveTakenEachOthersAddresses() {
         let now = ContinuousClock.now
         var warmUp = WarmUp(
-            seconds: 15, awaited: ["a:1": [PlaceID("a")], "b:1": [PlaceID("b")]], now: now)
+            seconds: 15, awaited: ["a:1": [DirectoryID("a")], "b:1": [DirectoryID("b")]], now: now)
         _ = warmUp.reported(ServerIdentity(id: "a", url: "b:1", directories: ["a"]), now: now)
         #expect(warmUp.awaitedURLs == ["b:1"])
         _ = warmUp.reported(ServerIdentity(id: "b", url: "c:1", directories: ["b"]), now: now)

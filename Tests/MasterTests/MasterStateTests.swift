@@ -121,12 +121,12 @@ import Testing
         case 3: .reserveKeys(count: .random(in: 0...(1 << 33), using: &random))
         case 4: .raiseKeyCeiling(.random(in: 0...(1 << 40), using: &random))
         case 5, 6:
-            .setHolders(
+            .setLegacyMembers(
                 .random(in: 1...9, using: &random),
                 (0..<Int.random(in: 0...3, using: &random)).map { _ in
-                    PlaceID(bits: .random(in: 0...9, using: &random))
+                    DirectoryID(bits: .random(in: 0...9, using: &random))
                 })
-        case 7: .expectCopy(.random(in: 1...9, using: &random), [PlaceID(bits: 3)])
+        case 7: .expectCopy(.random(in: 1...9, using: &random), [DirectoryID(bits: 3)])
         default: .raiseKeyCeiling(random.next())
         }
     }
@@ -171,8 +171,8 @@ import Testing
             .succeed("6f3c666f-1111-4222-8333-444455556666"), .succeed("é"),
             .allocateVolumeIDs(count: 7, request: RequestID(high: .max, low: 0)),
             .raiseMaxVolumeID(.max), .reserveKeys(count: .max), .raiseKeyCeiling(0),
-            .setHolders(3, [PlaceID("one"), PlaceID("two")]), .setHolders(.max, []),
-            .forgetHolders, .expectCopy(4, [PlaceID("three")]),
+            .setLegacyMembers(3, [DirectoryID("one"), DirectoryID("two")]), .setLegacyMembers(.max, []),
+            .clearLegacyMembers, .expectCopy(4, [DirectoryID("three")]),
         ]
         for command in commands {
             #expect(try MasterCommand(decoding: command.encoded) == command)
@@ -192,7 +192,7 @@ import Testing
         #expect(
             MasterCommand.reserveKeys(count: 258).encoded == [1, 4, 0, 0, 0, 0, 0, 0, 1, 2])
         var holders = MasterState()
-        _ = holders.apply(.setHolders(7, [PlaceID(bits: 258), PlaceID(bits: 1)]))
+        _ = holders.apply(.setLegacyMembers(7, [DirectoryID(bits: 258), DirectoryID(bits: 1)]))
         #expect(
             holders.encoded == [
                 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0,
@@ -201,31 +201,31 @@ import Testing
                 0, 0, 0, 0,
             ])
         // FNV-1a, published test vector
-        #expect(PlaceID("foobar").bits == 0x8594_4171_f739_67e8)
+        #expect(DirectoryID("foobar").bits == 0x8594_4171_f739_67e8)
     }
 
     @Test func holdersAreKnownWhereTheyWereSet() {
-        let (one, two, three) = (PlaceID("1"), PlaceID("2"), PlaceID("3"))
+        let (one, two, three) = (DirectoryID("1"), DirectoryID("2"), DirectoryID("3"))
         var state = MasterState()
-        #expect(state.holders.include(three, of: 5))
-        #expect(state.apply(.setHolders(5, [one, two, one])) == .holdersSet)
-        #expect(state.holders.include(two, of: 5))
-        #expect(!state.holders.include(three, of: 5))
-        #expect(state.holders.include(three, of: 6))
-        _ = state.apply(.setHolders(6, [one]))
-        _ = state.apply(.setHolders(5, []))
-        #expect(state.holders.include(three, of: 5))
+        #expect(state.legacyMembership.include(three, of: 5))
+        #expect(state.apply(.setLegacyMembers(5, [one, two, one])) == .legacyMembersSet)
+        #expect(state.legacyMembership.include(two, of: 5))
+        #expect(!state.legacyMembership.include(three, of: 5))
+        #expect(state.legacyMembership.include(three, of: 6))
+        _ = state.apply(.setLegacyMembers(6, [one]))
+        _ = state.apply(.setLegacyMembers(5, []))
+        #expect(state.legacyMembership.include(three, of: 5))
         // One that is being made does not count before it is said to.
         _ = state.apply(.expectCopy(5, [two]))
-        #expect(!state.holders.include(two, of: 5) && state.holders.include(three, of: 5))
-        _ = state.apply(.setHolders(5, [one, two]))
-        #expect(state.holders.include(two, of: 5) && state.holders.expected.isEmpty)
-        _ = state.apply(.forgetHolders)
-        #expect(state.holders == VolumeHolders())
+        #expect(!state.legacyMembership.include(two, of: 5) && state.legacyMembership.include(three, of: 5))
+        _ = state.apply(.setLegacyMembers(5, [one, two]))
+        #expect(state.legacyMembership.include(two, of: 5) && state.legacyMembership.expected.isEmpty)
+        _ = state.apply(.clearLegacyMembers)
+        #expect(state.legacyMembership == LegacyMembership())
         // The oldest volumes make room.
-        let many = (0..<UInt64(VolumeHolders.limit / 2)).map { PlaceID(bits: $0) }
-        for id: VolumeID in 1...3 { _ = state.apply(.setHolders(id, many)) }
-        #expect(state.holders.members.keys.sorted() == [2, 3])
+        let many = (0..<UInt64(LegacyMembership.limit / 2)).map { DirectoryID(bits: $0) }
+        for id: VolumeID in 1...3 { _ = state.apply(.setLegacyMembers(id, many)) }
+        #expect(state.legacyMembership.members.keys.sorted() == [2, 3])
     }
 
     @Test func damageIsAnError() {

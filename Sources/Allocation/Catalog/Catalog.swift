@@ -8,7 +8,7 @@ package enum CatalogChange: Sendable, Hashable {
     /// Removes a row, if it still has this revision.
     case drop(VolumeID, revision: UInt64)
     case putDirectory(DirectoryRow)
-    case dropDirectory(PlaceID)
+    case dropDirectory(DirectoryID)
 }
 
 /// The result of applying a ``CatalogChange``.
@@ -39,7 +39,7 @@ package struct Catalog: Sendable, Hashable {
     /// A hash of the cluster's id and epoch, which changes with a recovery; 0 while the catalog is
     /// off.
     package private(set) var authority: UInt64 = 0
-    package private(set) var directories: [PlaceID: DirectoryRow] = [:]
+    package private(set) var directories: [DirectoryID: DirectoryRow] = [:]
     package private(set) var volumeCount = 0
     package private(set) var replicaCount = 0
     private var pages = PageTable()
@@ -146,7 +146,7 @@ package struct Catalog: Sendable, Hashable {
 
     /// The authority of a cluster's id and epoch; never 0.
     package static func authority(cluster: String, epoch: UInt64) -> UInt64 {
-        max(1, PlaceID("\(cluster)/\(epoch)").bits)
+        max(1, DirectoryID("\(cluster)/\(epoch)").bits)
     }
 
     /// Stores or removes a row without checking its revision.
@@ -184,7 +184,7 @@ package struct Catalog: Sendable, Hashable {
 
     private static func page(of id: VolumeID) -> UInt64 { UInt64(id) >> volumePageBits }
 
-    private static func page(of id: PlaceID) -> UInt64 { firstDirectoryPage + id.bits % 1024 }
+    private static func page(of id: DirectoryID) -> UInt64 { firstDirectoryPage + id.bits % 1024 }
 
     private static func weight(_ row: VolumeRow) -> Int {
         row.replicas.count { $0.role != .retired }

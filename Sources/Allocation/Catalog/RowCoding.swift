@@ -24,7 +24,7 @@ struct RowWriter {
         bytes.append(contentsOf: text.utf8)
     }
 
-    mutating func put(_ place: PlaceID) {
+    mutating func put(_ place: DirectoryID) {
         var shift: UInt64 = 64
         while shift > 0 {
             shift -= 8
@@ -139,11 +139,11 @@ struct RowReader {
         return String(decoding: bytes[position - count..<position], as: UTF8.self)
     }
 
-    private mutating func place() throws(MasterCodingError) -> PlaceID {
+    private mutating func place() throws(MasterCodingError) -> DirectoryID {
         var bits: UInt64 = 0
         let end = position + 8
         while position < end { bits = try bits << 8 | UInt64(byte()) }
-        return PlaceID(bits: bits)
+        return DirectoryID(bits: bits)
     }
 
     private mutating func volumeID() throws(MasterCodingError) -> VolumeID {

@@ -16,10 +16,10 @@ package struct CatalogReplica: Sendable, Hashable {
         case retired = 4
     }
 
-    package var directory: PlaceID
+    package var directory: DirectoryID
     package var role: Role
 
-    package init(_ directory: PlaceID, _ role: Role) {
+    package init(_ directory: DirectoryID, _ role: Role) {
         self.directory = directory
         self.role = role
     }
@@ -76,15 +76,15 @@ package struct VolumeRow: Sendable, Hashable {
     }
 
     /// The directories of the members.
-    package var members: [PlaceID] { directories(.member) }
+    package var members: [DirectoryID] { directories(.member) }
 
     /// Returns the directories whose replicas have the given role.
-    package func directories(_ role: CatalogReplica.Role) -> [PlaceID] {
+    package func directories(_ role: CatalogReplica.Role) -> [DirectoryID] {
         replicas.compactMap { $0.role == role ? $0.directory : nil }
     }
 
     /// The role of a directory's replica; `nil` if the row does not list it.
-    package subscript(directory: PlaceID) -> CatalogReplica.Role? {
+    package subscript(directory: DirectoryID) -> CatalogReplica.Role? {
         get { replicas.first { $0.directory == directory }?.role }
         set {
             guard self[directory] != newValue else { return }
@@ -102,7 +102,7 @@ package struct VolumeRow: Sendable, Hashable {
 
 /// The catalog's record of a data directory, or of a server without persistent directory ids.
 package struct DirectoryRow: Sendable, Hashable {
-    package var id: PlaceID
+    package var id: DirectoryID
     /// The directory's persistent id as reported by its server.
     ///
     /// `id` is its hash.
@@ -121,7 +121,7 @@ package struct DirectoryRow: Sendable, Hashable {
     package var lastSeen: UInt64 = 0
 
     package init(name: String, serverID: String, url: String) {
-        id = PlaceID(name)
+        id = DirectoryID(name)
         self.name = name
         self.serverID = serverID
         self.url = url

@@ -11,7 +11,7 @@ package struct DrainHealth: Sendable {
     /// The server, or `nil` while the drained server or directory is disconnected.
     package let server: ConnectedServer?
     /// The ``DrainMark`` keys of this drain.
-    package let marks: [PlaceID]
+    package let marks: [DirectoryID]
     /// The volumes that remain to be moved, with their sizes, in id order.
     package private(set) var volumes: [(id: VolumeID, bytes: UInt64)] = []
     /// The reason for each remaining volume that cannot be moved now.
@@ -23,7 +23,7 @@ package struct DrainHealth: Sendable {
     /// Whether a job is still working on a replica here, or the leader is warming up.
     package private(set) var isBusy = false
 
-    private let directories: [PlaceID]
+    private let directories: [DirectoryID]
 
     package var bytes: UInt64 { volumes.reduce(0) { $0 &+ $1.bytes } }
     package var isSafeToRemove: Bool { volumes.isEmpty && problems.isEmpty && !isBusy }
@@ -34,7 +34,7 @@ package struct DrainHealth: Sendable {
     ) -> [DrainHealth] {
         var drains = places(map)
         guard !drains.isEmpty else { return [] }
-        var listed: [PlaceID: [VolumeID]] = [:]
+        var listed: [DirectoryID: [VolumeID]] = [:]
         for directory in drains.flatMap(\.directories) { listed[directory] = [] }
         map.catalog.forEachRow { row in
             for replica in row.replicas { listed[replica.directory]?.append(row.id) }
@@ -89,7 +89,7 @@ package struct DrainHealth: Sendable {
 
     private init(
         url: String, serverID: String, directory: DirectoryRow?, server: ConnectedServer?,
-        marks: [PlaceID], directories: [PlaceID]
+        marks: [DirectoryID], directories: [DirectoryID]
     ) {
         self.url = url
         self.serverID = serverID

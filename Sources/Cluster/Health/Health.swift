@@ -37,7 +37,7 @@ package struct Health: Sendable {
     ) {
         isWarmingUp = conditions.isWarmingUp
         silentServers = map.connectedServers.filter(\.isSilent)
-        var missing: [PlaceID: Int] = [:]
+        var missing: [DirectoryID: Int] = [:]
         for id in map.volumeIDs {
             guard !map.isKnownHealthy(id) else {
                 volumeCount += 1
@@ -100,7 +100,7 @@ package struct AbsentServer: Sendable {
     /// When the directories were last seen, in Unix seconds; 0 until a leader records it.
     package var lastSeen: UInt64 { directories.map(\.lastSeen).max() ?? 0 }
 
-    fileprivate static func all(_ map: some ClusterMap, members: [PlaceID: Int]) -> [AbsentServer] {
+    fileprivate static func all(_ map: some ClusterMap, members: [DirectoryID: Int]) -> [AbsentServer] {
         let running = Set(map.connectedServers.map(\.url))
         return Dictionary(grouping: map.disconnectedDirectories, by: \.url)
             .sorted { $0.key < $1.key }.map { url, rows in

@@ -62,7 +62,7 @@ package struct VolumeHealth: Sendable {
     package func has(_ kind: VolumeIssue.Kind) -> Bool { issues.contains { $0.kind == kind } }
 
     /// The issues of one replica.
-    package func issues(in directory: PlaceID) -> [VolumeIssue] {
+    package func issues(in directory: DirectoryID) -> [VolumeIssue] {
         issues.filter { $0.directory == directory }
     }
 

@@ -86,7 +86,7 @@ package struct VolumeIssue: Sendable, Hashable {
 
     package var kind: Kind
     /// The directory of the affected replica, or `nil` if the issue concerns the whole volume.
-    package var directory: PlaceID?
+    package var directory: DirectoryID?
     /// The number of damaged files, unique files or hints, depending on the kind.
     package var count: UInt64 = 0
 }

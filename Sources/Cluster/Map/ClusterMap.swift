@@ -11,7 +11,7 @@ package typealias ServerKey = Int
 package protocol ClusterMap {
     var catalog: Catalog { get }
     /// The active drains, and the replica sets that an earlier release committed.
-    var legacyMembership: VolumeHolders { get }
+    var legacyMembership: LegacyMembership { get }
     /// Volumes with higher ids are not adopted yet.
     var acceptedVolumeID: VolumeID { get }
     var volumeSizeLimit: UInt64 { get }
@@ -20,7 +20,7 @@ package protocol ClusterMap {
     var connectedServers: [ConnectedServer] { get }
     func server(_ key: ServerKey) -> ConnectedServer?
     /// Returns the connected server that has the directory in service.
-    func server(holding directory: PlaceID) -> ConnectedServer?
+    func server(holding directory: DirectoryID) -> ConnectedServer?
     func capacity(of server: ServerKey, diskType: String) -> Capacity
 
     /// Returns the open replicas of a volume, sorted by address.
@@ -108,7 +108,7 @@ package struct Capacity: Sendable, Hashable {
 /// A replica as its server last reported it.
 package struct ObservedReplica: Sendable {
     package var server: ConnectedServer
-    package var directory: PlaceID
+    package var directory: DirectoryID
     package var info: VolumeInfo
     /// `nil` if its server takes no directives, or the catalog is off.
     package var status: ReplicaStatus?
@@ -120,7 +120,7 @@ package struct ObservedReplica: Sendable {
     package var isMarkedReadOnly = false
 
     package init(
-        server: ConnectedServer, directory: PlaceID, info: VolumeInfo, status: ReplicaStatus?
+        server: ConnectedServer, directory: DirectoryID, info: VolumeInfo, status: ReplicaStatus?
     ) {
         self.server = server
         self.directory = directory
@@ -140,14 +140,14 @@ package struct ObservedReplica: Sendable {
 /// The keys under which drains are stored in the masters' replicated state.
 package enum DrainMark {
     /// Returns the key for the drain of one directory.
-    package static func directory(_ name: String) -> PlaceID { PlaceID("directory \(name)") }
+    package static func directory(_ name: String) -> DirectoryID { DirectoryID("directory \(name)") }
 
     /// Returns the keys for the drain of a whole server.
     ///
     /// The server is drained if any of them is stored. There is a key per directory because a
     /// server's id changes when its first directory is removed.
-    package static func server(id: String, directories: [String]) -> [PlaceID] {
-        [PlaceID("server \(id)")] + directories.map { PlaceID("server of \($0)") }
+    package static func server(id: String, directories: [String]) -> [DirectoryID] {
+        [DirectoryID("server \(id)")] + directories.map { DirectoryID("server of \($0)") }
     }
 }
 
@@ -172,7 +172,7 @@ extension ClusterMap {
     }
 
     /// The ``DrainMark`` keys of all active drains.
-    package var drains: [PlaceID] { legacyMembership.members[VolumeHolders.drained] ?? [] }
+    package var drains: [DirectoryID] { legacyMembership.members[LegacyMembership.drained] ?? [] }
 
     /// Whether a whole server is being drained.
     package func isDrained(_ server: ConnectedServer) -> Bool {

@@ -47,7 +47,7 @@ struct ReplicaEvidence {
     /// Whether the members are known to have every change that the replica in a directory has acknowledged.
     ///
     /// `replica` is `nil` for one that its server cannot open.
-    func provesStale(_ directory: PlaceID, _ replica: ObservedReplica?) -> Bool {
+    func provesStale(_ directory: DirectoryID, _ replica: ObservedReplica?) -> Bool {
         guard !isCatalogOutdated else { return false }
         if let replica {
             guard let status = replica.status, !status.isOutsideCatalog else { return false }
@@ -91,7 +91,7 @@ extension VolumeRow {
     }
 
     /// The directories of former members, whose changes the current members are presumed to have.
-    var formerMembers: [PlaceID] {
+    var formerMembers: [DirectoryID] {
         replicas.filter { [.excluded, .redundant, .retired].contains($0.role) }.map(\.directory)
     }
 

@@ -10,7 +10,7 @@ package import ReplicaControl
 package struct ReplicaSet: Sendable {
     /// A directory that holds the volume, or that the catalog expects to hold it.
     package struct Replica: Sendable {
-        package var directory: PlaceID
+        package var directory: DirectoryID
         /// The catalog role, or `nil` for an unlisted replica, such as one copied by hand.
         package var role: CatalogReplica.Role?
         /// The reported state, or `nil` unless the replica is open on a connected server.
@@ -72,7 +72,7 @@ package struct ReplicaSet: Sendable {
 
     /// Builds the initial row for a volume that servers report but the catalog lacks.
     private static func firstRow(
-        _ observed: [ObservedReplica], _ legacyMembership: VolumeHolders, _ authority: UInt64
+        _ observed: [ObservedReplica], _ legacyMembership: LegacyMembership, _ authority: UInt64
     )
         -> VolumeRow?
     {
@@ -97,7 +97,7 @@ package struct ReplicaSet: Sendable {
     /// Either the volume is being adopted, or a tool has created the replica on a server that takes
     /// no directives.
     private static func admit(
-        _ observed: [ObservedReplica], to row: inout VolumeRow, _ legacyMembership: VolumeHolders
+        _ observed: [ObservedReplica], to row: inout VolumeRow, _ legacyMembership: LegacyMembership
     ) {
         for replica in observed {
             let role = row[replica.directory]
@@ -157,7 +157,7 @@ package struct ReplicaSet: Sendable {
         replicas.first { $0.observed?.server.key == server }?.observed
     }
 
-    package func replica(in directory: PlaceID) -> ObservedReplica? {
+    package func replica(in directory: DirectoryID) -> ObservedReplica? {
         replicas.first { $0.directory == directory }?.observed
     }
 

@@ -117,9 +117,9 @@ struct Checker<Map: ClusterMap> {
     }
 
     /// Returns the standby notices that inactive replicas have not received yet.
-    private mutating func notices() -> [PlaceID: Standby] {
+    private mutating func notices() -> [DirectoryID: Standby] {
         guard set.isManaged, set.row.stage != .creating else { return [:] }
-        var notices: [PlaceID: Standby] = [:]
+        var notices: [DirectoryID: Standby] = [:]
         for replica in set.replicas {
             // Skip a replica being removed: a notice would consume the epoch needed to fence it.
             if case .remove(replica.directory, _) = running?.step { continue }

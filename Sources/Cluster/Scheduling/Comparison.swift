@@ -8,7 +8,7 @@ struct Comparison: Sendable {
     ///
     /// Swapping or restoring a disk changes it.
     private struct Incarnation: Equatable {
-        let directory: PlaceID
+        let directory: DirectoryID
         let server: ServerKey
         let openID: OpenID?
 

@@ -54,7 +54,7 @@ package enum RemovalRule: Sendable, Hashable {
 package struct MemberChange: Sendable, Hashable {
     /// The server whose replica becomes a member.
     package var add: ServerKey?
-    package var drop: [PlaceID] = []
+    package var drop: [DirectoryID] = []
     package var replication: ReplicaPlacement?
     /// Whether the change may leave too few members to accept writes.
     package var permitsFewer = false
@@ -76,7 +76,7 @@ package enum Step: Sendable, Hashable {
     case catchUp(ServerKey)
     case reconfigure(MemberChange)
     /// Tells inactive replicas why they are inactive, and where to forward reads.
-    case notify([PlaceID: Standby])
+    case notify([DirectoryID: Standby])
     /// Computes the members' fingerprints.
     case prepare
     /// Replaces the members' damaged files.
@@ -84,15 +84,15 @@ package enum Step: Sendable, Hashable {
     /// Compares the members without pausing writes.
     case audit
     /// Counts the files and deletes of a non-member replica that the members lack.
-    case compare(PlaceID)
+    case compare(DirectoryID)
     /// Proves that the volume can do without these replicas.
-    case verify(without: [PlaceID])
+    case verify(without: [DirectoryID])
     /// The only step that deletes a replica.
-    case remove(PlaceID, RemovalRule)
+    case remove(DirectoryID, RemovalRule)
     /// Sets the replication on members that take no directives.
     case configure(ReplicaPlacement)
     /// Resumes writes on a member that an earlier release's move left paused.
-    case resume(PlaceID)
+    case resume(DirectoryID)
     case compact(threshold: Double)
     /// Waits for uploads whose file ids were assigned before the job began.
     case pause(Duration)

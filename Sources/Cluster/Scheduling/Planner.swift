@@ -156,7 +156,7 @@ struct Planner<Map: ClusterMap> {
     }
 
     /// Returns the missing or failing member that a new one replaces, if the row is already full.
-    private func replaced(in set: ReplicaSet) -> [PlaceID] {
+    private func replaced(in set: ReplicaSet) -> [DirectoryID] {
         guard set.row.members.count >= set.wanted else { return [] }
         let healthyMembers = healthyMembers(set).map(\.directory)
         return Array(set.row.members.filter { !healthyMembers.contains($0) }.prefix(1))

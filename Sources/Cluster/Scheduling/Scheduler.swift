@@ -56,7 +56,7 @@ package struct Scheduler: Sendable {
     private var nextPatrol = Duration.zero
     private var nextCheck = Duration.zero
     private var patrolCursor: VolumeID = 0
-    private var knownDrains: [PlaceID] = []
+    private var knownDrains: [DirectoryID] = []
     private var restrictionChanges: [VolumeID] = []
     private var lastID = 0
 

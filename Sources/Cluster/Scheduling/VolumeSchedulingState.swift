@@ -55,11 +55,11 @@ package struct VolumeSchedulingState: Sendable {
     /// Empty if the job is merely queued.
     package internal(set) var obstacle = ""
     /// Connected members that the last reconfiguration could not reconcile.
-    package internal(set) var failing: [PlaceID] = []
+    package internal(set) var failing: [DirectoryID] = []
     /// The last failure of each kind of job, until one succeeds.
     package internal(set) var errors: [Job.Kind: String] = [:]
 
-    var comparisons: [PlaceID: Comparison] = [:]
+    var comparisons: [DirectoryID: Comparison] = [:]
     /// For each replica, the epoch of the fence that cleared its unreplicated-changes flag.
     ///
     /// An entry is kept until the replica's heartbeats reflect that fence.
@@ -83,7 +83,7 @@ package struct VolumeSchedulingState: Sendable {
     }
 
     /// Returns the number of files and deletes unique to a replica, or `nil` until it is compared.
-    package func uniqueFiles(in directory: PlaceID, of set: ReplicaSet) -> UInt64? {
+    package func uniqueFiles(in directory: DirectoryID, of set: ReplicaSet) -> UInt64? {
         guard let comparison = comparisons[directory], let replica = set.replica(in: directory),
             comparison.holds(for: replica, in: set)
         else { return nil }

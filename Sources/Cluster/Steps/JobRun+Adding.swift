@@ -32,7 +32,7 @@ extension JobRun {
             }
         }
         let set = try currentReplicas()
-        var directories: [PlaceID] = []
+        var directories: [DirectoryID] = []
         for key in keys { directories.append(try set.require(on: key).directory) }
         // Empty replicas are equal, so commit epoch mode right away. Then they cannot accept writes
         // in compatibility mode even if this job is interrupted.
@@ -133,7 +133,7 @@ extension JobRun {
         }
     }
 
-    func notify(_ notices: [PlaceID: Standby]) async throws(StepError) {
+    func notify(_ notices: [DirectoryID: Standby]) async throws(StepError) {
         let set = try currentReplicas()
         let sent = set.replicas.compactMap { replica in
             notices[replica.directory].flatMap { notice in replica.observed.map { ($0, notice) } }
@@ -153,7 +153,7 @@ extension JobRun {
         try await awaitReport { $0.members.allSatisfy { $0.info.replication == replication } }
     }
 
-    func resume(_ directory: PlaceID) async throws(StepError) {
+    func resume(_ directory: DirectoryID) async throws(StepError) {
         guard let replica = try currentReplicas().replica(in: directory) else { return }
         try await call(.resume(id), on: replica.server)
         try await awaitReport { $0.replica(in: directory)?.isHeld != true }

@@ -35,7 +35,7 @@ extension JobRun {
         return try await direct(member, .heal(from: peers, readsAll: readsAll))
     }
 
-    func compare(_ directory: PlaceID) async throws(StepError) {
+    func compare(_ directory: DirectoryID) async throws(StepError) {
         let set = try currentReplicas()
         guard let replica = set.replica(in: directory), !set.members.isEmpty else { return }
         let count = try await ReplicaGate(self).compare(
@@ -52,7 +52,7 @@ extension JobRun {
     }
 
     /// Verifies every record of the remaining members, and stores the result in ``proof``.
-    mutating func verify(without directories: [PlaceID]) async throws(StepError) {
+    mutating func verify(without directories: [DirectoryID]) async throws(StepError) {
         let set = try currentReplicas()
         let staying = set.members.filter { !directories.contains($0.directory) }
         let leaving = directories.compactMap(set.replica(in:))
@@ -102,7 +102,7 @@ extension JobRun {
     }
 
     /// Deletes one replica.
-    func remove(_ directory: PlaceID, _ rule: RemovalRule) async throws(StepError) {
+    func remove(_ directory: DirectoryID, _ rule: RemovalRule) async throws(StepError) {
         if case .discard(let key) = job.request {
             return try await delete(on: try server(key), .replica)
         }
@@ -134,7 +134,7 @@ extension JobRun {
     }
 
     /// Throws if a member was reopened since it was verified, as its disk may have been swapped.
-    private func checkProof(for directory: PlaceID, _ set: ReplicaSet) throws(StepError) {
+    private func checkProof(for directory: DirectoryID, _ set: ReplicaSet) throws(StepError) {
         guard let proof, proof.removable.contains(directory), set.row[directory] != .member,
             proof.members.allSatisfy({ member, openID in
                 set.members.contains { $0.directory == member && $0.status?.openID == openID }

@@ -14,10 +14,10 @@ struct JobRun: Sendable {
     let environment: any ClusterEnvironment
     /// The result of ``Step/verify(without:)``: `removable` may be deleted while `members` stay
     /// open.
-    var proof: (removable: [PlaceID], members: [(PlaceID, OpenID?)])?
+    var proof: (removable: [DirectoryID], members: [(DirectoryID, OpenID?)])?
 
     /// The sizes of leaving members at the time this job found them to have no unique changes.
-    var comparedSizes: [PlaceID: UInt64] = [:]
+    var comparedSizes: [DirectoryID: UInt64] = [:]
 
     var id: VolumeID { job.volume }
 

@@ -22,7 +22,7 @@ struct Reconfiguration: Sendable {
         var replica: ObservedReplica
         var digest: ReplicaDigest?
 
-        var directory: PlaceID { replica.directory }
+        var directory: DirectoryID { replica.directory }
         var isIncomplete: Bool { replica.status?.isIncomplete == true }
 
         /// Returns whether `other` already matches this replica and needs no reconciliation.
@@ -394,7 +394,7 @@ struct Reconfiguration: Sendable {
     }
 
     private func commit(
-        _ members: [Fenced], excluding absorbed: [Fenced], unlisting unlisted: [PlaceID],
+        _ members: [Fenced], excluding absorbed: [Fenced], unlisting unlisted: [DirectoryID],
         in epoch: Epoch
     ) async throws(StepError) -> VolumeMode {
         let mode: VolumeMode = members.count == 1 && quorum == 1 ? .single : .epochs

@@ -21,7 +21,7 @@ struct ReplicaGate {
     /// - Returns: The epoch of the fence, or `nil` if the replica is not open or takes no
     ///   directives.
     @discardableResult
-    func pass(_ directory: PlaceID, toDelete: Bool) async throws(StepError) -> Epoch? {
+    func pass(_ directory: DirectoryID, toDelete: Bool) async throws(StepError) -> Epoch? {
         let set = try job.currentReplicas()
         guard set.row[directory] != .member, !ReplicaEvidence(set).isCatalogOutdated else {
             throw StepError(.stale, "the members of volume \(id) have changed")
@@ -106,7 +106,7 @@ struct ReplicaGate {
         return try await job.direct(replica, .compare(with: peers, onlyUnhealed: true)).files > 0
     }
 
-    private func beginEpoch(for directory: PlaceID, unlisting: Bool) async throws(StepError)
+    private func beginEpoch(for directory: DirectoryID, unlisting: Bool) async throws(StepError)
         -> Epoch
     {
         try await job.update { row throws(StepError) in

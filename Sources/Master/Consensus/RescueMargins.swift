@@ -18,7 +18,7 @@ public enum RescueMargins {
         [
             volumeIDs(lastVolumeIDs),
             MasterCommand.reserveKeys(count: MasterState.keyBatch).encoded,
-            MasterCommand.forgetHolders.encoded,
+            MasterCommand.clearLegacyMembers.encoded,
         ]
     }
 

@@ -269,7 +269,7 @@ extension Topology {
         }
         var clashes: [ServerKey: [String]] = [:]
         for directory in server.directories {
-            guard let owner = directoryOwners[PlaceID(directory)], owner != serverKey(server.id)
+            guard let owner = directoryOwners[DirectoryID(directory)], owner != serverKey(server.id)
             else { continue }
             clashes[owner, default: []].append(directory)
         }

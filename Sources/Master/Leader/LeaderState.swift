@@ -25,7 +25,7 @@ struct LeaderState {
     var keys = KeyWindows()
     var adminLocks = AdminLocks()
     /// What each drain has moved, for its report.
-    var drainProgress: [PlaceID: DrainProgress] = [:]
+    var drainProgress: [DirectoryID: DrainProgress] = [:]
     /// Whether it has allocated volume ids.
     var hasAllocatedIDs = false
     /// Whether a change of the drains is being committed.

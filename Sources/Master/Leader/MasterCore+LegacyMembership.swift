@@ -10,7 +10,7 @@ extension MasterCore {
     private static let legacyUpdateLimit = 256
 
     /// Begins to drain a server or directory, or goes back to using it; every master knows it on return.
-    func setDrained(_ marks: [PlaceID], _ isDrained: Bool) async throws(PeerError) {
+    func setDrained(_ marks: [DirectoryID], _ isDrained: Bool) async throws(PeerError) {
         let lost = PeerError(.failed, "this master lost leadership: try again")
         guard let (term, before) = await beginChangeOfDrains() else { throw lost }
         defer {
@@ -23,7 +23,7 @@ extension MasterCore {
             .sorted()
         guard drains != before else { return }
         do throws(ProposalError) {
-            _ = try await consensus.propose(.setHolders(VolumeHolders.drained, drains))
+            _ = try await consensus.propose(.setLegacyMembers(LegacyMembership.drained, drains))
         } catch {
             throw PeerError(.failed, "cannot commit the drain: \(error)")
         }
@@ -31,9 +31,9 @@ extension MasterCore {
     }
 
     /// Waits for earlier changes, since each one commits the whole list; returns that list.
-    private func beginChangeOfDrains() async -> (LeaderTerm, [PlaceID])? {
+    private func beginChangeOfDrains() async -> (LeaderTerm, [DirectoryID])? {
         while isLeading, !Task.isCancelled {
-            let begun = shared.withLock { shared -> (LeaderTerm, [PlaceID])? in
+            let begun = shared.withLock { shared -> (LeaderTerm, [DirectoryID])? in
                 guard let term = shared.leader?.term, shared.leader?.isChangingDrains == false
                 else { return nil }
                 shared.leader?.isChangingDrains = true
@@ -63,10 +63,10 @@ extension MasterCore {
         }
     }
 
-    private func commitLegacyMembers(_ members: [PlaceID], of id: VolumeID, _ term: LeaderTerm)
+    private func commitLegacyMembers(_ members: [DirectoryID], of id: VolumeID, _ term: LeaderTerm)
         async
     {
-        let isCommitted = (try? await consensus.propose(.setHolders(id, members))) != nil
+        let isCommitted = (try? await consensus.propose(.setLegacyMembers(id, members))) != nil
         change { shared in
             guard shared.leader?.term == term else { return }
             guard isCommitted else { return _ = shared.leader?.pendingLegacyUpdates.insert(id) }
@@ -78,8 +78,8 @@ extension MasterCore {
 
 extension MasterShared {
     /// Volumes whose replica set is out of date, with the one to commit.
-    fileprivate mutating func takeLegacyUpdates(limit: Int) -> [(VolumeID, [PlaceID])] {
-        var stale: [(VolumeID, [PlaceID])] = []
+    fileprivate mutating func takeLegacyUpdates(limit: Int) -> [(VolumeID, [DirectoryID])] {
+        var stale: [(VolumeID, [DirectoryID])] = []
         while stale.count < limit, let id = leader?.pendingLegacyUpdates.popFirst() {
             let row = topology.catalog[id]
             // The adoption still needs the set; its end is a commit, which names the volume again.

@@ -10,12 +10,12 @@ struct WarmUp {
 
     private var until: ContinuousClock.Instant?
     /// The directories of the servers that have not reported yet, by address; `nil` when they are not known.
-    private var awaited: [String: Set<PlaceID>]?
+    private var awaited: [String: Set<DirectoryID>]?
     /// The ids of the servers that have reported.
     private var arrived: Set<String> = []
     private let length: Duration
 
-    init(seconds: Int, awaited: [String: Set<PlaceID>]? = nil, now: ContinuousClock.Instant) {
+    init(seconds: Int, awaited: [String: Set<DirectoryID>]? = nil, now: ContinuousClock.Instant) {
         length = .seconds(seconds)
         guard seconds > 0 else { return }
         until = now + .seconds(seconds)
@@ -25,13 +25,13 @@ struct WarmUp {
     /// The servers that the last leader had; after a stop of all of them, those that stopped last.
     ///
     /// `remembered` stands in for a catalog that knows none. `nil` when that is empty too.
-    static func servers(in catalog: Catalog, remembered: Set<String>) -> [String: Set<PlaceID>]? {
+    static func servers(in catalog: Catalog, remembered: Set<String>) -> [String: Set<DirectoryID>]? {
         let all = catalog.directories.values
         var last = all.filter { $0.lastSeen == 0 }
         if last.isEmpty, let latest = all.map(\.lastSeen).max() {
             last = all.filter { latest - $0.lastSeen <= shutdownSeconds }
         }
-        var servers: [String: Set<PlaceID>] = [:]
+        var servers: [String: Set<DirectoryID>] = [:]
         for directory in last { servers[directory.url, default: []].insert(directory.id) }
         if servers.isEmpty { for url in remembered { servers[url] = [] } }
         return servers.isEmpty ? nil : servers
@@ -55,7 +55,7 @@ struct WarmUp {
             return false
         }
         _ = arrived.insert(server.id, upTo: Topology.serverLimit)
-        let directories = server.directories.map { PlaceID($0) }
+        let directories = server.directories.map { DirectoryID($0) }
         // Directories count first: its address may have been another server's, as among containers.
         if awaited?[server.url]?.isDisjoint(with: directories) != false {
             awaited = awaited?.filter { $0.value.isDisjoint(with: directories) }

@@ -131,14 +131,14 @@ struct MasterRPC: RPCService {
     ) async throws -> MasterPb_LookupEcVolumeResponse {
         try core.requireLeadership()
         let id = request.volumeID
-        var holders: [UInt32: [MasterPb_Location]] = [:]
+        var locations: [UInt32: [MasterPb_Location]] = [:]
         for server in core.shared.withLock({ $0.topology.shardServers(id) }) {
             let bits = server.shards.volumes[id] ?? 0
             for shard in 0..<UInt32(UInt32.bitWidth) where bits & (1 << shard) != 0 {
-                holders[shard, default: []].append(MasterPb_Location(server.location))
+                locations[shard, default: []].append(MasterPb_Location(server.location))
             }
         }
-        guard !holders.isEmpty else {
+        guard !locations.isEmpty else {
             throw RPCError(code: .unknown, message: "ec volume \(id) not found")
         }
         return .with {
@@ -147,7 +147,7 @@ struct MasterRPC: RPCService {
             $0.shardIDLocations = (0..<UInt32(UInt32.bitWidth)).map { shard in
                 .with {
                     $0.shardID = shard
-                    $0.locations = holders[shard] ?? []
+                    $0.locations = locations[shard] ?? []
                 }
             }
         }

@@ -10,7 +10,7 @@ extension MasterCore {
     func directoryRecords(of url: String) -> [DirectoryRecord] {
         let stored = consensus.state.catalog
         let catalog = stored.isEnabled ? stored : shared.withLock { $0.topology.catalog }
-        var records: [PlaceID: DirectoryRecord] = [:]
+        var records: [DirectoryID: DirectoryRecord] = [:]
         for row in catalog.directories.values where row.url == url && !row.path.isEmpty {
             var record = DirectoryRecord(
                 id: row.name, time: row.lastSeen > 0 ? row.lastSeen : WallClock.seconds,

@@ -187,7 +187,7 @@ extension MasterCore {
         return report
     }
 
-    private func mark(_ marks: [PlaceID], isDrained: Bool) async throws(Refusal) {
+    private func mark(_ marks: [DirectoryID], isDrained: Bool) async throws(Refusal) {
         do throws(PeerError) {
             try await setDrained(marks, isDrained)
         } catch {

@@ -10,9 +10,9 @@ struct DrainPlace: Sendable, Hashable {
     /// The number of the directory; `nil` for all of the server.
     let directory: Int?
     /// What the masters agree on, at least one; any of them means that it is drained.
-    let marks: [PlaceID]
+    let marks: [DirectoryID]
 
-    var mark: PlaceID { marks[0] }
+    var mark: DirectoryID { marks[0] }
 }
 
 extension Topology {
@@ -33,8 +33,8 @@ extension Topology {
     }
 
     /// From now on these places are drained, and no others.
-    mutating func setDrained(_ drains: [PlaceID]) {
-        legacyMembership.set(drains, of: VolumeHolders.drained)
+    mutating func setDrained(_ drains: [DirectoryID]) {
+        legacyMembership.set(drains, of: LegacyMembership.drained)
         for (key, places) in servers.values.map({ ($0.key, activeDrains($0)) }) {
             withServer(key) { $0.drains = places }
         }

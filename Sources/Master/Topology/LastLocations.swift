@@ -76,7 +76,7 @@ struct LastLocations: Sendable {
     var urls: Set<String> { Set(servers.keys.map(\.url)) }
 
     /// The servers that had a volume, by address.
-    func holders(of id: VolumeID) -> [ServerLocation] {
+    func locations(of id: VolumeID) -> [ServerLocation] {
         let places = servers.filter { $0.value.volumes.contains(id) }
         let whole = places.filter { !$0.key.areShards }
         return (whole.isEmpty ? places : whole).values.map(\.location).sorted { $0.url < $1.url }
@@ -93,7 +93,7 @@ extension MasterShared {
             return places
         }
         return awaitedMembers(of: id, collection: collection)
-            ?? topology.previousLocations.holders(of: id)
+            ?? topology.previousLocations.locations(of: id)
     }
 
     /// The members that may yet be reported to a new leader; `nil` where the catalog cannot tell.
@@ -131,7 +131,7 @@ extension MasterShared {
             return places + awaited.filter { !places.contains($0) }
         }
         return places
-            + topology.previousLocations.holders(of: id).filter { earlier in
+            + topology.previousLocations.locations(of: id).filter { earlier in
                 guard !places.contains(where: { $0.url == earlier.url }) else { return false }
                 return topology.server(at: earlier.url).map { $0.absence(of: id) == .opening }
                     ?? leader?.warmUp.isAwaiting(earlier.url) ?? true

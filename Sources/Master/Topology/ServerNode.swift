@@ -41,7 +41,7 @@ struct ServerNode {
     /// Whether ``facts`` is to be made anew.
     private var areFactsStale = true
     /// The ids of ``disks`` in the catalog.
-    private var diskIDs: [PlaceID?] = []
+    private var diskIDs: [DirectoryID?] = []
     /// Why it does not list volumes that it has or had, as it says.
     private(set) var absences: [VolumeID: Absence] = [:]
     private var absenceDigest: UInt64 = 0
@@ -190,7 +190,7 @@ struct ServerNode {
         guard !isLeaving else { return facts = nil }
         guard areFactsStale || facts?.isSilent != isSilent else { return }
         areFactsStale = false
-        diskIDs = disks.map { $0.isEmpty ? nil : PlaceID($0) }
+        diskIDs = disks.map { $0.isEmpty ? nil : DirectoryID($0) }
         let usable = disks.enumerated().filter { !$1.isEmpty }.map { number, name in
             let bytes = path(number).utf8.prefix(ServerNode.pathBytes)
             return (name: name, path: String(decoding: bytes, as: UTF8.self))

@@ -123,10 +123,10 @@ extension Topology {
         let gone = old.volumes.subtracting(new.volumes)
         let come = new.volumes.subtracting(old.volumes)
         for id in gone {
-            shardHolders[id]?.remove(key)
-            if shardHolders[id]?.isEmpty == true { shardHolders[id] = nil }
+            shardLocations[id]?.remove(key)
+            if shardLocations[id]?.isEmpty == true { shardLocations[id] = nil }
         }
-        for id in come { shardHolders[id, default: []].insert(key) }
+        for id in come { shardLocations[id, default: []].insert(key) }
         let isMoved = old.server != new.server
         changes.removed(
             (isMoved ? old.volumes : gone).sorted(), at: old.server, areShards: true)
@@ -158,6 +158,6 @@ extension Topology {
 
     /// The servers that have shards of a volume, by address.
     func shardServers(_ id: VolumeID) -> [ServerNode] {
-        (shardHolders[id] ?? []).compactMap { servers[$0] }.sorted { $0.url < $1.url }
+        (shardLocations[id] ?? []).compactMap { servers[$0] }.sorted { $0.url < $1.url }
     }
 }

@@ -39,7 +39,7 @@ extension Topology {
             return true
         }
         guard !catalog.isEnabled else { return false }
-        let earlier = previousLocations.holders(of: id).map(\.url)
+        let earlier = previousLocations.locations(of: id).map(\.url)
         return !earlier.isEmpty && earlier.allSatisfy { server(at: $0) == nil }
             && !catalog.directories.values.contains { earlier.contains($0.url) }
     }

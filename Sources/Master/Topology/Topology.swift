@@ -14,7 +14,7 @@ struct Topology {
     /// What Raft has committed; while the catalog is off, only this leader has it.
     var catalog = Catalog()
     /// The drains, and the replica sets that an earlier release committed.
-    var legacyMembership = VolumeHolders()
+    var legacyMembership = LegacyMembership()
 
     private(set) var servers = ServerTable()
     /// The servers that are not about to stop, by key.
@@ -26,11 +26,11 @@ struct Topology {
     /// Replicas on all servers.
     private(set) var replicaCount = 0
     /// Which server has a data directory.
-    private(set) var directoryOwners: [PlaceID: ServerKey] = [:]
+    private(set) var directoryOwners: [DirectoryID: ServerKey] = [:]
     private var serverKeys: [String: ServerKey] = [:]
     private var nextServerKey: ServerKey = 0
     /// Servers with shards of erasure-coded volumes.
-    var shardHolders: [VolumeID: Set<ServerKey>] = [:]
+    var shardLocations: [VolumeID: Set<ServerKey>] = [:]
     /// Racks ever seen, by data center: an empty rack stays visible.
     private(set) var racks: [String: Set<String>] = [:]
 
@@ -80,7 +80,7 @@ struct Topology {
         for change in changes.take() { announcedLocations.take(change) }
         previousLocations.replace(servers.values.map(\.url), with: announcedLocations)
         empty.previousLocations = previousLocations
-        (empty.catalog, empty.legacyMembership) = (state.catalog, state.holders)
+        (empty.catalog, empty.legacyMembership) = (state.catalog, state.legacyMembership)
         self = empty
     }
 
@@ -313,7 +313,7 @@ extension Topology: ClusterMap {
         servers.index(forKey: key).flatMap { servers.values[$0].facts }
     }
 
-    func server(holding directory: PlaceID) -> ConnectedServer? {
+    func server(holding directory: DirectoryID) -> ConnectedServer? {
         directoryOwners[directory].flatMap { server($0) }
     }
 

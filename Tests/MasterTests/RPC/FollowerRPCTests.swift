@@ -27,7 +27,7 @@ import WireMessages
             masters.cluster.has([1: places[0], 2: places[1]])
             let follower = masters.cores[1]
             @Sendable func heard(_ id: VolumeID) -> Int {
-                follower.shared.withLock { $0.topology.previousLocations.holders(of: id).count }
+                follower.shared.withLock { $0.topology.previousLocations.locations(of: id).count }
             }
             let following = Task { [channels = masters.channels] in
                 await follower.followLocations(RemoteLocations(channels: channels))

@@ -4,7 +4,7 @@ internal import ReplicaControl
 /// Identifies a data directory, or a whole server whose directories have no persistent ids.
 ///
 /// It is a 64-bit hash of the id, so that a million of them fit into a snapshot.
-package struct PlaceID: Sendable, Hashable, Comparable {
+package struct DirectoryID: Sendable, Hashable, Comparable {
     package let bits: UInt64
 
     package init(bits: UInt64) { self.bits = bits }
@@ -12,14 +12,14 @@ package struct PlaceID: Sendable, Hashable, Comparable {
     /// Hashes a persistent id with 64-bit FNV-1a.
     package init(_ id: String) { bits = id.stableHash }
 
-    package static func < (one: PlaceID, other: PlaceID) -> Bool { one.bits < other.bits }
+    package static func < (one: DirectoryID, other: DirectoryID) -> Bool { one.bits < other.bits }
 }
 
 /// The record of valid replicas that predates the catalog, kept for volumes that were repaired.
 ///
 /// A replaced server may return with its old disk, and nothing on that disk shows that it is stale.
 /// The masters therefore commit the new replica set before the volume accepts writes on it.
-package struct VolumeHolders: Sendable, Hashable {
+package struct LegacyMembership: Sendable, Hashable {
     /// The maximum number of directory entries.
     ///
     /// Beyond it, the lowest volume ids are evicted.
@@ -35,9 +35,9 @@ package struct VolumeHolders: Sendable, Hashable {
     /// The directories with a valid replica of each volume.
     ///
     /// Each list is sorted and non-empty.
-    package private(set) var members: [VolumeID: [PlaceID]] = [:]
+    package private(set) var members: [VolumeID: [DirectoryID]] = [:]
     /// The targets of pending copies, which are not valid until ``set(_:of:)`` lists them.
-    package private(set) var expected: [VolumeID: [PlaceID]] = [:]
+    package private(set) var expected: [VolumeID: [DirectoryID]] = [:]
     private var count = 0
 
     package init() {}
@@ -48,15 +48,15 @@ package struct VolumeHolders: Sendable, Hashable {
     /// Returns whether the replica in a directory is valid.
     ///
     /// Without an entry, every replica is.
-    package func include(_ holder: PlaceID, of id: VolumeID) -> Bool {
-        members[id].map { $0.contains(holder) } ?? (expected[id]?.contains(holder) != true)
+    package func include(_ directory: DirectoryID, of id: VolumeID) -> Bool {
+        members[id].map { $0.contains(directory) } ?? (expected[id]?.contains(directory) != true)
     }
 
     /// Records that the volume is about to be copied to one of these directories.
-    package mutating func expect(_ holder: some Sequence<PlaceID>, of id: VolumeID) {
-        let marks = Set(holder).sorted().prefix(VolumeHolders.expectedLimit)
+    package mutating func expect(_ directory: some Sequence<DirectoryID>, of id: VolumeID) {
+        let marks = Set(directory).sorted().prefix(LegacyMembership.expectedLimit)
         expected[id] = marks.isEmpty ? nil : Array(marks)
-        while expected.count > VolumeHolders.expectedLimit,
+        while expected.count > LegacyMembership.expectedLimit,
             let oldest = expected.keys.filter({ $0 != id }).min()
         {
             expected[oldest] = nil
@@ -66,12 +66,12 @@ package struct VolumeHolders: Sendable, Hashable {
     /// Replaces the volume's valid directories.
     ///
     /// An empty sequence removes its entry.
-    package mutating func set(_ holders: some Sequence<PlaceID>, of id: VolumeID) {
+    package mutating func set(_ legacyMembership: some Sequence<DirectoryID>, of id: VolumeID) {
         expected[id] = nil
-        let all = Set(holders).sorted().prefix(VolumeHolders.limit)
+        let all = Set(legacyMembership).sorted().prefix(LegacyMembership.limit)
         count += all.count - (members[id]?.count ?? 0)
         members[id] = all.isEmpty ? nil : Array(all)
-        while count > VolumeHolders.limit, let oldest = members.keys.filter({ $0 != id }).min() {
+        while count > LegacyMembership.limit, let oldest = members.keys.filter({ $0 != id }).min() {
             count -= members.removeValue(forKey: oldest)?.count ?? 0
         }
     }
