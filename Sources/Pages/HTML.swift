@@ -96,7 +96,7 @@ extension HTML {
 
     /// Returns a disk usage percentage with a bar, which is red if the disk is nearly full.
     public static func disk(_ share: Double, garbage: Double) -> HTML {
-        let isFull = share >= Trouble.fullShare
+        let isFull = share >= HealthIssue.fullShare
         return "\(Int((share * 100).rounded(.down))) %\(bar(share, garbage, isFull ? " full" : ""))"
     }
 

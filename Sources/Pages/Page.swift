@@ -17,7 +17,7 @@ public struct Page: Sendable {
     /// The page title, such as `weed master 10.0.0.1:9333`.
     public var name: String
     /// The health issues, most severe first.
-    public var troubles: [Trouble]
+    public var healthIssues: [HealthIssue]
     /// The headline to show if no issue affects files.
     public var verdict: String
     /// The content shown below the headline and the issues.
@@ -31,11 +31,11 @@ public struct Page: Sendable {
 
     /// Creates a page and sorts its health issues by severity.
     public init(
-        _ name: String, troubles: [Trouble], verdict: String, summary: HTML = "",
+        _ name: String, healthIssues: [HealthIssue], verdict: String, summary: HTML = "",
         facts: [(String, String)] = [], sections: [Section], footer: String
     ) {
         self.name = name
-        self.troubles = troubles.enumerated()
+        self.healthIssues = healthIssues.enumerated()
             .sorted { ($0.element.effect, $0.offset) < ($1.element.effect, $1.offset) }
             .map(\.element)
         self.verdict = verdict
@@ -72,16 +72,16 @@ public struct Page: Sendable {
     }
 
     /// The number of issues that need an operator's attention.
-    private var count: Int { troubles.count { $0.effect < .note } }
+    private var count: Int { healthIssues.count { $0.effect < .note } }
 
     private var state: HTML {
-        let worst = troubles.first?.effect ?? .note
+        let worst = healthIssues.first?.effect ?? .note
         let things = count == 1 ? "1 problem found" : "\(count) problems found"
         let head =
             if let bad = worst.verdict { "\(bad): \(things)" } else if count > 0 {
                 "\(verdict); \(things)"
             } else { verdict }
-        let cards = troubles.map(\.html)
+        let cards = healthIssues.map(\.html)
         let facts = facts.map { name, value -> HTML in
             "<div><dt>\(name)</dt><dd>\(value)</dd></div>"
         }

@@ -104,18 +104,18 @@ extension MasterConfiguration {
             #expect(await master.hasLeader(within: .seconds(60)))
             _ = try await master.core.consensus.propose(.succeed(lost))
             #expect(master.core.refusal(.join, stranger) == nil)
-            #expect(master.core.accessTroubles.first?.remedy.contains("-guard.enforce") == true)
+            #expect(master.core.accessIssues.first?.remedy.contains("-guard.enforce") == true)
         }
     }
 
     @Test func anOlderClusterServesUnlistedCallersWithAWarningAndNoToken() async throws {
         let core = try await makeCore { $0.restrict(to: "10.0.0.0/8") { $0.writeTokens = keys } }
-        #expect(core.accessTroubles.isEmpty)
+        #expect(core.accessIssues.isEmpty)
         let served = allowed(stranger, on: core)
         #expect(
             served.isSuperset(of: ["SendHeartbeat", "Assign", "LeaseAdminToken", "VolumeList"]))
         #expect(served.isDisjoint(with: ["CollectionDelete", "VolumeGrow", "RaftAddServer"]))
-        let warning = try #require(core.accessTroubles.first)
+        let warning = try #require(core.accessIssues.first)
         #expect(warning.reasons == [stranger.address] && warning.remedy.contains("-guard.enforce"))
 
         let assigned = MasterPb_AssignResponse.with { $0.fid = "3,01637037d6" }

@@ -14,7 +14,7 @@ struct PageTests {
     }
 
     private func titles(_ core: MasterCore) -> [String] {
-        core.troubles(core.clusterView()).map(\.title)
+        core.healthIssues(core.clusterView()).map(\.title)
     }
 
     private func report(_ server: FakeServer, to core: MasterCore) async throws {
@@ -55,8 +55,8 @@ struct PageTests {
         try await report(two, to: next)
         for core in [core, next] {
             await settled { titles(core) == ["1 volume is unavailable"] }
-            let trouble = core.troubles(core.clusterView()).first
-            #expect(trouble?.reasons == ["a:1 is disconnected and holds volume 1"])
+            let issue = core.healthIssues(core.clusterView()).first
+            #expect(issue?.reasons == ["a:1 is disconnected and holds volume 1"])
             #expect(page(core).contains("<h1>Some files cannot be read: 1 problem found</h1>"))
             #expect(page(core).contains("Disconnected servers and disks"))
         }
@@ -72,7 +72,7 @@ struct PageTests {
         report.directoryPaths = ["/old disk"]
         try await core.report(report, from: server)
         #expect(try await core.startDrain("a:1", "/old disk/").state == .done)
-        let remedy = try #require(core.troubles(core.clusterView()).first).remedy
+        let remedy = try #require(core.healthIssues(core.clusterView()).first).remedy
         #expect(remedy.contains("`weed drain -stop 'a:1:/old disk' -master="))
         report.directoryProblems = ["volumes in /old disk": "volume 1 is unavailable: damaged"]
         try await core.report(report, from: server)
@@ -83,7 +83,7 @@ struct PageTests {
     }
 
     @Test("A volume that lacks a copy, one that takes no files, and a full disk are told apart")
-    func troubles() async throws {
+    func healthIssues() async throws {
         let core = try await makeCore()
         let server = FakeServer("a:1")
         server.add(

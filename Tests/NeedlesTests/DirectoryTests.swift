@@ -8,7 +8,7 @@ import Testing
 /// Directories that cannot be used when a server starts.
 @Suite struct DirectoryTests {
     /// What can be the matter with a directory when a server starts.
-    enum Trouble: CaseIterable {
+    enum HealthIssue: CaseIterable {
         case isFile, hasNoReadableID, cannotBeListed
     }
 
@@ -23,12 +23,12 @@ import Testing
         return configuration
     }
 
-    @Test(arguments: Trouble.allCases)
-    func oneBadDirectoryDoesNotStopTheOthers(trouble: Trouble) throws {
+    @Test(arguments: HealthIssue.allCases)
+    func oneBadDirectoryDoesNotStopTheOthers(issue: HealthIssue) throws {
         let (scratch, good, disk) = (Scratch(), Scratch(), FaultyDisk())
         let bad = scratch.file("bad")
         let reason: String
-        switch trouble {
+        switch issue {
         case .isFile:
             try scratch.write("bad", [1])
             reason = "\(bad)/volume.lock: Not a directory"

@@ -5,10 +5,10 @@ import Testing
 
 @Suite("A page says first whether all is well")
 struct PageTests {
-    private func head(_ effects: Trouble.Effect...) -> String {
-        let troubles = effects.map { Trouble($0, "title <\($0)>", remedy: "") }
+    private func head(_ effects: HealthIssue.Effect...) -> String {
+        let healthIssues = effects.map { HealthIssue($0, "title <\($0)>", remedy: "") }
         let page = Page(
-            "weed", troubles: troubles, verdict: "All is well", sections: [], footer: "")
+            "weed", healthIssues: healthIssues, verdict: "All is well", sections: [], footer: "")
         let html = page.html.markup
         return html.split(separator: "<h1>")[1].split(separator: "</h1>")[0] + ""
     }
@@ -29,13 +29,13 @@ struct PageTests {
     func cards() {
         let page = Page(
             "weed",
-            troubles: [
-                Trouble(.note, "one", remedy: ""),
-                Trouble(
+            healthIssues: [
+                HealthIssue(.note, "one", remedy: ""),
+                HealthIssue(
                     .unreadable, "two", seconds: 7300, reasons: ["<why>"], remedy: "run `weed`"),
-                Trouble(.attention, "three", remedy: ""),
+                HealthIssue(.attention, "three", remedy: ""),
             ], verdict: "", sections: [], footer: "")
-        #expect(page.troubles.map(\.title) == ["two", "three", "one"])
+        #expect(page.healthIssues.map(\.title) == ["two", "three", "one"])
         let html = page.html.markup
         #expect(html.contains("<title>(2) weed</title>"))
         #expect(
@@ -48,7 +48,7 @@ struct PageTests {
 
     @Test("The browser runs the page's own script and no other")
     func policy() throws {
-        let html = Page("weed", troubles: [], verdict: "", sections: [], footer: "").html.markup
+        let html = Page("weed", healthIssues: [], verdict: "", sections: [], footer: "").html.markup
         let script = try #require(
             html.split(separator: "<script>").last?.split(separator: "</script>").first)
         let digest = Base64.encode(HashFunction.sha256.digest(Array(script.utf8)))

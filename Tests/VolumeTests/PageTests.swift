@@ -76,7 +76,7 @@ struct PageTests {
     }
 
     @Test("A volume that cannot be used, and a master that does not answer, come first")
-    func troubles() async throws {
+    func healthIssues() async throws {
         try await ServiceFixture.run(master: SilentMaster()) { server async throws in
             let file = URL(fileURLWithPath: server.directory + "/8.dat")
             try Data([99]).write(to: file)

@@ -13,14 +13,14 @@ extension MasterHandler {
         let cluster = core.clusterView()
         let view = cluster.masters
         let members = core.memberRows(view)
-        let troubles = core.troubles(cluster)
+        let healthIssues = core.healthIssues(cluster)
         return .json(pretty: pretty) {
             $0.object {
                 $0.field("isLeader", view.isOwn)
                 if let leader = view.shownLeader { $0.field("leader", leader.http) }
                 $0.field("topologyId", core.topologyID)
                 $0.field("version", core.configuration.version)
-                $0.array("troubles") { for trouble in troubles { trouble.write(to: &$0) } }
+                $0.array("troubles") { for issue in healthIssues { issue.write(to: &$0) } }
                 $0.array("masters") {
                     for member in members {
                         $0.object {
@@ -67,7 +67,7 @@ extension AbsentServer {
     }
 }
 
-extension Trouble {
+extension HealthIssue {
     fileprivate func write(to json: inout JSONWriter) {
         json.object {
             $0.field("effect", effect.rawValue)

@@ -14,7 +14,7 @@ enum StatusPage {
         let view = core.clusterView()
         let masters = core.memberRows(view.masters)
         var page = Page(
-            "weed master \(core.advertised)", troubles: core.troubles(view), verdict: "",
+            "weed master \(core.advertised)", healthIssues: core.healthIssues(view), verdict: "",
             sections: [],
             footer: "Version \(core.configuration.version), cluster \(core.topologyID)")
         let own = Table<MemberRow>.masters(address).html(masters, of: masters.count)

@@ -3,10 +3,10 @@ import Model
 import Pages
 
 extension Advice {
-    var scrubOverdue: Trouble? {
+    var scrubOverdue: HealthIssue? {
         let found = replicas(.scrubOverdue)
         guard !found.isEmpty else { return nil }
-        return Trouble(
+        return HealthIssue(
             .note,
             "The scrub of \(Quantity.count(health.count(.scrubOverdue), "volume")) is overdue",
             reasons: Advice.reasons(found.map { ($0.volume.set.id, "on \($0.url)") }),

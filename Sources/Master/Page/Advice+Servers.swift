@@ -6,7 +6,7 @@ import ReplicaControl
 
 /// What is said of servers, their directories and their drains.
 extension Advice {
-    var servers: [Trouble] {
+    var servers: [HealthIssue] {
         [
             identityConflicts, keyMismatches, peerFailures, duplicates, silentServers, damage,
             directories,
@@ -14,9 +14,9 @@ extension Advice {
         ].compactMap(\.self)
     }
 
-    private var identityConflicts: Trouble? {
+    private var identityConflicts: HealthIssue? {
         guard !view.identityConflicts.isEmpty else { return nil }
-        return Trouble(
+        return HealthIssue(
             .attention, "Two volume servers claim the same id or directory",
             reasons: view.identityConflicts.limited,
             remedy:
@@ -26,22 +26,22 @@ extension Advice {
         )
     }
 
-    private var keyMismatches: Trouble? {
+    private var keyMismatches: HealthIssue? {
         let lines = KeyMismatch.all(in: view.topology, leaderMark: view.keyMark)
         guard !lines.isEmpty else { return nil }
-        return Trouble(
+        return HealthIssue(
             .unwritable, "The keys for write tokens differ", reasons: lines.limited,
             remedy:
                 "Writes to these servers fail. Give all masters and volume servers the same `key` under "
                 + "`[jwt.signing]` in security.toml, and send them SIGHUP.")
     }
 
-    private var peerFailures: Trouble? {
+    private var peerFailures: HealthIssue? {
         let lines = PeerFailure.all(in: view.topology).map {
             "\($0.server.url) to \($0.peer.url): \($0.reason)"
         }
         guard !lines.isEmpty else { return nil }
-        return Trouble(
+        return HealthIssue(
             .unwritable, "Some volume servers cannot send changes to each other",
             reasons: lines.limited,
             remedy:
@@ -50,10 +50,10 @@ extension Advice {
                 + "network between their HTTP ports.")
     }
 
-    private var duplicates: Trouble? {
+    private var duplicates: HealthIssue? {
         let lines = problems(where: ProblemPlace.isDuplicates)
         guard !lines.isEmpty else { return nil }
-        return Trouble(
+        return HealthIssue(
             .attention, "A volume server has a second copy of a volume", reasons: lines.limited,
             remedy:
                 "That copy may have files that the served one lacks. To have it compared, move its "
@@ -68,10 +68,10 @@ extension Advice {
         }
     }
 
-    private var silentServers: Trouble? {
+    private var silentServers: HealthIssue? {
         let urls = health.silentServers.map(\.url).sorted()
         guard !urls.isEmpty else { return nil }
-        return Trouble(
+        return HealthIssue(
             .attention, Advice.count(urls.count, "volume server", "is", "are") + " not responding",
             reasons: urls.map { "\($0) has sent no heartbeat for 15 s" }.limited,
             remedy: "Check the process, its machine and the network. New files go to other servers."
@@ -79,7 +79,7 @@ extension Advice {
     }
 
     /// The servers' own words, and the replicas' status where a server has none yet.
-    private var damage: Trouble? {
+    private var damage: HealthIssue? {
         var lines = problems(where: ProblemPlace.isVolumes)
         let told = Set(
             view.topology.servers.values.filter {
@@ -95,7 +95,7 @@ extension Advice {
             }
         }
         guard !lines.isEmpty else { return nil }
-        return Trouble(
+        return HealthIssue(
             .atRisk, "Some replicas are damaged", reasons: lines.limited,
             remedy:
                 "Affected files are read from other replicas, if any, and repaired from them. See "
@@ -120,7 +120,7 @@ extension Advice {
         return nil
     }
 
-    private var directories: Trouble? {
+    private var directories: HealthIssue? {
         var lines: [String] = []
         for server in view.topology.sortedServers {
             for (path, problem) in server.problems.sorted(by: { $0.key < $1.key })
@@ -132,7 +132,7 @@ extension Advice {
             }
         }
         guard !lines.isEmpty else { return nil }
-        return Trouble(
+        return HealthIssue(
             .attention,
             lines.count == 1
                 ? "1 data directory needs attention"
@@ -141,16 +141,16 @@ extension Advice {
             remedy: "Until this is fixed, new files go to other servers, if any.")
     }
 
-    private var fullDisks: Trouble? {
+    private var fullDisks: HealthIssue? {
         let lines = view.topology.sortedServers.filter(\.problems.isEmpty).flatMap { server in
-            server.diskSpace.filter { $0.value.share >= Trouble.fullShare }
+            server.diskSpace.filter { $0.value.share >= HealthIssue.fullShare }
                 .sorted { $0.key < $1.key }.map { type, space in
                     "\(server.url) has \(Quantity.size(space.free)) of "
                         + "\(Quantity.size(space.total)) free (\(LayoutKey.shown(type)))"
                 }
         }
         guard !lines.isEmpty else { return nil }
-        return Trouble(
+        return HealthIssue(
             .attention,
             lines.count == 1 ? "A disk is nearly full" : "\(lines.count) disks are nearly full",
             reasons: lines.limited,
@@ -159,10 +159,10 @@ extension Advice {
     }
 
     /// Those that no volume misses; the others are named with their volumes.
-    private var absentServers: Trouble? {
+    private var absentServers: HealthIssue? {
         let gone = health.absentServers.filter { $0.members == 0 && !$0.isRunning }
         guard let first = gone.first, !health.isWarmingUp else { return nil }
-        return Trouble(
+        return HealthIssue(
             .note,
             Advice.count(gone.count, "volume server", "is", "are")
                 + " disconnected, with no replica that is needed",
@@ -174,7 +174,7 @@ extension Advice {
                 + command("volume forget -node=\(first.url.shellWord)"))
     }
 
-    func drain(_ report: DrainReport) -> Trouble {
+    func drain(_ report: DrainReport) -> HealthIssue {
         let drain = report.drain
         let place = drain.path.isEmpty ? drain.url : "\(drain.path) of \(drain.url)"
         let all = report.progress.volumes
@@ -195,18 +195,18 @@ extension Advice {
                 drain.path.isEmpty
                 ? "Stop the server and remove it"
                 : "Remove the directory from `-dir` and restart its server"
-            return Trouble(
+            return HealthIssue(
                 .note, "\(place) is empty: safe to remove", seconds: seconds,
                 reasons: report.remarks,
                 remedy: "\(next). To cancel the drain: \(stop)")
         case .stuck, .away:
-            return Trouble(
+            return HealthIssue(
                 .attention, "Drain of \(place) is blocked", seconds: seconds, reasons: reasons,
                 remedy:
                     "The drain resumes automatically once the cause is fixed. To cancel it: \(stop)"
             )
         case .running, .stopped:
-            return Trouble(
+            return HealthIssue(
                 .note, "Draining \(place)", seconds: seconds, reasons: reasons,
                 remedy: "Wait for \"safe to remove\". To cancel the drain: \(stop)")
         }

@@ -6,7 +6,7 @@ import ReplicaControl
 
 /// What is said of volumes.
 extension Advice {
-    var volumes: [Trouble] {
+    var volumes: [HealthIssue] {
         [
             lost, onlyStale, underReplicated, diverged, unsynchronized, misplaced, overReplicated,
             unwritable, uniqueFiles, uncompared, orphans, stale, marked, scrubOverdue,
@@ -45,7 +45,7 @@ extension Advice {
         return (lines + Advice.reasons(others), stopped.sorted())
     }
 
-    private var lost: Trouble? {
+    private var lost: HealthIssue? {
         let volumes = examples(.lost)
         guard !volumes.isEmpty else { return nil }
         let (lines, stopped) = absences(volumes)
@@ -55,13 +55,13 @@ extension Advice {
             : "Restart \(stopped.listed(5)) with the same directories: "
                 + command("volume -dir=<directory>") + "."
         let ids = volumes.prefix(20).map { "\($0.set.id)" }.joined(separator: " ")
-        return Trouble(
+        return HealthIssue(
             .unreadable, title(.lost, "is", "are", "unavailable"), seconds: seconds(.lost),
             reasons: lines.limited,
             remedy: "\(first) If they are lost for good: " + command("volume forget \(ids)"))
     }
 
-    private var onlyStale: Trouble? {
+    private var onlyStale: HealthIssue? {
         let volumes = examples(.onlyStale)
         func urls(_ volume: VolumeHealth) -> [String] {
             volume.set.replicas.compactMap(\.observed?.server.url)
@@ -70,7 +70,7 @@ extension Advice {
         let here = volumes.map {
             ($0.set.id, "only stale replicas are connected, on \(urls($0).listed(8))")
         }
-        return Trouble(
+        return HealthIssue(
             .unreadable, "Some volumes have only stale replicas, which lack the latest writes",
             seconds: seconds(.onlyStale),
             reasons: Advice.reasons(here) + absences(volumes).lines.limited,
@@ -79,7 +79,7 @@ extension Advice {
                 + "stale one: " + accept)
     }
 
-    private var underReplicated: Trouble? {
+    private var underReplicated: HealthIssue? {
         let volumes = examples(.underReplicated)
         guard !volumes.isEmpty else { return nil }
         let (lines, stopped) = absences(volumes)
@@ -117,16 +117,16 @@ extension Advice {
                 " No server can take a replica of volume \(blocked.set.id). Add one, or go on with the "
                 + "servers that are there: " + commands
         }
-        return Trouble(
+        return HealthIssue(
             .atRisk, title(.underReplicated, "is", "are", "under-replicated"),
             seconds: seconds(.underReplicated), reasons: Advice.reasons(reasons) + lines.limited,
             remedy: remedy)
     }
 
-    private var diverged: Trouble? {
+    private var diverged: HealthIssue? {
         let volumes = examples(.diverged)
         guard let merge = volumes.first.flatMap({ remedy(.diverged, of: $0) }) else { return nil }
-        return Trouble(
+        return HealthIssue(
             .atRisk, title(.diverged, "has", "have", "replicas that differ"),
             reasons: Advice.reasons(
                 volumes.map { ($0.set.id, "on " + $0.set.members.map(\.server.url).listed(8)) }),
@@ -135,7 +135,7 @@ extension Advice {
     }
 
     /// Members that take no changes, or may lack some.
-    private var unsynchronized: Trouble? {
+    private var unsynchronized: HealthIssue? {
         let kinds: [VolumeIssue.Kind] = [
             .hints, .unreplicatedChanges, .failing, .inactive, .unverified,
         ]
@@ -161,12 +161,12 @@ extension Advice {
                 + "To go on without it: " + accept
         }
         let isAtRisk = found.contains { $0.issue.kind.severity == .atRisk }
-        return Trouble(
+        return HealthIssue(
             isAtRisk ? .atRisk : .attention, "Some replicas are not known to be in sync",
             reasons: Advice.reasons(reasons), remedy: remedy)
     }
 
-    private var misplaced: Trouble? {
+    private var misplaced: HealthIssue? {
         let reasons = examples(.misplaced).map { volume in
             let places = volume.set.members.map(\.server).map {
                 "\($0.url) (\($0.location.dataCenter), \($0.location.rack))"
@@ -178,7 +178,7 @@ extension Advice {
             )
         }
         guard !reasons.isEmpty else { return nil }
-        return Trouble(
+        return HealthIssue(
             .attention, title(.misplaced, "has", "have", "misplaced replicas"),
             reasons: Advice.reasons(reasons),
             remedy:
@@ -189,7 +189,7 @@ extension Advice {
         )
     }
 
-    private var overReplicated: Trouble? {
+    private var overReplicated: HealthIssue? {
         let volumes = examples(.overReplicated)
         guard let commands = volumes.first.flatMap({ remedy(.overReplicated, of: $0) }) else {
             return nil
@@ -201,14 +201,14 @@ extension Advice {
                     + set.members.map(\.server.url).listed(8)
             )
         }
-        return Trouble(
+        return HealthIssue(
             .attention, title(.overReplicated, "is", "are", "over-replicated"),
             reasons: Advice.reasons(reasons),
             remedy: "New files go to other volumes. To verify the replicas and delete the surplus: "
                 + commands)
     }
 
-    private var unwritable: Trouble? {
+    private var unwritable: HealthIssue? {
         // A full disk is told of once.
         let told = Set(view.topology.servers.values.flatMap(\.problems.values))
         var reasons: [(id: VolumeID, reason: String)] = []
@@ -233,7 +233,7 @@ extension Advice {
         guard !reasons.isEmpty else { return nil }
         var count = Set(reasons.map(\.id)).count
         if count >= Health.exampleLimit { count = max(count, health.count(.readOnly)) }
-        return Trouble(
+        return HealthIssue(
             .attention, Advice.count(count, "volume", "is", "are") + " not writable",
             reasons: Advice.reasons(reasons),
             remedy: "Reads continue, and new files go to other volumes."
@@ -248,12 +248,12 @@ extension Advice {
         "-node=\(found.url.shellWord) \(found.volume.set.id)"
     }
 
-    private var uniqueFiles: Trouble? {
+    private var uniqueFiles: HealthIssue? {
         let found = replicas(.uniqueFiles)
         guard let first = found.first, let merge = remedy(.uniqueFiles, of: first.volume) else {
             return nil
         }
-        return Trouble(
+        return HealthIssue(
             .attention,
             title(.uniqueFiles, "has", "have", "an unlisted replica with files of its own"),
             reasons: found.map {
@@ -266,22 +266,22 @@ extension Advice {
                 + ". To discard them: " + command("volume delete -yes \(about(first))"))
     }
 
-    private var uncompared: Trouble? {
+    private var uncompared: HealthIssue? {
         let reasons = replicas(.uncompared).map { volume, _, url in
             (volume.set.id, "on \(url)" + (volume.obstacle.map { ": \($0)" } ?? ""))
         }
         guard !reasons.isEmpty else { return nil }
-        return Trouble(
+        return HealthIssue(
             .attention, title(.uncompared, "has", "have", "a replica of unknown content"),
             reasons: Advice.reasons(reasons),
             remedy: "Lookups leave it out, and the master compares it with the others: "
                 + command("volume jobs"))
     }
 
-    private var orphans: Trouble? {
+    private var orphans: HealthIssue? {
         let found = replicas(.orphan)
         guard let first = found.first else { return nil }
-        return Trouble(
+        return HealthIssue(
             .attention, title(.orphan, "was", "were", "deleted, but a replica has appeared"),
             reasons: Advice.reasons(found.map { ($0.volume.set.id, "on \($0.url)") }),
             remedy: "It is not served. To bring the volume back: "
@@ -289,29 +289,29 @@ extension Advice {
                 + command("volume delete \(about(first))"))
     }
 
-    private var stale: Trouble? {
+    private var stale: HealthIssue? {
         // The leader is deleting the others.
         let found = replicas(.stale).filter { $0.volume.job == nil }
         guard let delete = found.first.flatMap({ remedy(.stale, of: $0.volume) }) else {
             return nil
         }
-        return Trouble(
+        return HealthIssue(
             .note, title(.stale, "has", "have", "a stale replica that nothing needs"),
             reasons: Advice.reasons(found.map { ($0.volume.set.id, "on \($0.url)") }),
             remedy: "Lookups leave it out. To free its space: " + delete)
     }
 
-    private var marked: Trouble? {
+    private var marked: HealthIssue? {
         let found = replicas(.marked)
         guard let first = found.first?.volume.set.id else { return nil }
-        return Trouble(
+        return HealthIssue(
             .note, title(.marked, "is", "are", "marked read-only"),
             reasons: Advice.reasons(found.map { ($0.volume.set.id, "read-only on \($0.url)") }),
             remedy: "Reads continue, and new files go to other volumes. To clear the mark: "
                 + command("volume mark -writable \(first)"))
     }
 
-    private var compatibility: Trouble? {
+    private var compatibility: HealthIssue? {
         let isOff = !view.topology.catalog.isEnabled && !blockers.isEmpty
         guard isOff || health.count(.compatibility) > 0 else { return nil }
         let reasons = CompatibilityCause.allCases.compactMap { cause in
@@ -319,7 +319,7 @@ extension Advice {
                 "\(Quantity.count($0, "volume")): \(cause.explanation)"
             }
         }
-        return Trouble(
+        return HealthIssue(
             .note,
             reasons.isEmpty
                 ? "The catalog is off"

@@ -41,8 +41,8 @@ extension MasterCore {
     private static func isNew(_ id: String) -> Bool { ClusterID(id)?.isMarked == true }
 
     /// The note about unlisted callers, if there were any.
-    var accessTroubles: [Trouble] {
+    var accessIssues: [HealthIssue] {
         let policy = policy
-        return unlistedCallers.troubles(policy, areRefused: isEnforced(policy) != false)
+        return unlistedCallers.healthIssues(policy, areRefused: isEnforced(policy) != false)
     }
 }

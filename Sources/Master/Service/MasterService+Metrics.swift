@@ -58,7 +58,7 @@ extension MasterCore {
         text.gauge(
             "weed_cluster_healthy", "1 if weed cluster status finds no problem, otherwise 0."
         ) {
-            $0.add(troubles(cluster).allSatisfy { $0.effect == .note } ? 1 : 0)
+            $0.add(healthIssues(cluster).allSatisfy { $0.effect == .note } ? 1 : 0)
         }
     }
 

@@ -18,10 +18,10 @@ struct UnlistedCallers: Sendable {
     }
 
     /// Returns a note that lists the callers that `policy` still does not admit, if there are any.
-    func troubles(_ policy: AccessPolicy, areRefused: Bool) -> [Trouble] {
+    func healthIssues(_ policy: AccessPolicy, areRefused: Bool) -> [HealthIssue] {
         let callers = recent.all().filter { !policy.admits($0) }.map(\.address)
         guard !callers.isEmpty else { return [] }
-        var note = Trouble(
+        var note = HealthIssue(
             .note, "Unlisted callers were refused", reasons: callers.limited,
             remedy: "If a caller belongs to the cluster, \(policy.remedy(on: "master")).")
         if !areRefused {

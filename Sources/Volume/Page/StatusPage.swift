@@ -17,8 +17,8 @@ enum StatusPage {
         let scrub = ScrubSummary(service)
         var page = Page(
             "weed volume server \(service.url)",
-            troubles: service.missingVolumeTroubles + service.troubles(directories, volumes)
-                + [scrub.trouble].compactMap(\.self),
+            healthIssues: service.missingVolumeIssues + service.healthIssues(directories, volumes)
+                + [scrub.issue].compactMap(\.self),
             verdict: volumes.isEmpty
                 ? "No volumes yet" : "All volumes are healthy",
             summary: masters(service), sections: [],

@@ -84,9 +84,9 @@ struct ScrubSummary {
         return ages.max().map { "\(Quantity.time(Int64(clamping: $0))) ago" } ?? "none yet"
     }
 
-    var trouble: Trouble? {
+    var issue: HealthIssue? {
         guard case let overdue = overdue, !overdue.isEmpty else { return nil }
-        return Trouble(
+        return HealthIssue(
             .note, "The scrub of \(Quantity.count(overdue.count, "volume")) is overdue",
             reasons: overdue.map {
                 "volume \($0.volume.id): not verified for \(Quantity.time(Int64(clamping: $0.status.age)))"

@@ -81,7 +81,7 @@ enum ClusterCommand {
 
 /// A master's health report, from `/cluster/report`.
 struct ClusterReport: Decodable {
-    struct Trouble: Decodable {
+    struct HealthIssue: Decodable {
         var title: String
         var seconds: Int64?
         var reasons: [String]
@@ -116,7 +116,7 @@ struct ClusterReport: Decodable {
     }
 
     var isLeader: Bool
-    var troubles: [Trouble]
+    var troubles: [HealthIssue]
     var masters: [Master]
     var volumes: Int?
     var servers: [Server]?
@@ -130,10 +130,10 @@ struct ClusterReport: Decodable {
 
     /// The human-readable report.
     var text: String {
-        var parts = troubles.map { trouble in
-            let since = trouble.seconds.map { ", for \(Quantity.time($0))" } ?? ""
-            let lines = ["\(trouble.title)\(since)"] + trouble.reasons.map { "    \($0)" }
-            return (lines + ["  \(trouble.remedy)"]).map(Terminal.line).joined(separator: "\n")
+        var parts = troubles.map { issue in
+            let since = issue.seconds.map { ", for \(Quantity.time($0))" } ?? ""
+            let lines = ["\(issue.title)\(since)"] + issue.reasons.map { "    \($0)" }
+            return (lines + ["  \(issue.remedy)"]).map(Terminal.line).joined(separator: "\n")
         }
         if troubles.allSatisfy(\.isNote) {
             let volumes =

@@ -48,42 +48,42 @@ extension VolumeService {
     }
 
     /// Everything that is wrong as far as this server knows.
-    func troubles(_ directories: [DirectoryRow], _ volumes: [VolumeInfo]) -> [Trouble] {
-        let reload = configuration.access.hasFailedReload ? [Trouble.failedReload(on: [url])] : []
-        return diskTroubles(directories) + volumeTroubles(volumes, directories) + reload
+    func healthIssues(_ directories: [DirectoryRow], _ volumes: [VolumeInfo]) -> [HealthIssue] {
+        let reload = configuration.access.hasFailedReload ? [HealthIssue.failedReload(on: [url])] : []
+        return diskIssues(directories) + volumeIssues(volumes, directories) + reload
             + [damagedFiles, lostData, owedCopies, waitingReplicas, unheard, opening, maintenance]
             .compactMap(\.self)
     }
 
-    private func diskTroubles(_ directories: [DirectoryRow]) -> [Trouble] {
+    private func diskIssues(_ directories: [DirectoryRow]) -> [HealthIssue] {
         directories.compactMap { row in
             let path = row.status.path
             if let problem = self.directories.all.first(where: { $0.path == path })?.stall {
-                return Trouble(
+                return HealthIssue(
                     .unreadable, "The disk of \(path) does not respond", reasons: [problem],
                     remedy:
                         "Check the disk and the kernel log. The directory recovers without a restart."
                 )
             }
             if let problem = row.status.problem, row.status.all == 0 {
-                return Trouble(
+                return HealthIssue(
                     .unreadable, "\(path) is unavailable", reasons: [problem],
                     remedy: "Fix or mount the disk, then restart this server.")
             }
             let more =
                 "To add capacity, add a directory on another disk to `-dir`, or add a server."
             if let problem = row.status.problem, PosixDisk().isReadOnly(at: path) {
-                return Trouble(
+                return HealthIssue(
                     .unwritable, "\(path) is on a read-only file system", reasons: [problem],
                     remedy: "Check the disk, remount it writable and restart this server.")
             }
             if let problem = row.status.problem {
-                return Trouble(
+                return HealthIssue(
                     .unwritable, "The disk of \(path) is full: its volumes reject uploads",
                     reasons: [problem], remedy: more)
             }
-            guard row.share >= Trouble.fullShare else { return nil }
-            return Trouble(
+            guard row.share >= HealthIssue.fullShare else { return nil }
+            return HealthIssue(
                 .attention, "The disk of \(path) is nearly full",
                 reasons: [
                     "\(Quantity.size(row.status.free)) of \(Quantity.size(row.status.all)) free; "
@@ -92,14 +92,14 @@ extension VolumeService {
         }
     }
 
-    private func volumeTroubles(
+    private func volumeIssues(
         _ volumes: [VolumeInfo], _ directories: [DirectoryRow]
-    ) -> [Trouble] {
-        var troubles: [Trouble] = []
+    ) -> [HealthIssue] {
+        var healthIssues: [HealthIssue] = []
         let failed = store.failedVolumes.sorted { $0.key < $1.key }
         if !failed.isEmpty {
-            troubles.append(
-                Trouble(
+            healthIssues.append(
+                HealthIssue(
                     .unreadable,
                     failed.count == 1
                         ? "1 volume is unavailable" : "\(failed.count) volumes are unavailable",
@@ -108,8 +108,8 @@ extension VolumeService {
         }
         let unserved = store.unservedVolumes
         if !unserved.isEmpty {
-            troubles.append(
-                Trouble(
+            healthIssues.append(
+                HealthIssue(
                     .unreadable,
                     unserved.count == 1
                         ? "1 volume is not served" : "\(unserved.count) volumes are not served",
@@ -122,14 +122,14 @@ extension VolumeService {
             return "volume \(volume.id): \(reason)"
         }
         if !odd.isEmpty {
-            troubles.append(
-                Trouble(
+            healthIssues.append(
+                HealthIssue(
                     .attention,
                     odd.count == 1 ? "1 volume is read-only" : "\(odd.count) volumes are read-only",
                     reasons: odd.limited, remedy: "Reads are served. New files go to other volumes."
                 ))
         }
-        return troubles
+        return healthIssues
     }
 
     /// What a suggested command needs to find the masters.
@@ -137,7 +137,7 @@ extension VolumeService {
         state.withLock { $0.masters.first }.map { " -master=\($0.shellWord)" } ?? ""
     }
 
-    private var damagedFiles: Trouble? {
+    private var damagedFiles: HealthIssue? {
         let damaged = knownDamage.sorted { $0.key.volume < $1.key.volume }
         guard !damaged.isEmpty else { return nil }
         // nobody is to be told to delete what there is only once
@@ -156,7 +156,7 @@ extension VolumeService {
         } else {
             remedy += "These files have no other replica: upload them again."
         }
-        return Trouble(
+        return HealthIssue(
             copied.isEmpty ? .unreadable : .atRisk,
             damaged.count == 1
                 ? "1 file is damaged on this server"
@@ -164,10 +164,10 @@ extension VolumeService {
             reasons: damaged.map { "file \($0): \($1)" }.limited, remedy: remedy)
     }
 
-    private var lostData: Trouble? {
+    private var lostData: HealthIssue? {
         let gaps = gaps
         guard let first = gaps.first?.volume.id else { return nil }
-        return Trouble(
+        return HealthIssue(
             .atRisk, "Parts of \(Quantity.count(gaps.count, "volume")) are unreadable",
             reasons: gaps.map(\.text).limited,
             remedy: "After a power cut these may be writes that were never acknowledged; otherwise "
@@ -175,10 +175,10 @@ extension VolumeService {
                 + "the loss: `weed volume mark -writable\(masterFlag) \(first)`")
     }
 
-    private var owedCopies: Trouble? {
+    private var owedCopies: HealthIssue? {
         let count = compatibility.hintLog.hintCount
         guard count > 0 else { return nil }
-        return Trouble(
+        return HealthIssue(
             .atRisk, "\(Quantity.count(count, "file")) may differ between replicas",
             remedy:
                 "They are repaired automatically when the other replicas are reachable.")
@@ -189,10 +189,10 @@ extension VolumeService {
         Dictionary(store.volumes.map { ($0.id, replicas.phase(of: $0)) }) { first, _ in first }
     }
 
-    private var waitingReplicas: Trouble? {
+    private var waitingReplicas: HealthIssue? {
         let waiting = phases.filter { !$0.value.isServing }.sorted { $0.key < $1.key }
         guard !waiting.isEmpty else { return nil }
-        return Trouble(
+        return HealthIssue(
             .unwritable,
             "\(Quantity.count(waiting.count, "replica")) on this server cannot take changes",
             reasons: waiting.map { "volume \($0) is \($1)" }.limited,
@@ -200,9 +200,9 @@ extension VolumeService {
                 + "say why: `weed cluster status\(masterFlag)`")
     }
 
-    private var unheard: Trouble? {
+    private var unheard: HealthIssue? {
         guard let unheard = state.withLock({ $0.unheard }) else { return nil }
-        return Trouble(
+        return HealthIssue(
             .unwritable, "Heartbeats are failing: no new files are assigned to this server",
             seconds: max(0, (ContinuousClock.now - unheard.since).components.seconds),
             reasons: [unheard.why],
@@ -210,17 +210,17 @@ extension VolumeService {
                 + "`-master=<host:port>`")
     }
 
-    private var opening: Trouble? {
+    private var opening: HealthIssue? {
         let count = store.openingVolumes.count
         guard count > 0 else { return nil }
-        return Trouble(
+        return HealthIssue(
             .note, "Loading \(Quantity.count(count, "volume"))",
             remedy: "Wait for the indexes to load. Reads use other replicas meanwhile.")
     }
 
-    private var maintenance: Trouble? {
+    private var maintenance: HealthIssue? {
         guard serverState.value.maintenance else { return nil }
-        return Trouble(
+        return HealthIssue(
             .note, "This server is in maintenance mode: it accepts no new volumes",
             remedy:
                 "To end it, run `volumeServer.state -nodes \(url) -maintenanceOff` in the SeaweedFS shell."

@@ -7,11 +7,11 @@ import Raft
 
 extension MasterCore {
     /// Everything that is wrong as far as this master knows.
-    func troubles(_ view: ClusterView) -> [Trouble] {
-        peerTroubles + failedReloads(view) + clusterTroubles(view) + accessTroubles
+    func healthIssues(_ view: ClusterView) -> [HealthIssue] {
+        peerHealthIssues + failedReloads(view) + clusterIssues(view) + accessIssues
     }
 
-    private func failedReloads(_ view: ClusterView) -> [Trouble] {
+    private func failedReloads(_ view: ClusterView) -> [HealthIssue] {
         let masters =
             (configuration.access.hasFailedReload ? [advertised] : []) + followerReloads.addresses
         let servers = view.leader?.view.topology.sortedServers.filter(\.hasFailedReload) ?? []
@@ -19,7 +19,7 @@ extension MasterCore {
         return all.isEmpty ? [] : [.failedReload(on: all)]
     }
 
-    private func clusterTroubles(_ view: ClusterView) -> [Trouble] {
+    private func clusterIssues(_ view: ClusterView) -> [HealthIssue] {
         guard view.masters.shownLeader != nil else { return [noLeader(view.masters)] }
         guard let leader = view.leader else { return [] }
         let advice = Advice(leader, master: advertised, view.masters.raftStatus.catalogBlockers)
@@ -33,10 +33,10 @@ extension MasterCore {
         return all.filter { $0.effect != .note } + all.filter { $0.effect == .note }
     }
 
-    private func noLeader(_ view: MastersView) -> Trouble {
+    private func noLeader(_ view: MastersView) -> HealthIssue {
         let others = view.raftStatus.membership.members.filter { $0.id != view.raftStatus.node }
             .map(\.address).sorted()
-        return Trouble(
+        return HealthIssue(
             .unwritable, "No leader: uploads fail, reads continue",
             seconds: view.leaderlessSince?.secondsAgo, reasons: [view.raftStatus.whyNoLeader],
             remedy: "An election normally takes a few seconds. If no leader is elected, start "
@@ -46,10 +46,10 @@ extension MasterCore {
                 + "permanently lost, see `weed help raft recover`, which can lose recent changes")
     }
 
-    private func silentMasters(_ view: MastersView) -> [Trouble] {
+    private func silentMasters(_ view: MastersView) -> [HealthIssue] {
         memberRows(view).compactMap { row in
             if row.hasRegressed {
-                return Trouble(
+                return HealthIssue(
                     .attention, "Master \(row.address) has lost acknowledged Raft entries",
                     remedy:
                         "Its directory was restored from a backup, or its disk lost synced "
@@ -57,36 +57,36 @@ extension MasterCore {
                         + "-master=\(advertised.shellWord)`, then start it with an empty `-mdir`.")
             }
             if row.isStalled || row.isLeader && view.raftStatus.timing.isDiskStalled {
-                return Trouble(
+                return HealthIssue(
                     .attention, "Master \(row.address) is not storing new Raft entries",
                     remedy: "Check the disk of its `-mdir`, and stop no other master until then.")
             }
             guard row.isSilent else { return nil }
-            return Trouble(
+            return HealthIssue(
                 .attention, "Master \(row.address) is not responding",
                 remedy: "Restart it with its `-mdir`. If it is permanently lost: `weed raft "
                     + "remove \(row.id) -master=\(advertised.shellWord)`")
         }
     }
 
-    private func noServer(_ view: LeaderView) -> Trouble {
+    private func noServer(_ view: LeaderView) -> HealthIssue {
         let start = "`weed volume -dir=<directory> -master=\(advertised.shellWord)`"
         let reasons = view.foreigner.map { [$0] } ?? []
         guard view.topology.acceptedVolumeID > 0 else {
-            return Trouble(
+            return HealthIssue(
                 .attention, "Next step: start a volume server to store files", reasons: reasons,
                 remedy: "On this machine, or any that can reach it: \(start)")
         }
-        return Trouble(
+        return HealthIssue(
             .unreadable, "No volume server is connected", reasons: reasons,
             remedy: "Restart the volume servers with their data directories: \(start)")
     }
 }
 
 extension LeaderView {
-    fileprivate var warmUp: Trouble {
+    fileprivate var warmUp: HealthIssue {
         let missing = awaited.isEmpty ? "" : ", \(awaited.count) still expected"
-        return Trouble(
+        return HealthIssue(
             .attention,
             "This master was just elected leader and is waiting for volume server heartbeats",
             reasons: ["\(topology.servers.count) connected\(missing)"],
@@ -94,12 +94,12 @@ extension LeaderView {
     }
 
     /// Servers that were connected before the catalog knew of them, so their volumes are unknown.
-    fileprivate var unknownServers: [Trouble] {
+    fileprivate var unknownServers: [HealthIssue] {
         let known = Set(topology.catalog.directories.values.map(\.url))
         let unknown = awaited.filter { !known.contains($0) }.sorted()
         guard !unknown.isEmpty else { return [] }
         return [
-            Trouble(
+            HealthIssue(
                 .attention,
                 "\(Quantity.count(unknown.count, "volume server")) "
                     + "\(unknown.count == 1 ? "has" : "have") not reconnected since this master started",

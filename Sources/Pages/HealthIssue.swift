@@ -2,7 +2,7 @@ internal import Log
 internal import Model
 
 /// A health issue or ongoing operation that is reported to operators.
-public struct Trouble: Sendable, Hashable {
+public struct HealthIssue: Sendable, Hashable {
     /// The impact on stored files, most severe first.
     public enum Effect: String, Sendable, Comparable, CaseIterable {
         /// Some files cannot be read.
@@ -60,8 +60,8 @@ public struct Trouble: Sendable, Hashable {
     /// Reports servers that could not reload their security settings.
     ///
     /// The reason stays in the log, because it may quote settings and status is open to everyone.
-    package static func failedReload(on servers: [String]) -> Trouble {
-        Trouble(
+    package static func failedReload(on servers: [String]) -> HealthIssue {
+        HealthIssue(
             .attention, "Changed security settings are not in effect: the reload failed",
             reasons: servers.limited,
             remedy:
@@ -90,9 +90,9 @@ public struct Trouble: Sendable, Hashable {
 }
 
 extension [String] {
-    /// The first `Trouble.reasonLimit` elements, followed by "and N more" if any were omitted.
+    /// The first `HealthIssue.reasonLimit` elements, followed by "and N more" if any were omitted.
     public var limited: [String] {
-        let most = Trouble.reasonLimit
+        let most = HealthIssue.reasonLimit
         return count > most ? prefix(most) + ["and \(count - most) more"] : self
     }
 }

@@ -10,7 +10,7 @@ import Testing
 
 @testable import RaftNode
 
-@Suite(.serialized) struct TroubleTests {
+@Suite(.serialized) struct FailureTests {
     /// Starts three masters; returns their disks, by index, which can be slowed down and broken.
     private static func startOnSlowDisks(_ cluster: TestCluster) async throws -> [SlowStorage] {
         let disks = Mutex<[SlowStorage]>([])

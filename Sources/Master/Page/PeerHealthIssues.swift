@@ -3,12 +3,12 @@ import Raft
 
 extension MasterCore {
     /// Masters that are in another cluster, or are not reached at the address they advertise.
-    var peerTroubles: [Trouble] {
+    var peerHealthIssues: [HealthIssue] {
         let issues = peerIssues
         func reasons(_ kind: PeerIssue.Kind) -> [String] {
             issues.filter { $0.kind == kind }.map(\.text)
         }
-        let split = Trouble(
+        let split = HealthIssue(
             .attention, "A configured master belongs to another cluster",
             reasons: reasons(.otherCluster),
             remedy:
@@ -17,7 +17,7 @@ extension MasterCore {
                 + "overlap. Then stop each master of the other one, run "
                 + "`weed raft reset -mdir=<its directory>`, and start it with "
                 + "`-peers=<a master that is kept>`.")
-        let unreachable = Trouble(
+        let unreachable = HealthIssue(
             .attention, "A master is not reached at the address it advertises",
             reasons: reasons(.unreachableAddress),
             remedy:
