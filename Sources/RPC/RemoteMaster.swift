@@ -8,7 +8,7 @@ public struct RemoteMaster: MasterPeer {
     /// How long a report waits for a leader before it fails.
     static let joinTime = Duration.seconds(3)
     /// How long the farewell may take.
-    static let farewellTime = Duration.seconds(2)
+    static let finalHeartbeatTimeout = Duration.seconds(2)
     /// How long a question to the leader may take.
     static let questionTime = Duration.seconds(5)
     /// How long one of several masters may take to say where a volume is, before another is asked.
@@ -61,7 +61,7 @@ public struct RemoteMaster: MasterPeer {
     /// Tells the leader that this server goes, and reports no more.
     public func disconnected(_ serverID: String) async {
         replicas.stop()
-        await heartbeat.stop(within: RemoteMaster.farewellTime)
+        await heartbeat.stop(within: RemoteMaster.finalHeartbeatTimeout)
     }
 
     /// Looks up the replica addresses of many volumes in one call; `nil` if the call fails.

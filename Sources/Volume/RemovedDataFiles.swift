@@ -19,12 +19,12 @@ extension VolumeService {
                 }
                 guard
                     let lines = try? await queues.admin.run({ self.removedDataFiles(in: number) }),
-                    let reporter = state.withLock({ $0.reporter })
+                    let heartbeatSender = state.withLock({ $0.heartbeatSender })
                 else { return }
                 let place = ProblemPlace.volumes(in: queues.path)
                 let found = lines.isEmpty ? nil : lines.listed(5)
-                if reporter.findings.withLock({ exchange(&$0[place], with: found) }) != found {
-                    reporter.changed()
+                if heartbeatSender.findings.withLock({ exchange(&$0[place], with: found) }) != found {
+                    heartbeatSender.changed()
                 }
             }
         }

@@ -39,7 +39,7 @@ public struct VolumeConfiguration: Sendable {
     /// Addresses of the masters, for messages and pages.
     public var masters: [String] = []
     /// Seconds between reports to the master.
-    public var pulseSeconds = 5
+    public var heartbeatSeconds = 5
     /// Seconds between looks for files whose copies on other servers may differ.
     public var mendSeconds = 1.0
     /// Seconds within which every record is read from the disk and verified; 0 disables that.

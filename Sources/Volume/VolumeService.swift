@@ -56,7 +56,7 @@ public final class VolumeService: Sendable {
     struct RunState {
         var server: HTTPServer?
         var publicServer: HTTPServer?
-        var reporter: Reporter?
+        var heartbeatSender: HeartbeatSender?
         var scrub: BackgroundScrub?
         var isStopping = false
         /// Volumes are being checked for damage.
@@ -216,7 +216,7 @@ public final class VolumeService: Sendable {
         guard let parts else { return }
         replicaEnvironment.observe(nil)
         replicas.stopWaiting()
-        parts.reporter?.stop()
+        parts.heartbeatSender?.stop()
         compatibility.replayer.cancel()
         await master?.disconnected(store.serverID)
         await parts.publicServer?.shutdown(grace: grace)

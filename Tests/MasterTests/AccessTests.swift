@@ -91,9 +91,9 @@ extension MasterConfiguration {
             #expect(await master.hasLeader(within: .seconds(60)))
             let core = master.core
             try await core.awaitCatalog()
-            var beat = Heartbeat(server: ServerIdentity(id: "a", url: "a:1"))
-            (beat.topologyID, beat.isOrphaned) = (lost, true)
-            for _ in 0..<2 { #expect(try await core.takesIn(beat) == (lost != "SeaweedFS")) }
+            var heartbeat = Heartbeat(server: ServerIdentity(id: "a", url: "a:1"))
+            (heartbeat.topologyID, heartbeat.isOrphaned) = (lost, true)
+            for _ in 0..<2 { #expect(try await core.takesIn(heartbeat) == (lost != "SeaweedFS")) }
             #expect(allowed(stranger, on: core).count == 2)
         }
     }

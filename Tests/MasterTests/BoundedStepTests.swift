@@ -18,9 +18,9 @@ import Testing
         topology.report(server.report, from: server)
         while !topology.outdated.isEmpty { topology.updateOutdated() }
         _ = topology.changes.take()
-        var farewell = Heartbeat(server.report)
-        (farewell.volumes, farewell.isStopping) = ([], true)
-        for part in farewell.parts(after: topology.server(id: server.id)).prefix(applied) {
+        var finalHeartbeat = Heartbeat(server.report)
+        (finalHeartbeat.volumes, finalHeartbeat.isStopping) = ([], true)
+        for part in finalHeartbeat.parts(after: topology.server(id: server.id)).prefix(applied) {
             try topology.take(part, from: ServerLink(server))
             // None of them is lost: the server only stops.
             #expect(topology.server(id: server.id)?.removed == [])

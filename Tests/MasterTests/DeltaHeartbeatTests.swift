@@ -20,13 +20,13 @@ import WireMessages
         /// Returns whether the digests agree afterwards.
         mutating func deliver(_ message: MasterPb_Heartbeat) throws -> Bool {
             let read = reader.read(try MasterPb_Heartbeat(call: Array(message.framed.dropFirst(5))))
-            let beat = try #require(read)
-            for part in beat.parts(of: 4, after: topology.server(id: beat.server.id)) {
+            let heartbeat = try #require(read)
+            for part in heartbeat.parts(of: 4, after: topology.server(id: heartbeat.server.id)) {
                 try topology.take(part, from: link)
             }
             topology.checkInvariants()
-            #expect(beat.digest != nil)
-            return beat.digest == topology.digest(of: beat.server.id)
+            #expect(heartbeat.digest != nil)
+            return heartbeat.digest == topology.digest(of: heartbeat.server.id)
         }
 
         func has(_ report: ServerReport) -> Bool {
@@ -130,8 +130,8 @@ import WireMessages
         report.volumes = (1...90).map { VolumeInfo(id: $0) }
         _ = stream.composer.full(report, topologyID: "t")
         let early = stream.composer.changes(report, topologyID: "t", isDue: false)
-        let pulse = stream.composer.changes(report, topologyID: "t", isDue: true)
-        #expect(early == nil && pulse?.framed.count ?? .max < 200)
+        let interval = stream.composer.changes(report, topologyID: "t", isDue: true)
+        #expect(early == nil && interval?.framed.count ?? .max < 200)
         report.volumes[7].size += 1
         let grown = stream.composer.changes(report, topologyID: "t", isDue: false)
         #expect(grown?.changedVolumes.map(\.id) == [8])

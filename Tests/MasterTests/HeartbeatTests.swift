@@ -15,13 +15,13 @@ import ReplicaControl
             id: id ?? url, url: url, directories: directories, disks: directories.sorted())
     }
 
-    private func beat(
+    private func heartbeat(
         _ server: ServerIdentity, volumes: [VolumeInfo]? = nil, slots: [String: Int] = ["": 8]
     ) -> Heartbeat {
-        var beat = Heartbeat(server: server)
-        beat.maxVolumes = slots
-        beat.volumes = volumes
-        return beat
+        var heartbeat = Heartbeat(server: server)
+        heartbeat.maxVolumes = slots
+        heartbeat.volumes = volumes
+        return heartbeat
     }
 
     private func link(_ connection: ConnectionID) -> ServerLink {
@@ -29,10 +29,10 @@ import ReplicaControl
     }
 
     private func refusal(
-        _ core: MasterCore, _ beat: Heartbeat, _ connection: ConnectionID
+        _ core: MasterCore, _ heartbeat: Heartbeat, _ connection: ConnectionID
     ) async -> String? {
         do {
-            try await core.take(beat, from: link(connection))
+            try await core.take(heartbeat, from: link(connection))
             return nil
         } catch {
             return "\(error)"
@@ -45,7 +45,7 @@ import ReplicaControl
         let core = try await makeCore()
         let server = identity("a:1")
         try await core.take(
-            beat(server, volumes: [VolumeInfo(id: 1, size: 500, fileCount: 3)]), from: link(1))
+            heartbeat(server, volumes: [VolumeInfo(id: 1, size: 500, fileCount: 3)]), from: link(1))
         var delta = Heartbeat(server: server)
         delta.added = [VolumeInfo(id: 2), VolumeInfo(id: 1, readOnlyReason: "marked")]
         try await core.take(delta, from: link(1))
@@ -61,7 +61,7 @@ import ReplicaControl
         gone.removed = [2]
         try await core.take(gone, from: link(1))
         #expect(core.topology.volumes.keys.sorted() == [1])
-        try await core.take(beat(server, volumes: []), from: link(1))
+        try await core.take(heartbeat(server, volumes: []), from: link(1))
         #expect(core.topology.volumes.isEmpty)
         core.topology.checkInvariants()
     }
@@ -69,10 +69,10 @@ import ReplicaControl
     @Test func aSlotCountOfZeroChangesNothing() async throws {
         let core = try await makeCore()
         let server = identity("a:1")
-        try await core.take(beat(server, slots: ["": 8, "ssd": 2]), from: link(1))
-        try await core.take(beat(server, slots: ["": 0, "ssd": 3]), from: link(1))
+        try await core.take(heartbeat(server, slots: ["": 8, "ssd": 2]), from: link(1))
+        try await core.take(heartbeat(server, slots: ["": 0, "ssd": 3]), from: link(1))
         #expect(core.topology.slots.max == 11)
-        try await core.take(beat(server, slots: ["hdd": .max]), from: link(1))
+        try await core.take(heartbeat(server, slots: ["hdd": .max]), from: link(1))
         #expect(core.topology.slots.max == ServerNode.slotLimit)
     }
 
@@ -81,10 +81,10 @@ import ReplicaControl
     @Test func theEndOfAnEarlierStreamDoesNoHarm() async throws {
         let core = try await makeCore()
         let server = identity("a:1", directories: ["d1"])
-        try await core.take(beat(server, volumes: [VolumeInfo(id: 1)]), from: link(1))
-        try await core.take(beat(server, volumes: [VolumeInfo(id: 1)]), from: link(2))
+        try await core.take(heartbeat(server, volumes: [VolumeInfo(id: 1)]), from: link(1))
+        try await core.take(heartbeat(server, volumes: [VolumeInfo(id: 1)]), from: link(2))
         #expect(
-            await refusal(core, beat(server), 1)
+            await refusal(core, heartbeat(server), 1)
                 == "a:1 opened a newer heartbeat stream, which replaces this one")
         core.disconnected(connection: 1)
         #expect(core.assignNow(try wish())?.fid.volume == 1)
@@ -98,10 +98,10 @@ import ReplicaControl
     @Test func directoriesServedTwiceAreRefusedWithBothPlaces() async throws {
         let core = try await makeCore()
         let first = identity("a:1", directories: ["d1", "d2"])
-        try await core.take(beat(first, volumes: [VolumeInfo(id: 1)]), from: link(1))
+        try await core.take(heartbeat(first, volumes: [VolumeInfo(id: 1)]), from: link(1))
         let copy = identity("b:1", directories: ["d2", "d3"])
         #expect(
-            await refusal(core, beat(copy, volumes: [VolumeInfo(id: 1)]), 2)
+            await refusal(core, heartbeat(copy, volumes: [VolumeInfo(id: 1)]), 2)
                 == "b:1 and a:1 serve the same directories (d2): stop one of them; a copied "
                 + "directory needs its own id")
         #expect(core.topology.servers.count == 1)
@@ -109,35 +109,35 @@ import ReplicaControl
         // Once the first is gone the other may have them.
         core.disconnected(connection: 1)
         // Not volume 1, which the catalog may have recorded in d1 by now.
-        try await core.take(beat(copy, volumes: [VolumeInfo(id: 2)]), from: link(3))
+        try await core.take(heartbeat(copy, volumes: [VolumeInfo(id: 2)]), from: link(3))
         #expect(core.assignNow(try wish())?.target.url == "b:1")
     }
 
     @Test func aServerIDInUseIsRefusedButAMovedServerIsNot() async throws {
         let core = try await makeCore()
         let first = identity("a:1", id: "n1", directories: ["d1"])
-        try await core.take(beat(first, volumes: [VolumeInfo(id: 1)]), from: link(1))
+        try await core.take(heartbeat(first, volumes: [VolumeInfo(id: 1)]), from: link(1))
         let other = identity("b:1", id: "n1", directories: ["d9"])
         #expect(
-            await refusal(core, beat(other), 2)
+            await refusal(core, heartbeat(other), 2)
                 == "volume server id n1 of b:1 (directory d9) is already in use by a:1 (directory "
                 + "d1): give one of them a different -id")
         // A copied directory has the id of its original, and is not it.
         let moved = identity("c:1", id: "n1", directories: ["d1"])
         #expect(
-            await refusal(core, beat(moved, volumes: [VolumeInfo(id: 1)]), 2)
+            await refusal(core, heartbeat(moved, volumes: [VolumeInfo(id: 1)]), 2)
                 == "c:1 and a:1 serve the same directories (d1): stop one of them; a copied "
                 + "directory needs its own id")
         #expect(core.assignNow(try wish())?.target.url == "a:1")
         core.disconnected(connection: 1)
-        try await core.take(beat(moved, volumes: [VolumeInfo(id: 1)]), from: link(3))
+        try await core.take(heartbeat(moved, volumes: [VolumeInfo(id: 1)]), from: link(3))
         #expect(core.assignNow(try wish())?.target.url == "c:1")
         #expect(core.topology.servers.count == 1)
     }
 
     @Test func aForeignClusterIsRefused() async throws {
         let core = try await makeCore()
-        var foreign = beat(identity("a:1"), volumes: [VolumeInfo(id: 1)])
+        var foreign = heartbeat(identity("a:1"), volumes: [VolumeInfo(id: 1)])
         foreign.topologyID = "another"
         #expect(
             await refusal(core, foreign, 1)
@@ -162,14 +162,14 @@ import ReplicaControl
         let core = try await makeCore()
         let server = identity("a:1")
         let twice = [VolumeInfo(id: 1), VolumeInfo(id: 1, diskID: 2)]
-        try await core.take(beat(server, volumes: twice), from: link(1))
+        try await core.take(heartbeat(server, volumes: twice), from: link(1))
         #expect(
             core.topology.volumes[1]?.reason?.description
                 == "a:1 has it in directories 0 and 2: move one out of its directory but keep it, "
                 + "as it may have files that the other lacks")
-        try await core.take(beat(server, volumes: twice), from: link(1))
+        try await core.take(heartbeat(server, volumes: twice), from: link(1))
         #expect(core.topology.volumes[1]?.reason != nil)
-        try await core.take(beat(server, volumes: [VolumeInfo(id: 1)]), from: link(1))
+        try await core.take(heartbeat(server, volumes: [VolumeInfo(id: 1)]), from: link(1))
         #expect(core.topology.volumes[1]?.reason == nil)
     }
 
@@ -179,12 +179,12 @@ import ReplicaControl
         let memory = MemoryCluster()
         let core = try await makeCore(state: memory)
         let good = identity("good:1")
-        try await core.take(beat(good, volumes: [VolumeInfo(id: 1)]), from: link(1))
+        try await core.take(heartbeat(good, volumes: [VolumeInfo(id: 1)]), from: link(1))
         let before = memory.state
         let many = [VolumeInfo](
             repeating: VolumeInfo(id: 7), count: Topology.serverVolumeLimit + 1)
         #expect(
-            await refusal(core, beat(identity("bad:1"), volumes: many), 2)
+            await refusal(core, heartbeat(identity("bad:1"), volumes: many), 2)
                 == "bad:1 reports 131073 volumes, the limit is 131072")
         let long = String(repeating: "x", count: 300)
         for absurd in [
@@ -192,14 +192,14 @@ import ReplicaControl
             ServerIdentity(id: "b", url: "bad:1", rack: long),
             ServerIdentity(id: "", url: "bad:1"), ServerIdentity(id: "b", url: ""),
         ] {
-            #expect(await refusal(core, beat(absurd), 2) != nil)
+            #expect(await refusal(core, heartbeat(absurd), 2) != nil)
         }
         let named = [VolumeInfo(id: 3, collection: long)]
         #expect(
-            await refusal(core, beat(identity("bad:1"), volumes: named), 2)
+            await refusal(core, heartbeat(identity("bad:1"), volumes: named), 2)
                 == "bad:1: its collection or disk type of volume 3 has 300 bytes, the limit is 255")
         let types = Dictionary(uniqueKeysWithValues: (0..<300).map { ("t\($0)", 1) })
-        #expect(await refusal(core, beat(identity("bad:1"), slots: types), 2) != nil)
+        #expect(await refusal(core, heartbeat(identity("bad:1"), slots: types), 2) != nil)
         #expect(core.topology.servers.count == 1)
         #expect(memory.state.maxVolumeID == before.maxVolumeID)
         #expect(core.assignNow(try wish())?.target.url == "good:1")
@@ -208,7 +208,7 @@ import ReplicaControl
     @Test func keysNoMasterGaveOutAreNotBelieved() async throws {
         let memory = MemoryCluster()
         let core = try await makeCore(state: memory)
-        var absurd = beat(identity("a:1"), volumes: [VolumeInfo(id: 1)])
+        var absurd = heartbeat(identity("a:1"), volumes: [VolumeInfo(id: 1)])
         absurd.largestKey = .max
         try await core.take(absurd, from: link(1))
         #expect(core.assignNow(try wish())?.fid.key == 1)
@@ -224,7 +224,7 @@ import ReplicaControl
         let core = try await makeCore()
         let step = VolumeID(1) << 20
         let sparse = (1..<200).map { VolumeInfo(id: $0 * step) }
-        try await core.take(beat(identity("a:1"), volumes: sparse), from: link(1))
+        try await core.take(heartbeat(identity("a:1"), volumes: sparse), from: link(1))
         #expect(core.topology.acceptedVolumeID <= 17 * step)
         #expect(core.topology.volumes[199 * step]?.reason == .idNotAccepted)
     }

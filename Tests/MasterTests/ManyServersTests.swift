@@ -167,10 +167,10 @@ import ReplicaControl
         let core = try await makeCore()
         let servers = (0..<2).map { FakeServer("s\($0):1", slots: ["": 9]) }
         for server in servers { try await core.report(server.report, from: server) }
-        var beat = Heartbeat(servers[0].report)
-        beat.isInMaintenance = true
+        var heartbeat = Heartbeat(servers[0].report)
+        heartbeat.isInMaintenance = true
         let link = ServerLink(servers[0])
-        try await core.take(beat, from: link)
+        try await core.take(heartbeat, from: link)
         let report = await core.volumeCreator.grow(GrowthPlan(layout: LayoutKey(), volumes: 5)) {}
         #expect(report.volumes == 5)
         #expect(servers[0].report.volumes.isEmpty && servers[1].report.volumes.count == 5)

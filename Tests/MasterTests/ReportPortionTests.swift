@@ -13,9 +13,9 @@ import Testing
     private let servers = ["a:1", "b:1", "c:1"].map { FakeServer($0) }
 
     private func take(
-        _ beat: Heartbeat, of server: FakeServer, _ topology: inout Topology
+        _ heartbeat: Heartbeat, of server: FakeServer, _ topology: inout Topology
     ) throws {
-        try topology.take(beat, from: ServerLink(server))
+        try topology.take(heartbeat, from: ServerLink(server))
         topology.checkInvariants()
     }
 
@@ -57,34 +57,34 @@ import Testing
             for _ in 0..<12 {
                 try change(&random)
                 let server = servers[Int(random.next() % 3)]
-                var beat = Heartbeat(server.report)
+                var heartbeat = Heartbeat(server.report)
                 // one directory has it, and another one too
-                if let double = beat.volumes?.randomElement(using: &random) {
-                    beat.volumes?.append(double)
-                    if let last = beat.volumes?.indices.last { beat.volumes?[last].diskID += 1 }
+                if let double = heartbeat.volumes?.randomElement(using: &random) {
+                    heartbeat.volumes?.append(double)
+                    if let last = heartbeat.volumes?.indices.last { heartbeat.volumes?[last].diskID += 1 }
                 }
-                if random.next() % 4 == 0 { beat.absences = [19: .opening, 20: .failed] }
+                if random.next() % 4 == 0 { heartbeat.absences = [19: .opening, 20: .failed] }
                 let isNew = random.next() % 3 > 0
                 if isNew {
                     whole.disconnect(server.id)
                     parts.disconnect(server.id)
                 } else if parts.serverKey(server.id) != nil, random.next() % 2 == 0 {
                     // what came since, without the whole
-                    (beat.volumes, beat.added) = (nil, beat.volumes ?? [])
+                    (heartbeat.volumes, heartbeat.added) = (nil, heartbeat.volumes ?? [])
                 }
                 let isFirst = parts.serverKey(server.id) == nil
-                for part in beat.parts(of: 3, after: parts.server(id: server.id)) {
+                for part in heartbeat.parts(of: 3, after: parts.server(id: server.id)) {
                     #expect(part.added.count + part.changed.count <= 3)
                     let before = parts.replicaCount
                     try take(part, of: server, &parts)
                     #expect(abs(parts.replicaCount - before) <= 3)
                     let node = try #require(parts.server(at: server.url))
-                    for id in beat.volumes?.map(\.id) ?? [] where isFirst && node.volumes[id] == nil
+                    for id in heartbeat.volumes?.map(\.id) ?? [] where isFirst && node.volumes[id] == nil
                     {
                         #expect(node.absence(of: id) == .opening)
                     }
                 }
-                try take(beat, of: server, &whole)
+                try take(heartbeat, of: server, &whole)
                 try #require(sight(parts) == sight(whole))
             }
         }

@@ -153,11 +153,11 @@ import Testing
         server.state.withLock { $0.takesDirectives = event == "managed" }
         server.add(VolumeInfo(id: 3))
         topology.report(server.report, from: server)
-        var beat = Heartbeat(server.report)
-        (beat.volumes, beat.isStopping) = ([], event == "stopping")
-        if event == "directory failed" { beat.server.disks = [""] }
+        var heartbeat = Heartbeat(server.report)
+        (heartbeat.volumes, heartbeat.isStopping) = ([], event == "stopping")
+        if event == "directory failed" { heartbeat.server.disks = [""] }
         try topology.take(
-            beat, from: ServerLink(connection: event == "restarted" ? 1 : 0, peer: server))
+            heartbeat, from: ServerLink(connection: event == "restarted" ? 1 : 0, peer: server))
         let key = try #require(topology.serverKey(server.id))
         #expect(topology.absence(of: 3, on: key) == absence)
         #expect(topology.connectedServers.isEmpty == (event == "stopping"))
@@ -268,12 +268,12 @@ import Testing
         var topology = topology()
         let server = FakeServer("a:1")
         for slots in [8, 0] {
-            var beat = Heartbeat(server.report)
-            beat.topologyID = topologyID
-            beat.maxVolumes = ["": slots]
-            beat.problems = slots == 0 ? ["/d": "disk full"] : [:]
+            var heartbeat = Heartbeat(server.report)
+            heartbeat.topologyID = topologyID
+            heartbeat.maxVolumes = ["": slots]
+            heartbeat.problems = slots == 0 ? ["/d": "disk full"] : [:]
             try topology.take(
-                beat, from: ServerLink(connection: connection, peer: server))
+                heartbeat, from: ServerLink(connection: connection, peer: server))
         }
         #expect(topology.free("") == free)
         let key = try #require(topology.serverKey(server.id))

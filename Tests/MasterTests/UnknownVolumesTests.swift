@@ -101,10 +101,10 @@ import Testing
     }
 
     private func orphan(_ cluster: String) -> Heartbeat {
-        var beat = Heartbeat(server: ServerIdentity(id: "a", url: "a:1"))
-        beat.topologyID = cluster
-        beat.isOrphaned = true
-        return beat
+        var heartbeat = Heartbeat(server: ServerIdentity(id: "a", url: "a:1"))
+        heartbeat.topologyID = cluster
+        heartbeat.isOrphaned = true
+        return heartbeat
     }
 
     @Test func aNewClusterTakesInTheServersOfALostOne() async throws {

@@ -160,9 +160,9 @@ extension MasterCore {
         for server in [here, away] { try await core.report(server.report, from: server) }
         await settled { core.topology.catalog.volumeCount == 4 }
         // One that stops says that it has nothing, and goes.
-        var farewell = away.report
-        (farewell.volumes, farewell.directorySlots) = ([], [])
-        try await core.report(farewell, from: away)
+        var finalHeartbeat = away.report
+        (finalHeartbeat.volumes, finalHeartbeat.directorySlots) = ([], [])
+        try await core.report(finalHeartbeat, from: away)
         core.disconnected(away.id)
         #expect(try await core.deleteCollection("pics"))
         #expect(try await !core.deleteCollection("pics"))

@@ -45,9 +45,9 @@ import WireMessages
         var hearing = Hearing(pair.master)
         pair.client.update(report([VolumeInfo(id: 1)]))
         #expect(await pair.client.joined(within: .seconds(60))?.master == pair.address)
-        let first = await hearing.beat()
+        let first = await hearing.heartbeat()
         #expect(first.topologyID == "mine" && first.isOrphaned && first.volumes.isEmpty)
-        let later = await hearing.beat { !$0.volumes.isEmpty }
+        let later = await hearing.heartbeat { !$0.volumes.isEmpty }
         #expect(later.topologyID == "theirs" && !later.isOrphaned)
         let memory = ClusterMemory(masters: [pair.address.long], topologyID: "theirs")
         #expect(pair.client.memory == memory)
@@ -64,7 +64,7 @@ import WireMessages
         var empty = report([])
         empty.directoryProblems = [:]
         pair.client.update(empty)
-        let first = await hearing.beat()
+        let first = await hearing.heartbeat()
         #expect(first.topologyID != "mine" && !first.isOrphaned)
         await pair.end()
     }
@@ -75,7 +75,7 @@ import WireMessages
         let asked = try await HeartbeatPair(topologyID: "theirs", memory: memory)
         var hearing = Hearing(asked.master)
         asked.client.update(report([VolumeInfo(id: 1)]))
-        let told = await hearing.beat()
+        let told = await hearing.heartbeat()
         #expect(told.topologyID == "mine" && told.volumes.isEmpty && told.hasNoVolumes_p)
         await until { asked.client.problem.contains("theirs") }
         #expect(asked.client.membership == nil)

@@ -17,7 +17,7 @@ struct HeartbeatPair {
 
     init(
         topologyID: String = "", memory: ClusterMemory = ClusterMemory(), id: String = "",
-        isOrphan: Bool = false, pulse: Duration = .seconds(600),
+        isOrphan: Bool = false, interval: Duration = .seconds(600),
         refuse: (@Sendable (ForeignMaster) -> Void)? = nil
     ) async throws {
         server = try await Quiet.serve(master)
@@ -30,7 +30,7 @@ struct HeartbeatPair {
             [remembered] in remembered.add($0)
         }
         configuration.id = id
-        configuration.pulse = pulse
+        configuration.interval = interval
         configuration.refuse = refuse
         client = HeartbeatClient(configuration, channels: channels, logger: .silent)
     }

@@ -17,7 +17,7 @@ import WireMessages
                 VolumeInfo(id: 1, maxKey: 77), VolumeInfo(id: 2, maxKey: .max),
                 VolumeInfo(id: 3, maxKey: 1 << 63),
             ]))
-        #expect(await hearing.beat().maxFileKey == 77)
+        #expect(await hearing.heartbeat().maxFileKey == 77)
         await pair.end()
     }
 
@@ -35,7 +35,7 @@ import WireMessages
         let one = VolumeInfo(id: 1, collection: "c", maxKey: 77)
         let two = VolumeInfo(id: 2, ttl: TimeToLive(minutes: 3), maxKey: 5)
         pair.client.update(report([one]))
-        let first = await hearing.beat()
+        let first = await hearing.heartbeat()
         #expect(first.ip == "10.0.0.7" && first.port == 8080 && first.grpcPort == 18080)
         #expect(first.publicURL == "files.example:80" && first.id == "uuid-1")
         #expect(first.dataCenter == "dc1" && first.rack == "r1")
@@ -57,22 +57,22 @@ import WireMessages
         #expect(pair.remembered.all == [memory])
 
         pair.client.update(report([one, two]))
-        let came = await hearing.beat()
+        let came = await hearing.heartbeat()
         #expect(came.newVolumes.map(\.id) == [2] && came.newVolumes.first?.ttl == 3 * 256 + 1)
         #expect(came.deletedVolumes.isEmpty && came.volumes.isEmpty && !came.hasNoVolumes_p)
         #expect(came.ip == "10.0.0.7" && came.id == "uuid-1")
         pair.client.update(report([two]))
-        let went = await hearing.beat()
+        let went = await hearing.heartbeat()
         #expect(went.newVolumes.isEmpty && went.deletedVolumes.map(\.id) == [1])
 
         var full = two
         full.readOnlyReason = "disk"
         pair.client.update(report([full]))
-        let changed = await hearing.beat()
+        let changed = await hearing.heartbeat()
         #expect(changed.volumes.map(\.readOnly) == [true] && changed.topologyID == "cluster-1")
         #expect(changed.volumes.first?.readOnlyReason == "disk")
         pair.client.update(report([full], maxVolumes: 9))
-        let counts = await hearing.beat()
+        let counts = await hearing.heartbeat()
         #expect(counts.maxVolumeCounts == ["": 9])
         await pair.end()
     }
@@ -82,27 +82,27 @@ import WireMessages
         let pair = try await HeartbeatPair()
         var hearing = Hearing(pair.master)
         pair.client.update(report([VolumeInfo(id: 1)]))
-        _ = await hearing.beat()
+        _ = await hearing.heartbeat()
         pair.client.update(report([VolumeInfo(id: 1), VolumeInfo(id: 2, fileCount: 7)]))
-        #expect(await hearing.beat().volumes.map(\.fileCount) == [0, 7])
+        #expect(await hearing.heartbeat().volumes.map(\.fileCount) == [0, 7])
         await pair.end()
     }
 
     @Test("Every pulse tells the whole list; an empty one says so")
-    func pulses() async throws {
-        let pair = try await HeartbeatPair(pulse: .milliseconds(100))
+    func intervals() async throws {
+        let pair = try await HeartbeatPair(interval: .milliseconds(100))
         var hearing = Hearing(pair.master)
         pair.client.update(report([]))
         for _ in 0..<3 {
-            let beat = await hearing.beat()
-            #expect(beat.hasNoVolumes_p && beat.volumes.isEmpty && beat.maxVolumeCounts == ["": 8])
+            let heartbeat = await hearing.heartbeat()
+            #expect(heartbeat.hasNoVolumes_p && heartbeat.volumes.isEmpty && heartbeat.maxVolumeCounts == ["": 8])
         }
         await pair.end()
     }
 
     @Test("A master that accepts deltas gets digests, and the list only when it asks")
     func digests() async throws {
-        let pair = try await HeartbeatPair(topologyID: "cluster-1", pulse: .milliseconds(50))
+        let pair = try await HeartbeatPair(topologyID: "cluster-1", interval: .milliseconds(50))
         let accepts = MasterPb_HeartbeatResponse.with { $0.acceptsDeltas = true }
         var asks = accepts
         asks.resendFullVolumeList = true
@@ -111,16 +111,16 @@ import WireMessages
         var listed = report([VolumeInfo(id: 1)])
         listed.takesDirectives = true
         pair.client.update(listed)
-        let first = await hearing.beat()
-        let pulse = await hearing.beat { $0.volumes.isEmpty }
-        #expect(pulse.replicaDigest == first.replicaDigest && pulse.hasReplicaDigest)
-        #expect(!pulse.hasNoVolumes_p && pulse.maxVolumeCounts == ["": 8])
+        let first = await hearing.heartbeat()
+        let interval = await hearing.heartbeat { $0.volumes.isEmpty }
+        #expect(interval.replicaDigest == first.replicaDigest && interval.hasReplicaDigest)
+        #expect(!interval.hasNoVolumes_p && interval.maxVolumeCounts == ["": 8])
         listed.volumes[0].size = 99
         pair.client.update(listed)
-        let grown = await hearing.beat { $0.replicaDigest != first.replicaDigest }
+        let grown = await hearing.heartbeat { $0.replicaDigest != first.replicaDigest }
         #expect(grown.volumes.isEmpty && grown.changedVolumes.map(\.size) == [99])
         // The sixtieth message is answered with a request for the list.
-        #expect(await hearing.beat { !$0.volumes.isEmpty }.volumes.map(\.size) == [99])
+        #expect(await hearing.heartbeat { !$0.volumes.isEmpty }.volumes.map(\.size) == [99])
         await pair.end()
     }
 
@@ -130,19 +130,19 @@ import WireMessages
             let pair = try await HeartbeatPair(id: id)
             var hearing = Hearing(pair.master)
             pair.client.update(report([]))
-            #expect(await hearing.beat().id == expected)
+            #expect(await hearing.heartbeat().id == expected)
             await pair.end()
         }
     }
 
     @Test("Stopping tells the master that nothing is here any more")
-    func farewell() async throws {
+    func finalHeartbeat() async throws {
         let pair = try await HeartbeatPair()
         var hearing = Hearing(pair.master)
         pair.client.update(report([VolumeInfo(id: 1)]))
         _ = await pair.client.joined(within: .seconds(20))
         await pair.client.stop(within: .seconds(20))
-        let last = await hearing.beat { $0.hasNoVolumes_p }
+        let last = await hearing.heartbeat { $0.hasNoVolumes_p }
         #expect(last.ip == "10.0.0.7" && last.volumes.isEmpty)
         await hearing.closed()
         #expect(pair.client.membership == nil)
@@ -159,8 +159,8 @@ import WireMessages
         pair.master.react(.respond(.with { $0.leader = otherAddress.long }))
         pair.client.update(report([VolumeInfo(id: 4)]))
         var hearing = Hearing(other)
-        let beat = await hearing.beat()
-        #expect(beat.volumes.map(\.id) == [4])
+        let heartbeat = await hearing.heartbeat()
+        #expect(heartbeat.volumes.map(\.id) == [4])
         #expect(await pair.client.joined(within: .seconds(20))?.master == otherAddress)
         await pair.end()
         await otherServer.shutdown(grace: .seconds(1))
@@ -197,8 +197,8 @@ import WireMessages
         next.lead(pair.address.long)
         let server = try await Quiet.serve(next, port: pair.server.port)
         var hearing = Hearing(next)
-        let beat = await hearing.beat()
-        #expect(beat.volumes.map(\.id) == [1])
+        let heartbeat = await hearing.heartbeat()
+        #expect(heartbeat.volumes.map(\.id) == [1])
         await pair.end()
         await server.shutdown(grace: .seconds(1))
     }

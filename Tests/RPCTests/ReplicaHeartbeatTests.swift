@@ -22,19 +22,19 @@ import WireMessages
         var hearing = Hearing(pair.master)
         var current = replicaReport(Array(1...2000))
         pair.client.update(current)
-        let first = await hearing.beat()
+        let first = await hearing.heartbeat()
         #expect(first.takesDirectives && first.replicaStatuses == current.statuses)
 
         current.statuses[7]?.phase = .suspended
         pair.client.update(current)
-        let changed = await hearing.beat()
+        let changed = await hearing.heartbeat()
         #expect(changed.takesDirectives && changed.volumes.isEmpty && !changed.hasNoVolumes_p)
         #expect(changed.replicaStatuses == current.statuses.filter { $0.key == 7 })
         #expect(changed.changedVolumes.map(\.fileCount) == [3])
 
         current.markedReadOnly = [9]
         pair.client.update(current)
-        let marked = await hearing.beat().changedVolumes
+        let marked = await hearing.heartbeat().changedVolumes
         #expect(marked.map(\.id) == [9] && marked.map(\.isMarkedReadOnly) == [true])
         await pair.end()
     }
@@ -44,19 +44,19 @@ import WireMessages
         let pair = try await HeartbeatPair(topologyID: "cluster")
         var hearing = Hearing(pair.master)
         pair.client.update(replicaReport([1], absences: [2: .opening, 3: .failed]))
-        #expect(await hearing.beat().volumeAbsences == [2: .opening, 3: .failed])
+        #expect(await hearing.heartbeat().volumeAbsences == [2: .opening, 3: .failed])
 
         pair.client.update(replicaReport([2], absences: [1: .unmounted, 3: .failed]))
-        let delta = await hearing.beat()
+        let delta = await hearing.heartbeat()
         #expect(delta.deletedVolumes.map(\.id) == [1] && delta.volumeAbsences == [1: .unmounted])
         #expect(delta.replicaStatuses == [2: ReplicaStatus(openID: 102)])
 
         pair.client.update(replicaReport([2], absences: [1: .unmounted]))
-        let full = await hearing.beat()
+        let full = await hearing.heartbeat()
         #expect(full.volumes.map(\.id) == [2] && full.volumeAbsences == [1: .unmounted])
         #expect(!full.isStopping)
         await pair.end()
-        #expect(await hearing.beat { $0.hasNoVolumes_p }.isStopping)
+        #expect(await hearing.heartbeat { $0.hasNoVolumes_p }.isStopping)
     }
 
     @Test("SeaweedFS gets the deltas that it knows, and none for a status")
@@ -65,12 +65,12 @@ import WireMessages
         var hearing = Hearing(pair.master)
         var current = replicaReport([1])
         pair.client.update(current)
-        _ = await hearing.beat()
+        _ = await hearing.heartbeat()
         current.statuses[1]?.hints = 4
         pair.client.update(current)
         current.volumes.append(VolumeInfo(id: 2))
         pair.client.update(current)
-        let delta = await hearing.beat()
+        let delta = await hearing.heartbeat()
         #expect(delta.newVolumes.map(\.id) == [2] && delta.changedVolumes.isEmpty)
         await pair.end()
     }
@@ -82,10 +82,10 @@ import WireMessages
         var hearing = Hearing(pair.master)
         var current = replicaReport([1])
         pair.client.update(current)
-        #expect(await hearing.beat().replicaStatuses == current.statuses)
+        #expect(await hearing.heartbeat().replicaStatuses == current.statuses)
         current.statuses[1]?.phase = .fenced
         pair.client.update(current)
-        #expect(await hearing.beat().replicaStatuses == current.statuses)
+        #expect(await hearing.heartbeat().replicaStatuses == current.statuses)
         await pair.end()
     }
 

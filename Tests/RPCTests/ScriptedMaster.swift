@@ -22,7 +22,7 @@ final class ScriptedMaster: RPCService {
     /// What was heard, in order.
     enum Event: Sendable {
         case opened
-        case beat(MasterPb_Heartbeat)
+        case heartbeat(MasterPb_Heartbeat)
         case closed
     }
 
@@ -107,8 +107,8 @@ final class ScriptedMaster: RPCService {
         defer { heard.yield(.closed) }
         let reaction = nextReaction()
         var count = 0
-        for try await beat in reports {
-            heard.yield(.beat(beat))
+        for try await heartbeat in reports {
+            heard.yield(.heartbeat(heartbeat))
             count += 1
             if case .news(let responses) = reaction, count <= responses.count {
                 try await response.write(responses[count - 1])
@@ -133,11 +133,11 @@ struct Hearing {
     init(_ master: ScriptedMaster) { iterator = master.events.makeAsyncIterator() }
 
     /// The next report that satisfies the condition.
-    mutating func beat(
+    mutating func heartbeat(
         where condition: (MasterPb_Heartbeat) -> Bool = { _ in true }
     ) async -> MasterPb_Heartbeat {
         while let event = await iterator.next() {
-            if case .beat(let beat) = event, condition(beat) { return beat }
+            if case .heartbeat(let heartbeat) = event, condition(heartbeat) { return heartbeat }
         }
         return .init()
     }

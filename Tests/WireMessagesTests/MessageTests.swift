@@ -4,29 +4,29 @@ import WireMessages
 @Suite struct MessageTests {
     @Test("The tags on the wire are those of the original")
     func tags() throws {
-        var beat = MasterPb_Heartbeat()
-        beat.ip = "a"
-        beat.port = 1
-        beat.maxFileKey = 2
-        beat.hasNoVolumes_p = true
-        beat.grpcPort = 3
-        beat.locationUuids = ["u"]
-        beat.volumeDigest = 0
+        var heartbeat = MasterPb_Heartbeat()
+        heartbeat.ip = "a"
+        heartbeat.port = 1
+        heartbeat.maxFileKey = 2
+        heartbeat.hasNoVolumes_p = true
+        heartbeat.grpcPort = 3
+        heartbeat.locationUuids = ["u"]
+        heartbeat.volumeDigest = 0
         // (field << 3 | wire type), then the value: written by hand from the list of fields
         let expected: [UInt8] =
             [0x0a, 1, 0x61] + [0x10, 1] + [0x28, 2] + [0x60, 1] + [0xa0, 0x01, 3]
             + [0xaa, 0x01, 1, 0x75] + [0xd8, 0x01, 0]
-        #expect(beat.serializedBytes() == expected)
-        beat.clearVolumeDigest()
-        #expect(beat.serializedBytes() == Array(expected.dropLast(3)))
+        #expect(heartbeat.serializedBytes() == expected)
+        heartbeat.clearVolumeDigest()
+        #expect(heartbeat.serializedBytes() == Array(expected.dropLast(3)))
     }
 
     @Test("Fields of later releases are passed over and kept")
     func unknownFields() throws {
-        var beat = MasterPb_Heartbeat()
-        beat.ip = "a"
+        var heartbeat = MasterPb_Heartbeat()
+        heartbeat.ip = "a"
         let later: [UInt8] = [0xf8, 0x3e, 1]
-        let bytes = beat.serializedBytes() + later
+        let bytes = heartbeat.serializedBytes() + later
         let read = try MasterPb_Heartbeat(serializedBytes: bytes)
         #expect(read.ip == "a" && read.unknownFields == later)
         #expect(read.serializedBytes() == bytes)
@@ -52,9 +52,9 @@ import WireMessages
 
     @Test("Entries of maps are in the order of their keys")
     func maps() throws {
-        var beat = MasterPb_Heartbeat()
+        var heartbeat = MasterPb_Heartbeat()
         for (index, key) in ["ssd", "", "é", "hdd", "e"].enumerated() {
-            beat.maxVolumeCounts[key] = UInt32(index)
+            heartbeat.maxVolumeCounts[key] = UInt32(index)
         }
         let entries: [[UInt8]] = [
             [0, 0x10, 1], [1, 0x65, 0x10, 4], [3, 0x68, 0x64, 0x64, 0x10, 3],
@@ -63,10 +63,10 @@ import WireMessages
         let expected: [UInt8] = entries.flatMap { entry -> [UInt8] in
             [0x22, UInt8(entry.count + 1), 0x0a] + entry
         }
-        #expect(beat.serializedBytes() == expected)
+        #expect(heartbeat.serializedBytes() == expected)
         #expect(
             try MasterPb_Heartbeat(serializedBytes: expected).maxVolumeCounts
-                == beat.maxVolumeCounts)
+                == heartbeat.maxVolumeCounts)
     }
 
     @Test("What is no message is refused with the place")

@@ -161,8 +161,8 @@ extension Topology {
     static let directoryLimit = 256
 
     /// Refuses what is absurd before anything is done with it.
-    static func checkBounds(_ beat: Heartbeat) throws(HeartbeatRefusal) {
-        let server = beat.server
+    static func checkBounds(_ heartbeat: Heartbeat) throws(HeartbeatRefusal) {
+        let server = heartbeat.server
         guard !server.id.isEmpty, !server.url.isEmpty else { throw .nameless }
         let names =
             [
@@ -176,22 +176,22 @@ extension Topology {
         for (field, text) in names where text.utf8.contains(where: { $0 < 0x20 || $0 == 0x7f }) {
             throw .unprintable(field: field, server: Topology.printable(server.url))
         }
-        let changes = beat.added.count + beat.changed.count + beat.removed.count
+        let changes = heartbeat.added.count + heartbeat.changed.count + heartbeat.removed.count
         let most = [
-            ("volumes", beat.volumes?.count ?? 0, Topology.serverVolumeLimit),
+            ("volumes", heartbeat.volumes?.count ?? 0, Topology.serverVolumeLimit),
             ("changed volumes", changes, Topology.serverVolumeLimit),
-            ("absent volumes", beat.absences.count, Topology.serverVolumeLimit),
-            ("token keys", beat.keyMarks?.count ?? 0, Topology.serverLimit),
-            ("failing peers", beat.peerFailures?.count ?? 0, Topology.serverLimit),
+            ("absent volumes", heartbeat.absences.count, Topology.serverVolumeLimit),
+            ("token keys", heartbeat.keyMarks?.count ?? 0, Topology.serverLimit),
+            ("failing peers", heartbeat.peerFailures?.count ?? 0, Topology.serverLimit),
             ("directories", server.disks.count, Topology.directoryLimit),
-            ("directory sizes", beat.directorySlots.count, Topology.directoryLimit),
-            ("disk types", beat.maxVolumes.count, Topology.directoryLimit),
-            ("disk sizes", beat.diskSpace.count, Topology.directoryLimit),
+            ("directory sizes", heartbeat.directorySlots.count, Topology.directoryLimit),
+            ("disk types", heartbeat.maxVolumes.count, Topology.directoryLimit),
+            ("disk sizes", heartbeat.diskSpace.count, Topology.directoryLimit),
         ]
         for (what, found, limit) in most where found > limit {
             throw .tooMany(what: what, server: server.url, found: found, limit: limit)
         }
-        for list in beat.lists {
+        for list in heartbeat.lists {
             for volume in list {
                 let bytes = max(volume.collection.utf8.count, volume.diskType.utf8.count)
                 guard bytes <= Topology.nameBytes else {
@@ -208,17 +208,17 @@ extension Topology {
     }
 
     /// Refuses volumes beyond what one server, and all of them, may have.
-    func checkCounts(_ beat: Heartbeat) throws(HeartbeatRefusal) {
-        try checkShards(beat)
-        let server = beat.server
+    func checkCounts(_ heartbeat: Heartbeat) throws(HeartbeatRefusal) {
+        try checkShards(heartbeat)
+        let server = heartbeat.server
         let known = serverKey(server.id).flatMap(servers.index(forKey:)).map {
             servers.values[$0].volumes
         }
         let held = known?.count ?? 0
-        let added = beat.added.count + beat.changed.count { known?.contains($0.id) != true }
-        if held + added > Topology.serverVolumeLimit, beat.volumes == nil {
+        let added = heartbeat.added.count + heartbeat.changed.count { known?.contains($0.id) != true }
+        if held + added > Topology.serverVolumeLimit, heartbeat.volumes == nil {
             let fresh = Set(
-                (beat.added + beat.changed).lazy.map(\.id).filter { known?.contains($0) != true })
+                (heartbeat.added + heartbeat.changed).lazy.map(\.id).filter { known?.contains($0) != true })
             guard held + fresh.count <= Topology.serverVolumeLimit else {
                 throw .tooMany(
                     what: "volumes including those already reported", server: server.url,
@@ -226,7 +226,7 @@ extension Topology {
             }
         }
         let rest = replicaCount - held
-        let wanted = rest + max(beat.volumes?.count ?? held, held + added)
+        let wanted = rest + max(heartbeat.volumes?.count ?? held, held + added)
         // a server that has no more than before may go on
         if wanted > max(Topology.volumeLimit, replicaCount) {
             throw .tooMany(

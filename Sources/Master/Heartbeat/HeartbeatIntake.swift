@@ -15,34 +15,34 @@ extension MasterCore {
     /// be answered before it gives up. Returns false if the server's digest shows that it has to send its list.
     @discardableResult
     func take(
-        _ beat: Heartbeat, from link: ServerLink, accepted: () async throws -> Void = {}
+        _ heartbeat: Heartbeat, from link: ServerLink, accepted: () async throws -> Void = {}
     ) async throws -> Bool {
         var isTaken = false
         defer { if !isTaken { counters.heartbeats.add("error") } }
         try await awaitCatalog()
-        guard beat.topologyID.isEmpty || beat.topologyID == topologyID else {
+        guard heartbeat.topologyID.isEmpty || heartbeat.topologyID == topologyID else {
             let refusal = HeartbeatRefusal.foreignTopology(
-                server: beat.server.url, theirs: String(beat.topologyID.prefix(64)),
+                server: heartbeat.server.url, theirs: String(heartbeat.topologyID.prefix(64)),
                 ours: topologyID, adoption: adoption)
             shared.withLock { if $0.topology.servers.isEmpty { $0.foreigner = "\(refusal)" } }
             throw refusal
         }
         // Refused before it can raise ids or keys, and again below: others came meanwhile.
-        try Topology.checkBounds(beat)
+        try Topology.checkBounds(heartbeat)
         let isNew = try shared.withLock { shared throws(HeartbeatRefusal) in
-            try shared.topology.checkCounts(beat)
+            try shared.topology.checkCounts(heartbeat)
             do throws(HeartbeatRefusal) {
-                _ = try shared.topology.checkIdentity(beat.server, on: link.connection)
+                _ = try shared.topology.checkIdentity(heartbeat.server, on: link.connection)
             } catch {
-                shared.identityConflicts.note(error, of: beat.server.url, now: .now)
+                shared.identityConflicts.note(error, of: heartbeat.server.url, now: .now)
                 throw error
             }
-            shared.identityConflicts.noteAccepted(beat.server.url)
-            return shared.topology.serverKey(beat.server.id) == nil
+            shared.identityConflicts.noteAccepted(heartbeat.server.url)
+            return shared.topology.serverKey(heartbeat.server.id) == nil
         }
-        try await raiseVolumeID(beat)
-        try await raiseKeys(beat)
-        for (number, part) in parts(of: beat).enumerated() {
+        try await raiseVolumeID(heartbeat)
+        try await raiseKeys(heartbeat)
+        for (number, part) in parts(of: heartbeat).enumerated() {
             if number > 0 {
                 await Task.yield()
                 // The stream has ended, and takes its server with it.
@@ -52,22 +52,22 @@ extension MasterCore {
             try change { $0.take(part, from: link) }.get()
         }
         let digest = change { shared in
-            if shared.leader?.warmUp.reported(beat.server, now: .now) == true {
+            if shared.leader?.warmUp.reported(heartbeat.server, now: .now) == true {
                 shared.stateVersion += 1
             }
             shared.foreigner = nil
-            return shared.topology.digest(of: beat.server.id)
+            return shared.topology.digest(of: heartbeat.server.id)
         }
         // The same list again would not help.
-        let isInSync = beat.volumes != nil || beat.digest == nil || beat.digest == digest
+        let isInSync = heartbeat.volumes != nil || heartbeat.digest == nil || heartbeat.digest == digest
         if !isInSync { counters.heartbeats.add("digestMismatch") }
         heartbeatApplied.notifyAll()
         isTaken = true
-        counters.count(beat, isNew: isNew)
+        counters.count(heartbeat, isNew: isNew)
         guard isNew else { return isInSync }
         logger.info(
             "volume server connected",
-            metadata: ["url": "\(beat.server.url)", "volumes": "\(beat.volumes?.count ?? 0)"])
+            metadata: ["url": "\(heartbeat.server.url)", "volumes": "\(heartbeat.volumes?.count ?? 0)"])
         return isInSync
     }
 
@@ -85,10 +85,10 @@ extension MasterCore {
     }
 
     /// Its copy of the server ends here: while there is one, a change would copy all the server's replicas.
-    private func parts(of beat: Heartbeat) -> some Sequence<Heartbeat> {
+    private func parts(of heartbeat: Heartbeat) -> some Sequence<Heartbeat> {
         let known =
-            beat.volumes == nil ? nil : shared.withLock { $0.topology.server(id: beat.server.id) }
-        return beat.parts(after: known)
+            heartbeat.volumes == nil ? nil : shared.withLock { $0.topology.server(id: heartbeat.server.id) }
+        return heartbeat.parts(after: known)
     }
 
     /// Parts after which a message has taken long.
@@ -111,13 +111,13 @@ extension MasterCore {
     ///
     /// A key that no master can have given out is not believed: a client may have chosen it, and
     /// it must not use up the keys.
-    private func raiseKeys(_ beat: Heartbeat) async throws(ProposalError) {
-        var reported = beat.largestKey
+    private func raiseKeys(_ heartbeat: Heartbeat) async throws(ProposalError) {
+        var reported = heartbeat.largestKey
         guard reported < MasterState.reportedKeyLimit else {
-            if shared.withLock({ $0.oddKeyServers.insert(beat.server.id, upTo: 10_000) }) {
+            if shared.withLock({ $0.oddKeyServers.insert(heartbeat.server.id, upTo: 10_000) }) {
                 logger.warning(
                     "\(MasterRefusal.keyJump(reported: reported))",
-                    metadata: ["server": "\(beat.server.url)"])
+                    metadata: ["server": "\(heartbeat.server.url)"])
             }
             return
         }
@@ -150,17 +150,17 @@ extension MasterCore {
 
 extension MasterShared {
     fileprivate mutating func take(
-        _ beat: Heartbeat, from link: ServerLink
+        _ heartbeat: Heartbeat, from link: ServerLink
     ) -> Result<Void, HeartbeatRefusal> {
         guard leader?.environment != nil else { return .failure(.notLeader) }
         // Each increment wakes every waiting job.
-        switch beat.part {
-        case .whole: if !beat.isIdle { stateVersion += 1 }
+        switch heartbeat.part {
+        case .whole: if !heartbeat.isIdle { stateVersion += 1 }
         case .last: stateVersion += 1
         case .first, .middle: break
         }
         return Result { () throws(HeartbeatRefusal) in
-            try topology.take(beat, from: link)
+            try topology.take(heartbeat, from: link)
         }
     }
 }

@@ -20,53 +20,53 @@ struct HeartbeatReader {
         let isFull = HeartbeatReader.isFull(message)
         if !message.ip.isEmpty, server == nil || isFull { identify(message) }
         guard let server else { return nil }
-        var beat = Heartbeat(server: server)
-        for (type, count) in message.maxVolumeCounts { beat.maxVolumes[type] = Int(count) }
+        var heartbeat = Heartbeat(server: server)
+        for (type, count) in message.maxVolumeCounts { heartbeat.maxVolumes[type] = Int(count) }
         for directory in message.diskTags {
-            beat.directorySlots[directory.diskID] = DirectorySlots(
+            heartbeat.directorySlots[directory.diskID] = DirectorySlots(
                 diskType: directory.type, maxVolumes: Int(directory.maxVolumeCount))
         }
         for (type, total) in message.diskTotalBytes {
             let free = min(message.diskFreeBytes[type] ?? 0, total)
-            beat.diskSpace[type] = DiskSpace(total: total, free: free)
+            heartbeat.diskSpace[type] = DiskSpace(total: total, free: free)
         }
-        beat.largestKey = message.maxFileKey
+        heartbeat.largestKey = message.maxFileKey
         if !message.volumes.isEmpty || message.hasNoVolumes_p {
-            beat.volumes = message.volumes.map { VolumeInfo($0) }
+            heartbeat.volumes = message.volumes.map { VolumeInfo($0) }
         }
-        beat.added = message.newVolumes.map { VolumeInfo($0) }
-        beat.changed = message.changedVolumes.map { VolumeInfo($0) }
+        heartbeat.added = message.newVolumes.map { VolumeInfo($0) }
+        heartbeat.changed = message.changedVolumes.map { VolumeInfo($0) }
         // In one message what came counts more than what went.
-        let added = Set((beat.added + beat.changed).map(\.id))
-        beat.removed = message.deletedVolumes.map(\.id).filter { !added.contains($0) }
+        let added = Set((heartbeat.added + heartbeat.changed).map(\.id))
+        heartbeat.removed = message.deletedVolumes.map(\.id).filter { !added.contains($0) }
         if !message.ecShards.isEmpty || message.hasNoEcShards_p {
-            beat.shards = message.ecShards.map { ShardInfo($0) }
+            heartbeat.shards = message.ecShards.map { ShardInfo($0) }
         }
-        beat.addedShards = message.newEcShards.map { ShardInfo($0) }
-        beat.removedShards = message.deletedEcShards.map { ShardInfo($0) }
-        if message.hasState { beat.isInMaintenance = message.state.maintenance }
+        heartbeat.addedShards = message.newEcShards.map { ShardInfo($0) }
+        heartbeat.removedShards = message.deletedEcShards.map { ShardInfo($0) }
+        if message.hasState { heartbeat.isInMaintenance = message.state.maintenance }
         if isFull {
-            (beat.problems, beat.peerFailures) = (message.directoryProblems, message.peerFailures)
-            beat.keyMarks = message.keyMarks
-            beat.hasFailedReload = message.isReloadFailing
+            (heartbeat.problems, heartbeat.peerFailures) = (message.directoryProblems, message.peerFailures)
+            heartbeat.keyMarks = message.keyMarks
+            heartbeat.hasFailedReload = message.isReloadFailing
         }
-        (beat.takesDirectives, beat.isStopping) = (message.takesDirectives, message.isStopping)
-        (beat.statuses, beat.absences) = (message.replicaStatuses, message.volumeAbsences)
-        beat.markedReadOnly = Set(
+        (heartbeat.takesDirectives, heartbeat.isStopping) = (message.takesDirectives, message.isStopping)
+        (heartbeat.statuses, heartbeat.absences) = (message.replicaStatuses, message.volumeAbsences)
+        heartbeat.markedReadOnly = Set(
             [message.volumes, message.changedVolumes].joined().filter(\.isMarkedReadOnly).map(\.id))
-        if message.hasReplicaDigest { beat.digest = message.replicaDigest }
+        if message.hasReplicaDigest { heartbeat.digest = message.replicaDigest }
         // A digest covers the absences, which then name every volume that is being opened.
-        for id in message.openingVolumes where beat.absences[id] == nil && beat.digest == nil {
-            beat.absences[id] = .opening
+        for id in message.openingVolumes where heartbeat.absences[id] == nil && heartbeat.digest == nil {
+            heartbeat.absences[id] = .opening
         }
         if isFull {
-            beat.held = Set(message.heldVolumes)
-            beat.closed = Set(message.closedDirectories)
+            heartbeat.held = Set(message.heldVolumes)
+            heartbeat.closed = Set(message.closedDirectories)
         }
-        beat.paths = message.directoryPaths
-        beat.topologyID = message.topologyID
-        beat.isOrphaned = message.isOrphaned
-        return beat
+        heartbeat.paths = message.directoryPaths
+        heartbeat.topologyID = message.topologyID
+        heartbeat.isOrphaned = message.isOrphaned
+        return heartbeat
     }
 
     private mutating func identify(_ message: MasterPb_Heartbeat) {

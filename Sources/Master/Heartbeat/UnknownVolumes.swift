@@ -17,7 +17,7 @@ extension MasterCore {
 
     /// Lifts the largest volume id to what a report shows, in steps that the state accepts, and beyond what
     /// servers may have that are away.
-    func raiseVolumeID(_ beat: Heartbeat) async throws(ProposalError) {
+    func raiseVolumeID(_ heartbeat: Heartbeat) async throws(ProposalError) {
         let known = shared.withLock { $0.topology.acceptedVolumeID }
         let seaweedFS = known == 0 ? await findSeaweedFSState() : nil
         var steps: [VolumeID] = []
@@ -26,7 +26,7 @@ extension MasterCore {
             largest += min(told - largest, MasterState.volumeIDJump)
             steps.append(largest)
         }
-        raise(&largest, by: &steps, toWhatIsIn: beat)
+        raise(&largest, by: &steps, toWhatIsIn: heartbeat)
         let isUnknown = seaweedFS.map { $0.largest == nil } ?? false
         guard largest > known || isUnknown else { return }
         let range = configuration.unknownVolumeIDs
@@ -43,16 +43,16 @@ extension MasterCore {
             let result = try await consensus.propose(.raiseMaxVolumeID(id))
             if case .maxVolumeID(let max) = result { change { $0.topology.accept(max) } }
         }
-        if range.upperBound > 0 { noteUnknownVolumes(seaweedFS, beat, upTo: largest, first) }
+        if range.upperBound > 0 { noteUnknownVolumes(seaweedFS, heartbeat, upTo: largest, first) }
     }
 
     /// Goes through the ids in a message, as far as one can follow from another.
     private func raise(
-        _ largest: inout VolumeID, by steps: inout [VolumeID], toWhatIsIn beat: Heartbeat
+        _ largest: inout VolumeID, by steps: inout [VolumeID], toWhatIsIn heartbeat: Heartbeat
     ) {
         var base = largest
-        var reported = beat.lists.flatMap { $0.lazy.map(\.id).filter { $0 > base } }
-        reported += beat.shardVolumes.filter { $0 > base }
+        var reported = heartbeat.lists.flatMap { $0.lazy.map(\.id).filter { $0 > base } }
+        reported += heartbeat.shardVolumes.filter { $0 > base }
         let limit = steps.count + MasterCore.volumeIDSteps
         for id in reported.sorted() where id > largest {
             guard id - largest <= MasterState.volumeIDJump, id < .max, steps.count < limit else {
@@ -61,7 +61,7 @@ extension MasterCore {
                     logger.error(
                         "a reported volume is not writable",
                         metadata: [
-                            "server": "\(beat.server.url)",
+                            "server": "\(heartbeat.server.url)",
                             "reason": "\(MasterRefusal.volumeIDJump(reported: id, max: largest))",
                         ])
                 }
@@ -85,7 +85,7 @@ extension MasterCore {
 
     /// Says why ids are skipped, and waits for servers that may be on their way.
     private func noteUnknownVolumes(
-        _ seaweedFS: SeaweedFSMasterState?, _ beat: Heartbeat, upTo largest: VolumeID, _ first: VolumeID
+        _ seaweedFS: SeaweedFSMasterState?, _ heartbeat: Heartbeat, upTo largest: VolumeID, _ first: VolumeID
     ) {
         shared.withLock { shared in
             guard !configuration.hasVolumeServer, shared.warmUpSecondsLeft == nil else { return }
@@ -106,7 +106,7 @@ extension MasterCore {
         } else {
             logger.notice(
                 "found volumes that this cluster did not create, up to id \(largest); \(next)",
-                metadata: ["server": "\(beat.server.url)"])
+                metadata: ["server": "\(heartbeat.server.url)"])
         }
     }
 }
@@ -116,18 +116,18 @@ extension MasterCore {
     ///
     /// Only to a cluster that has given out no volume id yet: a lone master whose directory was lost goes on so,
     /// and nobody has to do anything. The other servers of that cluster may come later, too.
-    func takesIn(_ beat: Heartbeat) async throws(ProposalError) -> Bool {
+    func takesIn(_ heartbeat: Heartbeat) async throws(ProposalError) -> Bool {
         try requireLeadership()
         let state = consensus.state
         // The marked form keeps enforcement on, whichever release founded the lost cluster.
-        guard let lost = ClusterID(beat.topologyID)?.marked.description else { return false }
-        if let known = state.predecessor { return known == lost || known == beat.topologyID }
+        guard let lost = ClusterID(heartbeat.topologyID)?.marked.description else { return false }
+        if let known = state.predecessor { return known == lost || known == heartbeat.topologyID }
         guard state.maxVolumeID == 0,
             try await consensus.propose(.succeed(lost)) == .predecessor(lost)
         else { return false }
         logger.notice(
-            "this master replaces the lost masters of cluster \(beat.topologyID)",
-            metadata: ["server": "\(beat.server.url)"])
+            "this master replaces the lost masters of cluster \(heartbeat.topologyID)",
+            metadata: ["server": "\(heartbeat.server.url)"])
         return true
     }
 

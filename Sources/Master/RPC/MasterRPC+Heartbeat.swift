@@ -124,14 +124,14 @@ extension MasterRPC {
             switch applied {
             case .ignored: continue
             case .takenIn: return try await response.write(core.greeting(core.ownAddress))
-            case .taken(let beat, let isInSync):
-                NamePrefetch.shared.add(beat.server.url, refresh: !hasResponded)
-                let id = beat.server.id
+            case .taken(let heartbeat, let isInSync):
+                NamePrefetch.shared.add(heartbeat.server.url, refresh: !hasResponded)
+                let id = heartbeat.server.id
                 try await greet(id)
                 let asksForList = !isInSync && !awaitsList
-                awaitsList = !isInSync || awaitsList && beat.volumes == nil
+                awaitsList = !isInSync || awaitsList && heartbeat.volumes == nil
                 let drained = core.shared.withLock { $0.topology.drainedDirectories(of: id) }
-                guard asksForList || beat.closed ?? drained != drained else { continue }
+                guard asksForList || heartbeat.closed ?? drained != drained else { continue }
                 var message = core.heartbeatResponse(for: id)
                 message.resendFullVolumeList = asksForList
                 try await response.write(message)
@@ -143,16 +143,16 @@ extension MasterRPC {
         _ message: MasterPb_Heartbeat, _ reader: inout HeartbeatReader, _ connection: ConnectionID,
         _ context: ServerContext, _ greet: (String) async throws -> Void
     ) async throws -> Applied {
-        guard let beat = reader.read(message), let address = PeerAddress(beat.server) else {
+        guard let heartbeat = reader.read(message), let address = PeerAddress(heartbeat.server) else {
             if message.ip.isEmpty, !HeartbeatReader.isFull(message) { return .ignored }
             throw HeartbeatRefusal.nameless
         }
-        if beat.isOrphaned, try await core.takesIn(beat) { return .takenIn }
+        if heartbeat.isOrphaned, try await core.takesIn(heartbeat) { return .takenIn }
         let link = ServerLink(
             connection: connection, peer: peers.volumeServer(address), host: context.caller.address
         )
-        let isInSync = try await core.take(beat, from: link) { try await greet(beat.server.id) }
-        return .taken(beat, isInSync: isInSync)
+        let isInSync = try await core.take(heartbeat, from: link) { try await greet(heartbeat.server.id) }
+        return .taken(heartbeat, isInSync: isInSync)
     }
 
     /// Ends a stream, saying why.

@@ -9,11 +9,11 @@ struct MasterCounters: Sendable {
     /// Assigns that found no writable volume at first.
     let failedPicks = EventCounter(starting: [])
 
-    func count(_ beat: Heartbeat, isNew: Bool) {
+    func count(_ heartbeat: Heartbeat, isNew: Bool) {
         let kinds = [
-            ("total", true), ("dataNode", isNew), ("Volumes", beat.volumes != nil),
-            ("newVolumes", !beat.added.isEmpty), ("changedVolumes", !beat.changed.isEmpty),
-            ("deletedVolumes", !beat.removed.isEmpty),
+            ("total", true), ("dataNode", isNew), ("Volumes", heartbeat.volumes != nil),
+            ("newVolumes", !heartbeat.added.isEmpty), ("changedVolumes", !heartbeat.changed.isEmpty),
+            ("deletedVolumes", !heartbeat.removed.isEmpty),
         ]
         for (kind, applies) in kinds where applies { heartbeats.add(kind) }
     }

@@ -26,9 +26,9 @@ extension ServerNode {
     ///
     /// The first one of a stream shows what the server has, not what happened while it was connected.
     /// `isManaged` says whether the catalog is on.
-    mutating func take(_ beat: Heartbeat, isFirst: Bool, isManaged: Bool) -> ReplicaChanges {
+    mutating func take(_ heartbeat: Heartbeat, isFirst: Bool, isManaged: Bool) -> ReplicaChanges {
         let isFirst = isFirst || isLoading
-        switch beat.part {
+        switch heartbeat.part {
         case .first(let count): beginList(of: count ?? 0, isFirst: isFirst)
         case .whole, .last: isLoading = false
         case .middle: break
@@ -36,22 +36,22 @@ extension ServerNode {
         var changes = ReplicaChanges()
         // The scheduler has long seen the earlier ones.
         if isFirst || removed.count >= Topology.serverVolumeLimit { removed = [] }
-        var gone = beat.removed
+        var gone = heartbeat.removed
         func listed(_ info: VolumeInfo) -> ReportedReplica {
             ReportedReplica(
-                info: info, status: beat.statuses[info.id],
-                isMarked: beat.markedReadOnly.contains(info.id))
+                info: info, status: heartbeat.statuses[info.id],
+                isMarked: heartbeat.markedReadOnly.contains(info.id))
         }
-        for short in beat.added {
+        for short in heartbeat.added {
             var replica = volumes[short.id] ?? ReportedReplica(info: short)
             replica.info = merged(short)
             take(replica, isFirst: isFirst, &changes)
         }
-        for info in beat.changed { take(listed(info), isFirst: isFirst, &changes) }
-        if let list = beat.volumes {
-            let index = beat.listIndex ?? VolumeListIndex(list)
+        for info in heartbeat.changed { take(listed(info), isFirst: isFirst, &changes) }
+        if let list = heartbeat.volumes {
+            let index = heartbeat.listIndex ?? VolumeListIndex(list)
             // The entries of a split heartbeat were applied by its middle parts.
-            if case .whole = beat.part {
+            if case .whole = heartbeat.part {
                 for info in index.distinct { take(listed(info), isFirst: isFirst, &changes) }
             }
             gone += endList(index, &changes)
@@ -64,12 +64,12 @@ extension ServerNode {
             drop(id)
             changes.significant.insert(id)
         }
-        takeAbsences(beat, &changes)
-        if let now = beat.held, now != held {
+        takeAbsences(heartbeat, &changes)
+        if let now = heartbeat.held, now != held {
             changes.significant.formUnion(now.symmetricDifference(held))
             held = now
         }
-        shards.take(beat)
+        shards.take(heartbeat)
         return changes
     }
 
@@ -110,14 +110,14 @@ extension ServerNode {
         return volumes.count == list.ids.count ? [] : volumes.keys.filter { !list.ids.contains($0) }
     }
 
-    private mutating func takeAbsences(_ beat: Heartbeat, _ changes: inout ReplicaChanges) {
-        if beat.volumes != nil {
-            for id in absences.keys.filter({ beat.absences[$0] == nil }) {
+    private mutating func takeAbsences(_ heartbeat: Heartbeat, _ changes: inout ReplicaChanges) {
+        if heartbeat.volumes != nil {
+            for id in absences.keys.filter({ heartbeat.absences[$0] == nil }) {
                 setAbsence(nil, of: id)
                 changes.significant.insert(id)
             }
         }
-        for (id, absence) in beat.absences where !volumes.contains(id) && absences[id] != absence {
+        for (id, absence) in heartbeat.absences where !volumes.contains(id) && absences[id] != absence {
             guard absences[id] != nil || absences.count < Topology.serverVolumeLimit else {
                 continue
             }

@@ -123,8 +123,8 @@ struct ServerNode {
     /// Takes everything from a message but its volumes.
     ///
     /// Returns whether answers to clients change.
-    mutating func update(_ beat: Heartbeat) -> Bool {
-        let server = beat.server
+    mutating func update(_ heartbeat: Heartbeat) -> Bool {
+        let server = heartbeat.server
         let center = server.dataCenter.isEmpty ? ServerNode.defaultDataCenter : server.dataCenter
         let newRack = server.rack.isEmpty ? ServerNode.defaultRack : server.rack
         let newPublic = server.publicURL.isEmpty ? server.url : server.publicURL
@@ -143,29 +143,29 @@ struct ServerNode {
         }
         areFactsStale =
             areFactsStale || changed || disks != server.disks
-            || takesDirectives != beat.takesDirectives || !beat.paths.isEmpty && paths != beat.paths
-        (takesDirectives, silentSeconds) = (beat.takesDirectives, 0)
+            || takesDirectives != heartbeat.takesDirectives || !heartbeat.paths.isEmpty && paths != heartbeat.paths
+        (takesDirectives, silentSeconds) = (heartbeat.takesDirectives, 0)
         directories = server.directories
         disks = server.disks
         // any other cluster's name is refused
-        if !beat.topologyID.isEmpty { isKnown = true }
-        if let reported = beat.problems { problems = reported }
-        if let marks = beat.keyMarks { keyMarks = marks }
-        hasFailedReload = beat.hasFailedReload ?? hasFailedReload
-        if let reported = beat.peerFailures, reported != peerFailures {
+        if !heartbeat.topologyID.isEmpty { isKnown = true }
+        if let reported = heartbeat.problems { problems = reported }
+        if let marks = heartbeat.keyMarks { keyMarks = marks }
+        hasFailedReload = heartbeat.hasFailedReload ?? hasFailedReload
+        if let reported = heartbeat.peerFailures, reported != peerFailures {
             (peerFailures, areFactsStale) = (reported, true)
         }
-        if let flag = beat.isInMaintenance { isInMaintenance = flag }
-        if let ids = beat.closed { closed = ids.intersection(directories) }
-        if let count = beat.listedCount {
-            isLeaving = beat.isStopping || count == 0 && beat.maxVolumes.isEmpty
+        if let flag = heartbeat.isInMaintenance { isInMaintenance = flag }
+        if let ids = heartbeat.closed { closed = ids.intersection(directories) }
+        if let count = heartbeat.listedCount {
+            isLeaving = heartbeat.isStopping || count == 0 && heartbeat.maxVolumes.isEmpty
         }
-        if !beat.paths.isEmpty { paths = beat.paths }
-        if !beat.maxVolumes.isEmpty { setSlots(beat.maxVolumes) }
-        if !beat.directorySlots.isEmpty { directorySlots = beat.directorySlots }
-        if !beat.diskSpace.isEmpty {
+        if !heartbeat.paths.isEmpty { paths = heartbeat.paths }
+        if !heartbeat.maxVolumes.isEmpty { setSlots(heartbeat.maxVolumes) }
+        if !heartbeat.directorySlots.isEmpty { directorySlots = heartbeat.directorySlots }
+        if !heartbeat.diskSpace.isEmpty {
             diskSpace = Dictionary(
-                beat.diskSpace.map { (LayoutKey.canonical($0.key), $0.value) }
+                heartbeat.diskSpace.map { (LayoutKey.canonical($0.key), $0.value) }
             ) { first, _ in first }
         }
         return changed

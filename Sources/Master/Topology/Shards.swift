@@ -76,19 +76,19 @@ struct HeldShards: Sendable {
     }
 
     /// Takes the shards of a message.
-    mutating func take(_ beat: Heartbeat) {
-        if beat.shards == nil, beat.addedShards.isEmpty, beat.removedShards.isEmpty { return }
-        if let whole = beat.shards {
+    mutating func take(_ heartbeat: Heartbeat) {
+        if heartbeat.shards == nil, heartbeat.addedShards.isEmpty, heartbeat.removedShards.isEmpty { return }
+        if let whole = heartbeat.shards {
             places = [:]
             add(whole)
         }
-        for info in beat.removedShards {
+        for info in heartbeat.removedShards {
             let place = Place(volume: info.id, disk: info.diskID)
             guard var known = places[place] else { continue }
             known.replace(known.ecIndexBits & ~info.ecIndexBits)
             places[place] = known.ecIndexBits == 0 ? nil : known
         }
-        add(beat.addedShards)
+        add(heartbeat.addedShards)
         volumes = places.reduce(into: [:]) { $0[$1.key.volume, default: 0] |= $1.value.ecIndexBits }
     }
 
@@ -134,11 +134,11 @@ extension Topology {
     }
 
     /// Refuses shards beyond what one server, and all of them, may have.
-    func checkShards(_ beat: Heartbeat) throws(HeartbeatRefusal) {
-        let reported = (beat.shards ?? []) + beat.addedShards
+    func checkShards(_ heartbeat: Heartbeat) throws(HeartbeatRefusal) {
+        let reported = (heartbeat.shards ?? []) + heartbeat.addedShards
         if reported.isEmpty { return }
-        let own = serverKey(beat.server.id).flatMap { servers[$0] }?.shards.entries ?? 0
-        let wanted = reported.count + (beat.shards == nil ? own : 0)
+        let own = serverKey(heartbeat.server.id).flatMap { servers[$0] }?.shards.entries ?? 0
+        let wanted = reported.count + (heartbeat.shards == nil ? own : 0)
         let others = servers.values.reduce(0) { $0 + $1.shards.entries } - own
         let limits = [
             ("erasure-coded volumes", wanted, Topology.serverVolumeLimit),
@@ -148,11 +148,11 @@ extension Topology {
             ),
         ]
         for (what, found, limit) in limits where found > limit {
-            throw .tooMany(what: what, server: beat.server.url, found: found, limit: limit)
+            throw .tooMany(what: what, server: heartbeat.server.url, found: found, limit: limit)
         }
         for info in reported where !VolumeName.isValid(collection: info.collection) {
             throw .unprintable(
-                field: "collection of erasure-coded volume \(info.id)", server: beat.server.url)
+                field: "collection of erasure-coded volume \(info.id)", server: heartbeat.server.url)
         }
     }
 

@@ -98,32 +98,32 @@ struct Topology {
     /// Takes a server's heartbeat; nothing changes when it is refused.
     ///
     /// The parts of a long one must have been checked as a whole.
-    mutating func take(_ beat: Heartbeat, from link: ServerLink) throws(HeartbeatRefusal) {
-        let known = serverKey(beat.server.id).flatMap(servers.index(forKey:))
+    mutating func take(_ heartbeat: Heartbeat, from link: ServerLink) throws(HeartbeatRefusal) {
+        let known = serverKey(heartbeat.server.id).flatMap(servers.index(forKey:))
         let isFirst = known.map { servers.values[$0].link.connection } != link.connection
-        switch beat.part {
+        switch heartbeat.part {
         case .whole:
-            try Topology.checkBounds(beat)
-            try checkCounts(beat)
+            try Topology.checkBounds(heartbeat)
+            try checkCounts(heartbeat)
         case .first: break
         case .middle, .last:
-            guard let known, !isFirst else { throw .replaced(server: beat.server.url) }
-            guard case .middle = beat.part else { break }
-            return takeReplicas(beat, at: known, isFirst: false, updatesAll: false)
+            guard let known, !isFirst else { throw .replaced(server: heartbeat.server.url) }
+            guard case .middle = heartbeat.part else { break }
+            return takeReplicas(heartbeat, at: known, isFirst: false, updatesAll: false)
         }
-        for key in try checkIdentity(beat.server, on: link.connection) { disconnect(key) }
+        for key in try checkIdentity(heartbeat.server, on: link.connection) { disconnect(key) }
         // Until their turn came, its replicas would seem to be in other directories.
-        if case .first = beat.part, let key = serverKey(beat.server.id),
-            servers[key]?.disks != beat.server.disks, isFirst
+        if case .first = heartbeat.part, let key = serverKey(heartbeat.server.id),
+            servers[key]?.disks != heartbeat.server.disks, isFirst
         {
             disconnect(key)
         }
-        let key = register(beat.server, link)
+        let key = register(heartbeat.server, link)
         guard let index = servers.index(forKey: key) else { return }
         let location = servers.values[index].location
         let shards = Set(servers.values[index].shards.volumes.keys)
 
-        let hasMoved = servers.values[index].update(beat)
+        let hasMoved = servers.values[index].update(heartbeat)
         let drains = activeDrains(servers.values[index])
         servers.values[index].drains = drains
         rememberRack(servers.values[index])
@@ -132,18 +132,18 @@ struct Topology {
             relocate(key, from: location)
         }
         let hasNewFacts = updateFacts(of: key)
-        takeReplicas(beat, at: index, isFirst: isFirst, updatesAll: hasNewFacts || hasMoved)
+        takeReplicas(heartbeat, at: index, isFirst: isFirst, updatesAll: hasNewFacts || hasMoved)
         setShards(
             of: key, from: (location, shards),
             to: (servers.values[index].location, Set(servers.values[index].shards.volumes.keys)))
     }
 
     private mutating func takeReplicas(
-        _ beat: Heartbeat, at position: Int, isFirst: Bool, updatesAll: Bool
+        _ heartbeat: Heartbeat, at position: Int, isFirst: Bool, updatesAll: Bool
     ) {
         let (key, count) = (servers.values[position].key, servers.values[position].volumes.count)
         let changed = servers.values[position].take(
-            beat, isFirst: isFirst, isManaged: catalog.isEnabled)
+            heartbeat, isFirst: isFirst, isManaged: catalog.isEnabled)
         replicaCount += servers.values[position].volumes.count - count
         var ids = changed.significant.sorted()
         for id in ids where servers.values[position].volumes.contains(id) {

@@ -54,15 +54,15 @@ extension HeartbeatClient {
             }
             wake.finish()
         }
-        let pulse = Task { [pulse = configuration.pulse] in
+        let interval = Task { [interval = configuration.interval] in
             // The first time to see whether the first report was answered.
-            var pause = min(pulse, HeartbeatClient.responseTimeout * 1.1)
+            var pause = min(interval, HeartbeatClient.responseTimeout * 1.1)
             while (try? await Task.sleep(for: pause)) != nil {
                 wake.yield()
-                pause = pulse
+                pause = interval
             }
         }
-        defer { pulse.cancel() }
+        defer { interval.cancel() }
         do {
             // The connection on which masters are asked who leads is open already.
             return try await channels.call(master, timeout: nil) { client in
@@ -113,7 +113,7 @@ extension HeartbeatClient {
             guard let report else { return }
             if isStopping {
                 // the end of the requests ends the stream
-                return try await writer.write(composer.farewell(report))
+                return try await writer.write(composer.finalHeartbeat(report))
             }
             if !responded.isSet, clock.now - begun > timeout {
                 state.withLock {
@@ -123,7 +123,7 @@ extension HeartbeatClient {
                     .unreachable, "\(leader.address) did not respond to the first heartbeat")
             }
             if responded.namedCluster.load(ordering: .acquiring) { composer.hasClusterID = true }
-            let isDue = clock.now - lastSummary >= configuration.pulse * 0.9
+            let isDue = clock.now - lastSummary >= configuration.interval * 0.9
             let isWanted = responded.wantsFullList.exchange(false, ordering: .acquiring)
             if !isWanted, responded.acceptsDeltas.load(ordering: .acquiring) {
                 let id = cluster(leader)

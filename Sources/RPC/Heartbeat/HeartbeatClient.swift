@@ -12,7 +12,7 @@ public struct HeartbeatConfiguration: Sendable {
     /// The id it was given; empty for the report's id, and for `ip:port` to masters of the original.
     public var id = ""
     /// Time between two heartbeats while nothing changes.
-    public var pulse = Duration.seconds(5)
+    public var interval = Duration.seconds(5)
     /// Is called when the masters it was told of are all of another cluster than the one it remembers; then
     /// it reports to nobody.
     ///

@@ -206,7 +206,7 @@ struct HeartbeatComposer {
     }
 
     /// The last message: nothing is here any more.
-    func farewell(_ report: ServerReport) -> MasterPb_Heartbeat {
+    func finalHeartbeat(_ report: ServerReport) -> MasterPb_Heartbeat {
         var message = head(report)
         message.hasNoVolumes_p = true
         message.isStopping = true

@@ -4,7 +4,7 @@ internal import Synchronization
 /// A caller's connection.
 final class ServerConnection: HTTP2Connection {
     /// How long a caller may take to hear that no more calls are taken.
-    private static let farewell = Duration.seconds(1)
+    private static let finalHeartbeat = Duration.seconds(1)
 
     let rules: ServerRules
     let context: ServerContext
@@ -35,7 +35,7 @@ final class ServerConnection: HTTP2Connection {
         announceEnd()
         ping()
         flush()
-        loop.after(ServerConnection.farewell) { [weak self] in self?.pingAcknowledged() }
+        loop.after(ServerConnection.finalHeartbeat) { [weak self] in self?.pingAcknowledged() }
         isStopping = true
     }
 

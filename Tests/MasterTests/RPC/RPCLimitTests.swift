@@ -70,9 +70,9 @@ extension RPCTests {
         let link = ServerLink(connection: 1, peer: server)
         let half = VolumeID(Topology.serverVolumeLimit / 2)
         func part(_ ids: Range<VolumeID>) -> Heartbeat {
-            var beat = Heartbeat(server: ServerIdentity(id: "s:1", url: "s:1"))
-            beat.added = ids.map { VolumeInfo(id: $0, readOnlyReason: "full") }
-            return beat
+            var heartbeat = Heartbeat(server: ServerIdentity(id: "s:1", url: "s:1"))
+            heartbeat.added = ids.map { VolumeInfo(id: $0, readOnlyReason: "full") }
+            return heartbeat
         }
         // those it has may come again
         for first in [1, half + 1, 1] {
@@ -95,9 +95,9 @@ extension RPCTests {
         for change in [
             { $0.id = name }, { $0.rack = name }, { $0.dataCenter = name }, { $0.publicURL = name },
         ] as [(inout ServerIdentity) -> Void] {
-            var beat = Heartbeat(server: ServerIdentity(id: "s:1", url: "s:1"))
-            change(&beat.server)
-            await #expect(throws: HeartbeatRefusal.self) { try await core.take(beat, from: link) }
+            var heartbeat = Heartbeat(server: ServerIdentity(id: "s:1", url: "s:1"))
+            change(&heartbeat.server)
+            await #expect(throws: HeartbeatRefusal.self) { try await core.take(heartbeat, from: link) }
         }
         #expect(core.topology.servers.isEmpty)
     }

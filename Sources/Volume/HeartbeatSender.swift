@@ -12,10 +12,10 @@ import WireMessages
 /// Tells the master about this server: at start, when something changed, and every pulse.
 ///
 /// Changes that come while a report is under way are told with the next one.
-final class Reporter: Sendable {
+final class HeartbeatSender: Sendable {
     private let continuation: AsyncStream<Void>.Continuation
     private let task: Task<Void, Never>
-    private let pulse: Task<Void, Never>
+    private let interval: Task<Void, Never>
     private let checks: Task<Void, Never>
     /// What the last check has found wrong, by place; every report includes it.
     let findings = Mutex<[String: String]>([:])
@@ -30,7 +30,7 @@ final class Reporter: Sendable {
             of: Void.self, bufferingPolicy: .bufferingNewest(1))
         self.continuation = continuation
         task = Task { for await _ in stream { await report() } }
-        pulse = Task {
+        interval = Task {
             while (try? await Task.sleep(for: period)) != nil { continuation.yield() }
         }
         continuation.yield()
@@ -41,7 +41,7 @@ final class Reporter: Sendable {
 
     /// No more reports are begun.
     func stop() {
-        pulse.cancel()
+        interval.cancel()
         checks.cancel()
         continuation.finish()
         task.cancel()
@@ -51,22 +51,22 @@ final class Reporter: Sendable {
 extension VolumeService {
     /// Starts the reports, and with every pulse the look for volumes whose time is over.
     func beginReports() {
-        let period = Duration.seconds(max(1, configuration.pulseSeconds))
+        let period = Duration.seconds(max(1, configuration.heartbeatSeconds))
         master?.observeCatalogAuthority { [replicas] in replicas.follow(.init(authority: $0)) }
         // held until the stop: with a weak reference to it, each request's use of the service is slower
-        let reporter = Reporter(every: period) {
+        let heartbeatSender = HeartbeatSender(every: period) {
             await self.sendReport()
         } check: {
             await self.expiredVolumes.deleteDue()
             await self.checkMissingVolumes()
             await self.checkDataFiles()
         }
-        state.withLock { $0.reporter = reporter }
-        store.onChange { reporter.changed() }
+        state.withLock { $0.heartbeatSender = heartbeatSender }
+        store.onChange { heartbeatSender.changed() }
     }
 
     /// Reports soon, beside the reports of every pulse.
-    public func reportSoon() { state.withLock { $0.reporter }?.changed() }
+    public func reportSoon() { state.withLock { $0.heartbeatSender }?.changed() }
 
     /// What this server says of itself at a time, unix seconds.
     func makeReport(now: UInt64 = Expiry.now()) -> ServerReport {
@@ -74,7 +74,7 @@ extension VolumeService {
         var problems = store.unservedProblems.merging(damagedVolumes) { "\($0); \($1)" }
         problems.merge(store.duplicateProblems) { "\($0); \($1)" }
         problems.merge(store.missingVolumeProblems) { "\($0); \($1)" }
-        let findings = state.withLock { $0.reporter }?.findings.withLock { $0 }
+        let findings = state.withLock { $0.heartbeatSender }?.findings.withLock { $0 }
         problems.merge(findings ?? [:]) { "\($0); \($1)" }
         // before the others: one that is open now is in one of the lists at least
         let opening = store.openingVolumes
