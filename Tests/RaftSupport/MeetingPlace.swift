@@ -174,8 +174,8 @@ extension MeetingPlace {
 
     /// Asks the master at an address to make this node a member.
     public func send(_ request: JoinRequest, to address: String, from node: Node) {
-        ask(address, node) { [connection] desk, id, now in
-            desk.join(request, id: id, connection: connection, now: now)
+        ask(address, node) { [connection] joinCoordinator, id, now in
+            joinCoordinator.join(request, id: id, connection: connection, now: now)
         } reply: { [self] response in
             node.bootstrap?.handleJoinResponse(response, from: address, now: time(of: node))
         }
@@ -183,8 +183,8 @@ extension MeetingPlace {
 
     /// Tells the master at an address where this node is now.
     public func send(_ request: ReaddressRequest, to address: String, from node: Node) {
-        ask(address, node) { [connection] desk, id, now in
-            desk.readdress(request, id: id, connection: connection, now: now)
+        ask(address, node) { [connection] joinCoordinator, id, now in
+            joinCoordinator.readdress(request, id: id, connection: connection, now: now)
         } reply: { [self] response in
             node.bootstrap?.handleReaddressResponse(response, from: address, now: time(of: node))
         }
@@ -192,12 +192,12 @@ extension MeetingPlace {
 
     private func ask(
         _ address: String, _ node: Node,
-        _ body: @escaping (inout JoinDesk, UInt64, Milliseconds) -> Void,
+        _ body: @escaping (inout JoinCoordinator, UInt64, Milliseconds) -> Void,
         reply: @escaping (JoinResponse) -> Void
     ) {
         let boot = node.boot
         after(random(1...10)) { [self] in
-            guard let other = resolve(address), isReachable(node, other), var desk = other.desk
+            guard let other = resolve(address), isReachable(node, other), var joinCoordinator = other.joinCoordinator
             else { return }
             let id = random(1...UInt64.max)
             callers.append(
@@ -206,8 +206,8 @@ extension MeetingPlace {
                     reply(response)
                     drain(node)
                 })
-            body(&desk, id, time(of: other))
-            other.desk = desk
+            body(&joinCoordinator, id, time(of: other))
+            other.joinCoordinator = joinCoordinator
             drain(other)
         }
     }
@@ -228,7 +228,7 @@ extension MeetingPlace {
             guard node.boot == boot else { return }
             let other = resolve(address).flatMap { isReachable(node, $0) ? $0 : nil }
             let hello = other?.bootstrap?.hello(to: node.id, dialedAs: "")
-            node.desk?.probed(
+            node.joinCoordinator?.probed(
                 address, hello.map { .responded($0) } ?? .failed(reason: "refused"),
                 now: time(of: node))
             drain(node)

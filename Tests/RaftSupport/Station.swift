@@ -11,7 +11,7 @@ public protocol Station: AnyObject {
     /// What finds the others; `nil` while it is down.
     var bootstrap: Bootstrap? { get set }
     /// Where members come and go; `nil` while it is down.
-    var desk: JoinDesk? { get set }
+    var joinCoordinator: JoinCoordinator? { get set }
     /// Addresses where nobody was found, and when they are dialed again.
     var redials: [Redial] { get set }
 }

@@ -8,7 +8,7 @@ extension BootstrapWorld {
         while let actions = node.bootstrap?.takeActions(), !actions.isEmpty {
             for action in actions { perform(action, node) }
         }
-        for action in node.desk?.takeActions() ?? [] { perform(action, node) }
+        for action in node.joinCoordinator?.takeActions() ?? [] { perform(action, node) }
     }
 
     private func persist(
@@ -72,7 +72,7 @@ extension BootstrapWorld {
         clusters.append(Cluster(identity, genesis.membership))
     }
 
-    private func perform(_ action: JoinDesk.Action, _ node: Node) {
+    private func perform(_ action: JoinCoordinator.Action, _ node: Node) {
         switch action {
         case .probe(let address): probe(address, for: node)
         case .change(let change): apply(change, node)
@@ -153,10 +153,10 @@ extension BootstrapWorld {
             }
             node.bootstrap?.core(status, hasAllocated: false, now: now)
             let address = status.leader.flatMap { node.bootstrap?.addresses(of: $0).first }
-            node.desk?.status(status, leaderAddress: address, now: now)
+            node.joinCoordinator?.status(status, leaderAddress: address, now: now)
         }
         node.bootstrap?.tick(now: now)
-        node.desk?.tick(now: now)
+        node.joinCoordinator?.tick(now: now)
         drain(node)
     }
 }

@@ -28,7 +28,7 @@ final class BootstrapWorld: MeetingPlace {
         var peers: PeerList
         var disk: StoredBootstrapState
         var bootstrap: Bootstrap?
-        var desk: JoinDesk?
+        var joinCoordinator: JoinCoordinator?
         var boot: UInt64 = 0
         var core: ClusterIdentity?
         /// Index of the members on its disk, and what it knows to be committed.
@@ -116,7 +116,7 @@ final class BootstrapWorld: MeetingPlace {
         node.ended = nil
         node.core = nil
         node.redials = []
-        node.desk = JoinDesk(node: node.disk.node)
+        node.joinCoordinator = JoinCoordinator(node: node.disk.node)
         var settings = BootstrapSettings(
             peers: node.peers, advertise: advertise, ownAddresses: [node.address])
         settings.names = node.peers.addresses.filter { $0 == Self.sharedName }
@@ -128,7 +128,7 @@ final class BootstrapWorld: MeetingPlace {
 
     func kill(_ node: Node) {
         node.bootstrap = nil
-        node.desk = nil
+        node.joinCoordinator = nil
         node.core = nil
         closeLinks(of: node)
     }

@@ -141,10 +141,10 @@ MUTANTS = {
         "respondingListed.isEmpty",
         "BootstrapNameTests"),
     "requests of other clusters are granted": (
-        BOOTSTRAP + "JoinDesk.swift",
+        BOOTSTRAP + "JoinCoordinator.swift",
         "if let mine = current?.identity, mine != identity {",
         "if let mine = current?.identity, mine.epoch > identity.epoch + 9 {",
-        "JoinDeskTests"),
+        "JoinCoordinatorTests"),
     "a removal is believed that was taken back": (
         BOOTSTRAP + "Bootstrap+Hearing.swift",
         "let index = status.removedAt, isCounted(in: status.term) == false,",

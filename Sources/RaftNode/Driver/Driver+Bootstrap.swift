@@ -132,7 +132,7 @@ extension Driver {
         }
     }
 
-    /// Passes the core's status to `Bootstrap` and `JoinDesk` if it changed, and returns whether it
+    /// Passes the core's status to `Bootstrap` and `JoinCoordinator` if it changed, and returns whether it
     /// did.
     func propagateStatus(_ time: Milliseconds) -> Bool {
         guard let current = core?.status else { return false }
@@ -144,7 +144,7 @@ extension Driver {
         told = time
         let hasAllocated = isUntouched.map { !$0(state) } ?? hasCommands
         bootstrap?.core(current, hasAllocated: hasAllocated, now: time)
-        tellDesk(current, time)
+        updateJoinCoordinator(current, time)
         return true
     }
 
@@ -186,15 +186,15 @@ extension Driver {
         stopped = reason
         abandonWaiting()
         refuseAll()
-        for client in deskClients.values {
+        for client in joinClients.values {
             if case .admin(_, _, let reply) = client { reply(.refused(reason: reason)) }
         }
-        deskClients = [:]
+        joinClients = [:]
     }
 }
 
 extension RaftStatus {
-    /// Returns whether the fields that `Bootstrap` and `JoinDesk` react to are equal in `other`.
+    /// Returns whether the fields that `Bootstrap` and `JoinCoordinator` react to are equal in `other`.
     fileprivate func hasSameSummary(_ other: RaftStatus?) -> Bool {
         guard let other else { return false }
         return role == other.role && term == other.term && leader == other.leader

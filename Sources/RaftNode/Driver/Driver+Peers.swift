@@ -163,11 +163,11 @@ extension Driver {
             switch frame.kind {
             case .joinRequest:
                 let request = try JoinRequest(decoding: frame.payload)
-                desk.join(
+                joinCoordinator.join(
                     request, id: client(.join(number)), connection: connection.ends, now: time)
             case .readdressRequest:
                 let request = try ReaddressRequest(decoding: frame.payload)
-                desk.readdress(
+                joinCoordinator.readdress(
                     request, id: client(.readdress(number)), connection: connection.ends, now: time)
             case .adminRequest:
                 guard let isForwarded = frame.payload.first else {

@@ -4,7 +4,7 @@ import RaftLog
 import Sockets
 import Synchronization
 
-/// Connects `RaftCore`, `Bootstrap` and `JoinDesk` to the network, storage and the state machine.
+/// Connects `RaftCore`, `Bootstrap` and `JoinCoordinator` to the network, storage and the state machine.
 ///
 /// The driver runs on one event loop, in turns. A turn handles the queued events, carries out the
 /// resulting actions, and only then publishes the new status to other threads.
@@ -85,7 +85,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     private(set) lazy var transport: Transport = makeTransport()
     var core: RaftCore?
     var bootstrap: Bootstrap?
-    var desk: JoinDesk
+    var joinCoordinator: JoinCoordinator
     var state = State()
     var applied: LogIndex = 0
     var hasCommands = false
@@ -103,7 +103,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// The completion handlers to call at the end of the turn.
     var responses: [() -> Void] = []
     var status: RaftStatus?
-    /// The status last passed to `Bootstrap` and `JoinDesk`.
+    /// The status last passed to `Bootstrap` and `JoinCoordinator`.
     var propagatedStatus: RaftStatus?
     var told: Milliseconds = 0
     /// The index that a new leader must apply before serving; `nil` until it commits in its term.
@@ -134,8 +134,8 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// The leader's node id and boot id, if known.
     var leaderBoot: (node: NodeID, boot: UInt64)?
     /// The recipients of pending membership responses, by request id.
-    var deskClients: [UInt64: DeskClient] = [:]
-    var deskNumber: UInt64 = 0
+    var joinClients: [UInt64: JoinClient] = [:]
+    var lastJoinRequestID: UInt64 = 0
     var settling = false
     /// The deadline and completion handler of the leadership transfer before shutdown.
     var leaving: (until: Milliseconds, done: @Sendable () -> Void)?
@@ -155,7 +155,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         node = storage.log.nodeID
         boot = FormatSupport(level: State.newestFormatLevel, holdsUpgrade: settings.holdsUpgrade)
             .boot(random: .random(in: 0 ... .max))
-        desk = JoinDesk(node: node)
+        joinCoordinator = JoinCoordinator(node: node)
         shared = Mutex(Shared(leadership: Leadership(node: node), state: State()))
     }
 
@@ -268,9 +268,9 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         lastSlowTick = time
         unreached = []
         bootstrap?.tick(now: time)
-        desk.tick(now: time)
+        joinCoordinator.tick(now: time)
         if let status {
-            tellDesk(status, time)
+            updateJoinCoordinator(status, time)
             if time - told >= 1000 { propagatedStatus = nil }
         }
     }
@@ -285,7 +285,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
             let acted = runBootstrap(time)
             let stepped = runCore(time)
             let informed = propagateStatus(time)
-            let changed = runDesk(time)
+            let changed = runJoinCoordinator(time)
             guard acted || stepped || informed || changed else { break }
             guard round < Self.roundsPerTurn, now - time < Self.turnLimit else {
                 post(.call { _ in })
@@ -299,7 +299,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         transport.flush()
     }
 
-    /// Logs a message from `Bootstrap` or `JoinDesk`.
+    /// Logs a message from `Bootstrap` or `JoinCoordinator`.
     func say(_ line: BootstrapLine) {
         switch line.severity {
         case .notice: logger.notice("\(line.text)")

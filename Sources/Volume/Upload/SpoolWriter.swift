@@ -15,7 +15,7 @@ final class SpoolWriter {
     ///
     /// Nobody waits for its lock: there is one job at a time, and the event loop looks only when
     /// there is none.
-    private final class Desk: Sendable {
+    private final class SpoolState: Sendable {
         private struct State: ~Copyable {
             var spool: Spool?
             var digest: UploadDigest?
@@ -56,7 +56,7 @@ final class SpoolWriter {
 
     private let context: UploadContext
     private let headers: MultipartHeaders
-    private let desk: Desk
+    private let spoolState: SpoolState
     /// Pieces smaller than this are copied together.
     private static let copyBytes = 4 << 10
     private var waiting: [ByteBuffer] = []
@@ -75,7 +75,7 @@ final class SpoolWriter {
         self.context = context
         self.headers = headers
         let needsMD5 = !headers.contentMD5.isEmpty || !context.head.contentMD5.isEmpty
-        desk = Desk(isGzip: headers.coding.isGzip, needsMD5: needsMD5)
+        spoolState = SpoolState(isGzip: headers.coding.isGzip, needsMD5: needsMD5)
     }
 
     /// Adds bytes; `wrote` is called when the disk took some, or when it would not.
@@ -118,7 +118,7 @@ final class SpoolWriter {
         waiting = []
         waitingBytes = 0
         onFinish = nil
-        if !isAtDisk { _ = desk.take() }
+        if !isAtDisk { _ = spoolState.take() }
     }
 
     private func inMemory() -> UploadedFile {
@@ -135,8 +135,8 @@ final class SpoolWriter {
         waitingBytes = 0
         endsInCopy = false
         isAtDisk = true
-        let (desk, volume) = (desk, context.volume)
-        let write = { @Sendable in try desk.write(pieces, volume) }
+        let (spoolState, volume) = (spoolState, context.volume)
+        let write = { @Sendable in try spoolState.write(pieces, volume) }
         context.exchange.loop.run(write, on: context.handler.directories[volume].disk) {
             [self] result in
             let outcome = result.mapError { error -> NeedleError in
@@ -167,7 +167,7 @@ final class SpoolWriter {
     }
 
     private func complete() {
-        guard let onFinish, let (spool, digest) = desk.take() else { return }
+        guard let onFinish, let (spool, digest) = spoolState.take() else { return }
         self.onFinish = nil
         onFinish(
             .success(UploadedFile(headers: headers, body: .spool(spool), digest: digest)))

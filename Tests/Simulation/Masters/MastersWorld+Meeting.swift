@@ -94,7 +94,7 @@ extension MastersWorld: MeetingPlace {
         let time = master.clock(now)
         master.boot = random(1...UInt64.max)
         master.redials = []
-        master.desk = JoinDesk(node: master.id)
+        master.joinCoordinator = JoinCoordinator(node: master.id)
         var start = BootstrapSettings(
             peers: master.peers, advertise: Advertise(address: master.address, source: .flags),
             ownAddresses: [master.address])
@@ -110,7 +110,7 @@ extension MastersWorld: MeetingPlace {
     /// Its process is gone, and with it all it was connected with.
     func leave(_ master: SimulatedMaster) {
         master.bootstrap = nil
-        master.desk = nil
+        master.joinCoordinator = nil
         closeLinks(of: master)
     }
 
@@ -127,7 +127,7 @@ extension MastersWorld: MeetingPlace {
             try inform(node)
         } else {
             master.bootstrap?.tick(now: master.clock(now))
-            master.desk?.tick(now: master.clock(now))
+            master.joinCoordinator?.tick(now: master.clock(now))
             try attend(node)
         }
         for link in links
@@ -146,7 +146,7 @@ extension MastersWorld: MeetingPlace {
         master.bootstrap?.core(
             status, hasAllocated: master.process?.state != MasterState(), now: time)
         let address = status.leader.flatMap { master.bootstrap?.addresses(of: $0).first }
-        master.desk?.status(status, leaderAddress: address, now: time)
+        master.joinCoordinator?.status(status, leaderAddress: address, now: time)
         try noteRegressions(status)
         try attend(node)
         talk(master)
@@ -168,7 +168,7 @@ extension MastersWorld: MeetingPlace {
         guard !master.isPaused else { return }
         for _ in 0..<1000 {
             let wanted = master.bootstrap?.takeActions() ?? []
-            let decided = master.desk?.takeActions() ?? []
+            let decided = master.joinCoordinator?.takeActions() ?? []
             if wanted.isEmpty, decided.isEmpty { return }
             for action in wanted { try perform(action, node) }
             for action in decided { try perform(action, node) }
@@ -201,7 +201,7 @@ extension MastersWorld: MeetingPlace {
         }
     }
 
-    private func perform(_ action: JoinDesk.Action, _ node: Int) throws {
+    private func perform(_ action: JoinCoordinator.Action, _ node: Int) throws {
         switch action {
         case .probe(let address): probe(address, for: masters[node])
         case .change(let change):
@@ -217,7 +217,7 @@ extension MastersWorld: MeetingPlace {
         do throws(ProposalRefusal) {
             _ = try masters[node].process?.core.change(change, now: time)
         } catch {
-            masters[node].desk?.changeRefused(change, error, now: time)
+            masters[node].joinCoordinator?.changeRefused(change, error, now: time)
         }
         try pump(node)
     }

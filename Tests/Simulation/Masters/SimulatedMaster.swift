@@ -28,7 +28,7 @@ final class SimulatedMaster: Station {
     var address = ""
     var peers = PeerList.absent
     var bootstrap: Bootstrap?
-    var desk: JoinDesk?
+    var joinCoordinator: JoinCoordinator?
     var redials: [Redial] = []
     /// Its next commit fails like this.
     var diskFault: DiskFault?

@@ -1,8 +1,8 @@
 import Model
 
-extension JoinDesk {
+extension JoinCoordinator {
     mutating func step(
-        _ job: inout DeskJob, _ status: RaftStatus, _ now: Milliseconds
+        _ job: inout JoinTask, _ status: RaftStatus, _ now: Milliseconds
     ) -> Step {
         switch job.kind {
         case .join, .add: stepJoin(&job, status, now)
@@ -13,7 +13,7 @@ extension JoinDesk {
     }
 
     private mutating func stepJoin(
-        _ job: inout DeskJob, _ status: RaftStatus, _ now: Milliseconds
+        _ job: inout JoinTask, _ status: RaftStatus, _ now: Milliseconds
     ) -> Step {
         if job.kind == .join, let known = status.membership[job.node],
             known.address == job.address
@@ -43,7 +43,7 @@ extension JoinDesk {
 
     /// Replaces a member whose address now belongs to a new node, as after a disk replacement.
     private func replace(
-        _ holder: Member, _ job: inout DeskJob, _ status: RaftStatus
+        _ holder: Member, _ job: inout JoinTask, _ status: RaftStatus
     ) -> Step {
         guard hasLivenessData else { return .wait }
         let id = BootstrapMessages.id(holder.id)
@@ -69,7 +69,7 @@ extension JoinDesk {
 
     /// Returns a refusal if the probed node may not join, or `nil` if it may.
     private func rejectionReason(
-        to result: ProbeResult, _ job: inout DeskJob, _ status: RaftStatus
+        to result: ProbeResult, _ job: inout JoinTask, _ status: RaftStatus
     ) -> JoinResponse? {
         switch result {
         case .failed(let reason):
@@ -109,7 +109,7 @@ extension JoinDesk {
     }
 
     private mutating func stepReaddress(
-        _ job: inout DeskJob, _ version: UInt64, _ status: RaftStatus, _ now: Milliseconds
+        _ job: inout JoinTask, _ version: UInt64, _ status: RaftStatus, _ now: Milliseconds
     ) -> Step {
         guard let known = status.membership[job.node] else {
             return .done(.refused(reason: "node \(BootstrapMessages.id(job.node)) is not a member"))
@@ -120,7 +120,7 @@ extension JoinDesk {
         if known.addressVersion >= version {
             return .done(.retry(reason: "a newer address is recorded: \(known.address)"))
         }
-        guard version - known.addressVersion < JoinDesk.versionJumpLimit else {
+        guard version - known.addressVersion < JoinCoordinator.versionJumpLimit else {
             return .done(
                 .refused(
                     reason:
@@ -153,7 +153,7 @@ extension JoinDesk {
     }
 
     private mutating func stepRemove(
-        _ job: inout DeskJob, _ status: RaftStatus, _ now: Milliseconds
+        _ job: inout JoinTask, _ status: RaftStatus, _ now: Milliseconds
     ) -> Step {
         let isSettled = status.commit >= status.membershipIndex
         guard let known = status.membership[job.node] else {
@@ -185,7 +185,7 @@ extension JoinDesk {
     }
 
     private mutating func stepTransfer(
-        _ job: inout DeskJob, _ status: RaftStatus, _ now: Milliseconds
+        _ job: inout JoinTask, _ status: RaftStatus, _ now: Milliseconds
     ) -> Step {
         if job.node == me { return .done(.accepted) }
         if job.node != 0 {
@@ -223,7 +223,7 @@ extension JoinDesk {
 
     /// Starts the probe if necessary, and returns its result or `nil` while it is in flight.
     private mutating func ask(
-        _ probe: inout DeskJob.Probe, _ address: String, _ now: Milliseconds
+        _ probe: inout JoinTask.Probe, _ address: String, _ now: Milliseconds
     ) -> ProbeResult? {
         switch probe {
         case .wanted:
@@ -231,7 +231,7 @@ extension JoinDesk {
             actions.append(.probe(address))
             return nil
         case .sent(let at):
-            guard now >= at + JoinDesk.probeTimeout else { return nil }
+            guard now >= at + JoinCoordinator.probeTimeout else { return nil }
             probe = .done(.failed(reason: "timed out"))
             return .failed(reason: "timed out")
         case .done(let result):

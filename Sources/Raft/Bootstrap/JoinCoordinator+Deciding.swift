@@ -1,4 +1,4 @@
-extension JoinDesk {
+extension JoinCoordinator {
     /// The outcome of advancing a request.
     enum Step {
         /// The request is finished with this response.
@@ -23,7 +23,7 @@ extension JoinDesk {
         }
         watchLearners(status, now)
         reportRegressed(status, now)
-        var open: [DeskJob] = []
+        var open: [JoinTask] = []
         let waiting = jobs
         jobs = []
         for var job in waiting {
@@ -57,7 +57,7 @@ extension JoinDesk {
         regressed = []
         pending = nil
         let leader = status.leader == me || leaderAddress.isEmpty ? nil : status.leader
-        var open: [DeskJob] = []
+        var open: [JoinTask] = []
         for job in jobs {
             if job.isDone(as: status, leader: leader) {
                 finish(job, .accepted)
@@ -68,13 +68,13 @@ extension JoinDesk {
             }
         }
         jobs = open
-        expire(now, reason: JoinDesk.noLeader)
+        expire(now, reason: JoinCoordinator.noLeader)
     }
 
     /// Clears the pending change once it is committed or has timed out.
     private mutating func settlePending(_ status: RaftStatus, _ now: Milliseconds) {
         guard let pending else { return }
-        let isThere = JoinDesk.shows(pending.change, status.membership)
+        let isThere = JoinCoordinator.shows(pending.change, status.membership)
         if isThere && status.commit >= status.membershipIndex {
             self.pending = nil
         } else if now >= pending.until {
@@ -114,13 +114,13 @@ extension JoinDesk {
         learners.removeAll { !ids.contains($0.id) }
         for id in ids {
             if !learners.contains(where: { $0.id == id }) {
-                learners.append(Learner(id: id, reportAt: now + JoinDesk.learnerInterval))
+                learners.append(Learner(id: id, reportAt: now + JoinCoordinator.learnerInterval))
             }
             let progress = status.progress.first { $0.id == id }
             if progress?.isCaughtUp == true { propose(.promote(id), status, now) }
             for position in learners.indices
             where learners[position].id == id && now >= learners[position].reportAt {
-                learners[position].reportAt = now + JoinDesk.learnerInterval
+                learners[position].reportAt = now + JoinCoordinator.learnerInterval
                 let heard = progress?.lastHeard.map { "last contact \(silence($0)) ms ago" }
                 let text =
                     "learner \(BootstrapMessages.id(id)) (\(status.membership[id]?.address ?? "")) has not "
@@ -139,7 +139,7 @@ extension JoinDesk {
             let position = regressed.firstIndex { $0.id == id } ?? regressed.endIndex
             if position == regressed.endIndex { regressed.append(Learner(id: id, reportAt: now)) }
             guard now >= regressed[position].reportAt else { continue }
-            regressed[position].reportAt = now + JoinDesk.learnerInterval
+            regressed[position].reportAt = now + JoinCoordinator.learnerInterval
             let address = status.membership[id]?.address ?? ""
             actions.append(.say(BootstrapLine(BootstrapMessages.regressed(id, address), .error)))
         }
@@ -170,7 +170,7 @@ extension JoinDesk {
     func isReplaceable(_ id: NodeID, _ status: RaftStatus) -> Bool {
         let heard = status.progress.first { $0.id == id }?.lastHeard
         guard let since = heard ?? leaderSince else { return false }
-        return id != me && silence(since) > JoinDesk.replacementTimeouts * timing.responseTimeout
+        return id != me && silence(since) > JoinCoordinator.replacementTimeouts * timing.responseTimeout
     }
 
     /// Returns whether a quorum would be alive after removing a member.

@@ -1,8 +1,8 @@
 import Log
 import Raft
 
-/// The recipient of a response from `JoinDesk`.
-enum DeskClient: Sendable {
+/// The recipient of a response from `JoinCoordinator`.
+enum JoinClient: Sendable {
     /// A peer, identified by its connection number.
     case join(UInt64)
     case readdress(UInt64)
@@ -17,10 +17,10 @@ extension Driver {
     var forwardTimeout: Duration { .milliseconds(10_000 + timing.extraWait) }
 
     /// Registers a recipient and returns the id for its request.
-    func client(_ client: DeskClient) -> UInt64 {
-        deskNumber += 1
-        deskClients[deskNumber] = client
-        return deskNumber
+    func client(_ client: JoinClient) -> UInt64 {
+        lastJoinRequestID += 1
+        joinClients[lastJoinRequestID] = client
+        return lastJoinRequestID
     }
 
     /// Submits an admin request; the callback runs once, on the driver's loop.
@@ -31,16 +31,16 @@ extension Driver {
         if let stopped {
             return respond(.refused(reason: "this master has stopped serving: \(stopped)"))
         }
-        guard deskClients.count < Self.clientLimit else {
+        guard joinClients.count < Self.clientLimit else {
             return respond(.refused(reason: "too many concurrent requests; retry"))
         }
         let id = client(.admin(request, mayForward: mayForward, respond))
-        desk.admin(request, id: id, now: now)
+        joinCoordinator.admin(request, id: id, now: now)
     }
 
-    /// Carries out the pending actions of `JoinDesk`, and returns whether there were any.
-    func runDesk(_ time: Milliseconds) -> Bool {
-        let actions = desk.takeActions()
+    /// Carries out the pending actions of `JoinCoordinator`, and returns whether there were any.
+    func runJoinCoordinator(_ time: Milliseconds) -> Bool {
+        let actions = joinCoordinator.takeActions()
         for action in actions {
             switch action {
             case .probe(let address): probe(address)
@@ -71,22 +71,22 @@ extension Driver {
                 case .success(let finding): .responded(finding.hello)
                 case .failure(let error): .failed(reason: "\(error)")
                 }
-            self?.post(.call { $0.desk.probed(address, outcome, now: $0.now) })
+            self?.post(.call { $0.joinCoordinator.probed(address, outcome, now: $0.now) })
         }
     }
 
     private func change(_ change: MembershipChange, _ time: Milliseconds) {
         do throws(ProposalRefusal) {
             guard stopped == nil, try core?.change(change, now: time) != nil else {
-                return desk.changeRefused(change, .notLeader(leader: nil), now: time)
+                return joinCoordinator.changeRefused(change, .notLeader(leader: nil), now: time)
             }
         } catch {
-            desk.changeRefused(change, error, now: time)
+            joinCoordinator.changeRefused(change, error, now: time)
         }
     }
 
     private func respond(_ id: UInt64, _ response: JoinResponse) {
-        switch deskClients.removeValue(forKey: id) {
+        switch joinClients.removeValue(forKey: id) {
         case .join(let number):
             transport.write(Frame(kind: .joinResponse, payload: response.encoded), to: number)
         case .readdress(let number):
@@ -97,7 +97,7 @@ extension Driver {
 
     private func respond(_ id: UInt64, _ response: AdminResponse) {
         guard
-            case .admin(let request, let mayForward, let reply) = deskClients.removeValue(
+            case .admin(let request, let mayForward, let reply) = joinClients.removeValue(
                 forKey: id)
         else { return }
         guard case .redirect(let leader, let told) = response, mayForward else {
@@ -117,11 +117,11 @@ extension Driver {
         }
     }
 
-    /// Passes the core's status to `JoinDesk`.
-    func tellDesk(_ status: RaftStatus, _ time: Milliseconds) {
+    /// Passes the core's status to `JoinCoordinator`.
+    func updateJoinCoordinator(_ status: RaftStatus, _ time: Milliseconds) {
         let address = status.leader.flatMap { bootstrap?.told($0) }
-        desk.formatLevel = state.formatLevel
-        desk.status(status, leaderAddress: address, now: time)
+        joinCoordinator.formatLevel = state.formatLevel
+        joinCoordinator.status(status, leaderAddress: address, now: time)
     }
 }
 

@@ -1,5 +1,5 @@
-/// A membership request in progress in ``JoinDesk``.
-struct DeskJob: Sendable, Hashable {
+/// A membership request in progress in ``JoinCoordinator``.
+struct JoinTask: Sendable, Hashable {
     enum Kind: Sendable, Hashable {
         case join, add, remove, transfer
         case readdress(version: UInt64)
@@ -52,7 +52,7 @@ struct DeskJob: Sendable, Hashable {
     }
 
     /// Returns whether both are join requests, or both readdress requests, of the same node.
-    func isLike(_ other: DeskJob) -> Bool {
+    func isLike(_ other: JoinTask) -> Bool {
         guard node == other.node else { return false }
         return switch (kind, other.kind) {
         case (.join, .join), (.readdress, .readdress): true

@@ -2,7 +2,7 @@
 
 /// A leader's desk with its core: commits what is proposed.
 struct Office {
-    var desk = JoinDesk(node: 1)
+    var joinCoordinator = JoinCoordinator(node: 1)
     var now: Milliseconds = 10_000
     var membership: Membership
     var index: LogIndex = 1
@@ -12,7 +12,7 @@ struct Office {
     var leader: NodeID? = 1
     var isCaughtUp = true
     var regressed: [NodeID] = []
-    var actions: [JoinDesk.Action] = []
+    var actions: [JoinCoordinator.Action] = []
 
     init(_ membership: Membership = Sample.membership(1, 2, 3)) {
         self.membership = membership
@@ -32,12 +32,12 @@ struct Office {
             progress.hasRegressed = regressed.contains(member.id)
             return progress
         }
-        desk.status(status, leaderAddress: leader.map(Sample.address), now: now)
+        joinCoordinator.status(status, leaderAddress: leader.map(Sample.address), now: now)
         take()
     }
 
     mutating func take() {
-        for action in desk.takeActions() {
+        for action in joinCoordinator.takeActions() {
             actions.append(action)
             guard case .change(let change) = action else { continue }
             index += 1
@@ -70,12 +70,12 @@ struct Office {
         let request = JoinRequest(
             node: node, boot: node * 100, address: address, addressVersion: 0,
             identity: Sample.identity)
-        desk.join(request, id: id, connection: connection, now: now)
+        joinCoordinator.join(request, id: id, connection: connection, now: now)
         take()
     }
 
     mutating func probe(_ address: String, _ node: NodeID, _ phase: Phase = .joining) {
-        desk.probed(address, .responded(Sample.hello(node, phase)), now: now)
+        joinCoordinator.probed(address, .responded(Sample.hello(node, phase)), now: now)
         take()
     }
 
@@ -84,7 +84,7 @@ struct Office {
         while now < end {
             now += 50
             report()
-            desk.tick(now: now)
+            joinCoordinator.tick(now: now)
             take()
         }
     }

@@ -3,7 +3,7 @@ import Testing
 @testable import Raft
 
 @Suite("A leader's desk for joins and leaves")
-struct JoinDeskTests {
+struct JoinCoordinatorTests {
     @Test func aMemberThatLostEntriesIsNamedNowAndThen() {
         var office = Office()
         office.regressed = [3]
@@ -25,7 +25,7 @@ struct JoinDeskTests {
         var office = Office()
         let request = ReaddressRequest(
             node: 2, boot: 1, address: "10.0.0.9:1", version: .max, identity: Sample.identity)
-        office.desk.readdress(
+        office.joinCoordinator.readdress(
             request, id: 7, connection: Sample.remote, now: office.now)
         office.take()
         #expect(
@@ -55,11 +55,11 @@ struct JoinDeskTests {
         #expect(FormatSupport(boot: boot) == FormatSupport(level: 1, holdsUpgrade: true))
         for (boot, isRefused) in [(boot, false), (UInt64.max, true)] {
             var office = Office()
-            office.desk.formatLevel = 1
+            office.joinCoordinator.formatLevel = 1
             var hello = Sample.hello(4, .joining)
             hello.boot = boot
-            office.desk.admin(.add(address: "d:4"), id: 1, now: office.now)
-            office.desk.probed("d:4", .responded(hello), now: office.now)
+            office.joinCoordinator.admin(.add(address: "d:4"), id: 1, now: office.now)
+            office.joinCoordinator.probed("d:4", .responded(hello), now: office.now)
             office.run(200)
             #expect(office.changes.isEmpty == isRefused)
             #expect("\(office.adminResponses)".contains("runs an earlier release") == isRefused)
@@ -186,14 +186,14 @@ struct JoinDeskTests {
         #expect(wrong.refusal?.contains("at d:4 is 0000000000000005") == true)
         var absent = Office()
         absent.join(4, at: "d:4")
-        absent.desk.probed("d:4", .failed(reason: "refused"), now: absent.now)
+        absent.joinCoordinator.probed("d:4", .failed(reason: "refused"), now: absent.now)
         absent.take()
         #expect(absent.refusal?.contains("cannot reach d:4 from here: refused") == true)
         var copy = Office()
         copy.join(4, at: "d:4")
         var hello = Sample.hello(4, .joining)
         hello.boot = 1
-        copy.desk.probed("d:4", .responded(hello), now: copy.now)
+        copy.joinCoordinator.probed("d:4", .responded(hello), now: copy.now)
         copy.take()
         #expect(copy.responses == [.duplicate(address: "d:4")])
     }
@@ -210,7 +210,7 @@ struct JoinDeskTests {
         let request = JoinRequest(
             node: 4, boot: 1, address: "d:4", addressVersion: 0,
             identity: ClusterIdentity(cluster: Sample.other))
-        office.desk.join(request, id: 1, connection: Sample.local, now: office.now)
+        office.joinCoordinator.join(request, id: 1, connection: Sample.local, now: office.now)
         office.take()
         #expect(office.refusal?.contains("this is cluster \(Sample.cluster)") == true)
     }
@@ -230,20 +230,20 @@ struct JoinDeskTests {
     }
 
     @Test func aRefusedChangeIsTriedAgain() {
-        var desk = JoinDesk(node: 1)
-        desk.status(
+        var joinCoordinator = JoinCoordinator(node: 1)
+        joinCoordinator.status(
             Sample.status(1, Sample.membership(1), leader: 1), leaderAddress: "a:1", now: 0)
         let request = JoinRequest(
             node: 4, boot: 400, address: "d:4", addressVersion: 0, identity: Sample.identity)
-        desk.join(request, id: 1, connection: Sample.local, now: 0)
-        desk.probed("d:4", .responded(Sample.hello(4, .joining)), now: 10)
+        joinCoordinator.join(request, id: 1, connection: Sample.local, now: 0)
+        joinCoordinator.probed("d:4", .responded(Sample.hello(4, .joining)), now: 10)
         let change = MembershipChange.addLearner(id: 4, address: "d:4")
-        #expect(desk.takeActions().contains(.change(change)))
-        desk.changeRefused(change, .changeUnderWay, now: 20)
-        desk.tick(now: 50)
-        #expect(desk.takeActions().isEmpty)
-        desk.tick(now: 150)
-        #expect(desk.takeActions() == [.change(change)])
+        #expect(joinCoordinator.takeActions().contains(.change(change)))
+        joinCoordinator.changeRefused(change, .changeUnderWay, now: 20)
+        joinCoordinator.tick(now: 50)
+        #expect(joinCoordinator.takeActions().isEmpty)
+        joinCoordinator.tick(now: 150)
+        #expect(joinCoordinator.takeActions() == [.change(change)])
     }
 
     @Test func aMoveIsVerified() {
@@ -251,14 +251,14 @@ struct JoinDeskTests {
             var office = Office()
             let request = ReaddressRequest(
                 node: 2, boot: 200, address: "n:22", version: 1, identity: Sample.identity)
-            office.desk.readdress(request, id: 1, connection: Sample.local, now: office.now)
+            office.joinCoordinator.readdress(request, id: 1, connection: Sample.local, now: office.now)
             office.take()
             office.probe("n:22", 2, .member)
             return office
         }
         var office = moving()
         #expect(office.actions == [.probe("n:22"), .probe("b:2")])
-        office.desk.probed("b:2", .failed(reason: "refused"), now: office.now)
+        office.joinCoordinator.probed("b:2", .failed(reason: "refused"), now: office.now)
         office.take()
         office.run(100)
         #expect(office.changes == [.readdress(id: 2, address: "n:22", version: 1)])
@@ -267,7 +267,7 @@ struct JoinDeskTests {
         var copied = moving()
         var hello = Sample.hello(2, .member)
         hello.boot = 1
-        copied.desk.probed("b:2", .responded(hello), now: copied.now)
+        copied.joinCoordinator.probed("b:2", .responded(hello), now: copied.now)
         copied.take()
         #expect(copied.responses == [.duplicate(address: "b:2")])
         #expect(copied.changes.isEmpty)
@@ -275,27 +275,27 @@ struct JoinDeskTests {
 
     @Test func administratorsAddRemoveTransferAndList() {
         var office = Office()
-        office.desk.admin(.add(address: "d:4"), id: 1, now: office.now)
+        office.joinCoordinator.admin(.add(address: "d:4"), id: 1, now: office.now)
         office.take()
         office.probe("d:4", 4, .blank)
         office.run(200)
         #expect(office.changes == [.addLearner(id: 4, address: "d:4"), .promote(4)])
-        office.desk.admin(.remove(4), id: 2, now: office.now)
+        office.joinCoordinator.admin(.remove(4), id: 2, now: office.now)
         office.run(100)
         #expect(office.changes.last == .remove(4))
         #expect(office.adminResponses == [.ok, .ok])
-        office.desk.admin(.transfer(2), id: 3, now: office.now)
+        office.joinCoordinator.admin(.transfer(2), id: 3, now: office.now)
         office.take()
         #expect(office.actions.last == .transfer(2))
         office.leader = 2
         office.report()
         #expect(office.adminResponses.last == .ok)
-        office.desk.admin(.list, id: 4, now: office.now)
+        office.joinCoordinator.admin(.list, id: 4, now: office.now)
         office.take()
         #expect(office.adminResponses.last == .redirect(leader: 2, address: "b:2"))
         office.leader = 1
         office.report()
-        office.desk.admin(.list, id: 5, now: office.now)
+        office.joinCoordinator.admin(.list, id: 5, now: office.now)
         office.take()
         guard case .members(let members) = office.adminResponses.last else {
             Issue.record("no list")
@@ -309,7 +309,7 @@ struct JoinDeskTests {
         var office = Office()
         office.isCaughtUp = false
         office.report()
-        office.desk.admin(.transfer(2), id: 1, now: office.now)
+        office.joinCoordinator.admin(.transfer(2), id: 1, now: office.now)
         office.run(1000)
         #expect(office.actions == [])
         office.isCaughtUp = true
@@ -319,7 +319,7 @@ struct JoinDeskTests {
 
     @Test func aLeaderThatIsRemovedHandsOverFirst() {
         var office = Office()
-        office.desk.admin(.remove(1), id: 1, now: office.now)
+        office.joinCoordinator.admin(.remove(1), id: 1, now: office.now)
         office.take()
         #expect(office.actions == [.transfer(nil)])
         office.leader = 2
@@ -331,10 +331,10 @@ struct JoinDeskTests {
         var office = Office()
         office.silent = [2]
         office.report()
-        office.desk.admin(.remove(3), id: 1, now: office.now)
+        office.joinCoordinator.admin(.remove(3), id: 1, now: office.now)
         office.take()
         if case .refused = office.adminResponses.last {} else { Issue.record("not refused") }
-        office.desk.admin(.remove(2), id: 2, now: office.now)
+        office.joinCoordinator.admin(.remove(2), id: 2, now: office.now)
         office.run(100)
         #expect(office.changes == [.remove(2)])
     }

@@ -13,13 +13,13 @@ public enum ProbeResult: Sendable, Hashable {
 /// The leader proposes one change at a time; other nodes redirect to it. Completion is read from
 /// the core's status, so a request can safely be repeated, even at another leader. The type
 /// performs no I/O: the driver carries out its actions.
-public struct JoinDesk: Sendable {
+public struct JoinCoordinator: Sendable {
     /// An action for the driver to carry out.
     public enum Action: Sendable, Hashable {
         /// Exchange ``Hello`` on a new connection, close it, and call
-        /// ``JoinDesk/probed(_:_:now:)``.
+        /// ``JoinCoordinator/probed(_:_:now:)``.
         case probe(String)
-        /// Propose the change, and report a refusal to ``JoinDesk/changeRefused(_:_:now:)``.
+        /// Propose the change, and report a refusal to ``JoinCoordinator/changeRefused(_:_:now:)``.
         case change(MembershipChange)
         /// Transfer leadership to the given voter, or to any.
         case transfer(NodeID?)
@@ -56,9 +56,9 @@ public struct JoinDesk: Sendable {
     /// The timeouts of the last status.
     var timing: RaftTiming { current?.timing ?? RaftTiming() }
     /// ``baseTimeout`` plus an allowance for slow disks and networks.
-    var requestTimeout: Milliseconds { JoinDesk.baseTimeout + timing.extraWait }
+    var requestTimeout: Milliseconds { JoinCoordinator.baseTimeout + timing.extraWait }
     /// The time another master has to take over.
-    var transferTimeout: Milliseconds { JoinDesk.probeTimeout + timing.extraWait }
+    var transferTimeout: Milliseconds { JoinCoordinator.probeTimeout + timing.extraWait }
 
     var current: RaftStatus?
     /// When `current` was reported; a member's silence is measured up to this time.
@@ -68,7 +68,7 @@ public struct JoinDesk: Sendable {
     /// The earliest time for the next proposal after a refusal.
     var proposeAt: Milliseconds = 0
     var leaderAddress = ""
-    var jobs: [DeskJob] = []
+    var jobs: [JoinTask] = []
     /// The proposed change that is not committed yet, and its deadline.
     var pending: (change: MembershipChange, until: Milliseconds)?
     var learners: [Learner] = []
@@ -89,7 +89,7 @@ public struct JoinDesk: Sendable {
     public mutating func join(
         _ request: JoinRequest, id: UInt64, connection: ConnectionEnds, now: Milliseconds
     ) {
-        let job = DeskJob(
+        let job = JoinTask(
             id: id, kind: .join, node: request.node, boot: request.boot, address: request.address,
             until: now + requestTimeout)
         open(job, identity: request.identity, connection, now)
@@ -99,7 +99,7 @@ public struct JoinDesk: Sendable {
     public mutating func readdress(
         _ request: ReaddressRequest, id: UInt64, connection: ConnectionEnds, now: Milliseconds
     ) {
-        let job = DeskJob(
+        let job = JoinTask(
             id: id, kind: .readdress(version: request.version), node: request.node,
             boot: request.boot, address: request.address, until: now + requestTimeout)
         open(job, identity: request.identity, connection, now)
@@ -107,7 +107,7 @@ public struct JoinDesk: Sendable {
 
     /// Handles an admin request.
     public mutating func admin(_ request: AdminRequest, id: UInt64, now: Milliseconds) {
-        var job = DeskJob(
+        var job = JoinTask(
             id: id, kind: .add, node: 0, boot: 0, address: "", until: now + requestTimeout)
         switch request {
         case .list:
@@ -155,7 +155,7 @@ public struct JoinDesk: Sendable {
     ) {
         guard pending?.change == change else { return }
         pending = nil
-        proposeAt = now + JoinDesk.refusalPause
+        proposeAt = now + JoinCoordinator.refusalPause
         if case .invalidChange(let reason) = refusal {
             for job in jobs where job.wants == change { finish(job, .refused(reason: reason)) }
             jobs.removeAll { $0.wants == change }
@@ -173,7 +173,7 @@ public struct JoinDesk: Sendable {
     }
 
     private mutating func open(
-        _ job: DeskJob, identity: ClusterIdentity, _ connection: ConnectionEnds,
+        _ job: JoinTask, identity: ClusterIdentity, _ connection: ConnectionEnds,
         _ now: Milliseconds
     ) {
         if let mine = current?.identity, mine != identity {
@@ -204,8 +204,8 @@ public struct JoinDesk: Sendable {
         current?.membership.members.first { HostPort.isOnlyHere($0.address) }
     }
 
-    private mutating func enqueue(_ job: DeskJob, _ now: Milliseconds) {
-        if jobs.count >= JoinDesk.requestLimit {
+    private mutating func enqueue(_ job: JoinTask, _ now: Milliseconds) {
+        if jobs.count >= JoinCoordinator.requestLimit {
             finish(job, .retry(reason: "too many pending requests (\(jobs.count))"))
             return
         }
@@ -238,7 +238,7 @@ public struct JoinDesk: Sendable {
     }
 
     /// Queues the response, converting it for an admin request.
-    mutating func finish(_ job: DeskJob, _ response: JoinResponse) {
+    mutating func finish(_ job: JoinTask, _ response: JoinResponse) {
         guard job.isAdmin else {
             actions.append(.respond(job.id, response))
             return
