@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct AccessPolicyTests {
     private static let all: [Permission] = [.anyone, .read, .write, .admin, .peer, .assign, .join]
-    private let stranger = Caller("192.0.2.7")
+    private let unknownPeer = Caller("192.0.2.7")
 
     private func policy(_ entries: String...) -> AccessPolicy {
         AccessPolicy(whiteList: entries.compactMap { IPNetwork($0) })
@@ -42,28 +42,28 @@ import Testing
         var policy = policy()
         policy.ownAddress = "192.0.2.5"
         for address in ["127.0.0.9", "::1", "192.0.2.5"] { #expect(policy.admits(Caller(address))) }
-        #expect(granted(policy, stranger) == [.anyone, .read])
-        #expect(granted(policy, Caller(stranger.address, hasCertificate: true)) == Self.all)
+        #expect(granted(policy, unknownPeer) == [.anyone, .read])
+        #expect(granted(policy, Caller(unknownPeer.address, hasCertificate: true)) == Self.all)
         policy.isInsecure = true
-        #expect(granted(policy, stranger) == Self.all)
+        #expect(granted(policy, unknownPeer) == Self.all)
     }
 
     @Test func aRequiredTokenOpensFileWritesAndNothingElse() {
         var (open, listed) = (policy(), policy("10.0.0.1"))
         open.writeTokens = TokenKeys(key: "k", lifetime: 10)
         listed.writeTokens = open.writeTokens
-        #expect(granted(open, stranger) == [.anyone, .read, .write])
-        #expect(granted(listed, stranger) == [.anyone, .read])
+        #expect(granted(open, unknownPeer) == [.anyone, .read, .write])
+        #expect(granted(listed, unknownPeer) == [.anyone, .read])
         open.writeTokens = TokenKeys(key: "k", lifetime: 10, isRequired: false)
-        #expect(granted(open, stranger) == [.anyone, .read])
+        #expect(granted(open, unknownPeer) == [.anyone, .read])
     }
 
     @Test func mastersAndThisMachineNeedNoEntry() {
         let policy = policy("10.0.0.1")
-        var forwarded = stranger
+        var forwarded = unknownPeer
         forwarded.isForwarded = true
         #expect(granted(policy, forwarded) == [.anyone, .read])
-        #expect(granted(policy, stranger, isMaster: true) == [.anyone, .read, .peer, .join])
+        #expect(granted(policy, unknownPeer, isMaster: true) == [.anyone, .read, .peer, .join])
         #expect(
             granted(policy, forwarded, isMaster: true) == [.anyone, .read, .peer, .assign, .join])
         #expect(granted(policy, Caller("127.0.0.1")) == [.anyone, .read, .join])
@@ -83,7 +83,7 @@ import Testing
         let (callers, start) = (RecentCallers(), ContinuousClock.now)
         let logged = (0..<1000).count { callers.record(Caller("fd00::\($0 % 500)"), now: start) }
         #expect(logged == RecentCallers.limit && callers.all(now: start).count == logged)
-        #expect(callers.record(stranger, now: start + RecentCallers.logInterval))
-        #expect(callers.all(now: start + RecentCallers.lifetime) == [stranger])
+        #expect(callers.record(unknownPeer, now: start + RecentCallers.logInterval))
+        #expect(callers.all(now: start + RecentCallers.lifetime) == [unknownPeer])
     }
 }

@@ -19,7 +19,7 @@ extension MasterConfiguration {
 }
 
 @Suite(.timeLimit(.minutes(2))) struct MasterAccessTests {
-    private let stranger = Caller("192.0.2.7")
+    private let unknownPeer = Caller("192.0.2.7")
     private let keys = TokenKeys(key: "secret", lifetime: 600)
 
     /// The methods that a caller is allowed, without the service's name.
@@ -77,8 +77,8 @@ extension MasterConfiguration {
     @Test func aNewClusterWithAWhiteListRefusesEveryMethodButTwo() async throws {
         try await withMaster(change: { $0.restrict(to: "10.0.0.0/8") }) { master in
             #expect(await master.hasLeader(within: .seconds(60)))
-            #expect(master.core.refusal(.join, stranger)?.code == .permissionDenied)
-            #expect(allowed(stranger, on: master.core) == ["Ping", "GetMasterConfiguration"])
+            #expect(master.core.refusal(.join, unknownPeer)?.code == .permissionDenied)
+            #expect(allowed(unknownPeer, on: master.core) == ["Ping", "GetMasterConfiguration"])
             #expect(allowed(Caller("10.1.2.3"), on: master.core).count > 25)
         }
     }
@@ -94,7 +94,7 @@ extension MasterConfiguration {
             var heartbeat = Heartbeat(server: ServerIdentity(id: "a", url: "a:1"))
             (heartbeat.topologyID, heartbeat.isOrphaned) = (lost, true)
             for _ in 0..<2 { #expect(try await core.takesIn(heartbeat) == (lost != "SeaweedFS")) }
-            #expect(allowed(stranger, on: core).count == 2)
+            #expect(allowed(unknownPeer, on: core).count == 2)
         }
     }
 
@@ -103,7 +103,7 @@ extension MasterConfiguration {
         try await withMaster(change: { $0.restrict(to: "10.0.0.0/8") }) { master in
             #expect(await master.hasLeader(within: .seconds(60)))
             _ = try await master.core.consensus.propose(.succeed(lost))
-            #expect(master.core.refusal(.join, stranger) == nil)
+            #expect(master.core.refusal(.join, unknownPeer) == nil)
             #expect(master.core.accessIssues.first?.remedy.contains("-guard.enforce") == true)
         }
     }
@@ -111,16 +111,16 @@ extension MasterConfiguration {
     @Test func anOlderClusterServesUnlistedCallersWithAWarningAndNoToken() async throws {
         let core = try await makeCore { $0.restrict(to: "10.0.0.0/8") { $0.writeTokens = keys } }
         #expect(core.accessIssues.isEmpty)
-        let served = allowed(stranger, on: core)
+        let served = allowed(unknownPeer, on: core)
         #expect(
             served.isSuperset(of: ["SendHeartbeat", "Assign", "LeaseAdminToken", "VolumeList"]))
         #expect(served.isDisjoint(with: ["CollectionDelete", "VolumeGrow", "RaftAddServer"]))
         let warning = try #require(core.accessIssues.first)
-        #expect(warning.reasons == [stranger.address] && warning.remedy.contains("-guard.enforce"))
+        #expect(warning.reasons == [unknownPeer.address] && warning.remedy.contains("-guard.enforce"))
 
         let assigned = MasterPb_AssignResponse.with { $0.fid = "3,01637037d6" }
         var listed = Caller("10.1.2.3")
-        #expect(core.addingToken(to: assigned, for: stranger).auth.isEmpty)
+        #expect(core.addingToken(to: assigned, for: unknownPeer).auth.isEmpty)
         let token = core.addingToken(to: assigned, for: listed).auth
         #expect(try keys.verify(token, for: assigned.fid) == .client)
         listed.isForwarded = true
@@ -129,6 +129,6 @@ extension MasterConfiguration {
         var policy = core.policy
         policy.enforces = true
         core.configuration.access.replace(with: policy)
-        #expect(allowed(stranger, on: core).count == 2)
+        #expect(allowed(unknownPeer, on: core).count == 2)
     }
 }

@@ -171,7 +171,7 @@ struct CommandLineClusterTests {
     }
 
     @Test("a volume server takes no gRPC calls from strangers")
-    func strangers() async throws {
+    func unknownPeers() async throws {
         let scratch = try Scratch()
         let server = try volume(scratch.path("v"), "127.0.0.2:1", "-whiteList=10.9.9.9")
         try server.waitUntil("it is ready") { $0.contains("gRPC on port") }

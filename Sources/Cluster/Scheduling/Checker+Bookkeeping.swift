@@ -13,7 +13,7 @@ extension Checker {
     mutating func bookkeeping() -> CatalogChange? {
         var row = set.row
         guard !ReplicaEvidence(set).isCatalogOutdated else { return .put(caughtUpRow) }
-        unlistStrangers(&row)
+        unlistForeignReplicas(&row)
         if running == nil {
             endCreation(&row)
             dropVanished(&row)
@@ -60,23 +60,23 @@ extension Checker {
     ///
     /// The catalog must record this, because a replica forgets both facts when it restarts or is
     /// notified.
-    private func unlistStrangers(_ row: inout VolumeRow) {
+    private func unlistForeignReplicas(_ row: inout VolumeRow) {
         for replica in set.replicas {
             guard let observed = replica.observed else { continue }
             // A deleted volume may have been given to another collection while its server was away.
-            let isStranger =
+            let isForeign =
                 row.stage == .deleted
                 ? running == nil && !observed.info.collection.isExactly(row.collection)
                 : row.stage == .established && replica.role != .member
                     && observed.status.map { $0.isOutsideCatalog && !note.isOutdated($0) } == true
-            if isStranger { row[replica.directory] = nil }
+            if isForeign { row[replica.directory] = nil }
         }
         // Unlist a member whose files came from another server, or reconciliation would overwrite
         // them.
         guard row.mode == .epochs, row.stage == .established else { return }
-        let strangers = set.members.filter(hasFilesOfAnotherServer)
-        guard !strangers.isEmpty, strangers.count < row.members.count else { return }
-        for stranger in strangers { row[stranger.directory] = nil }
+        let foreignReplicas = set.members.filter(hasFilesOfAnotherServer)
+        guard !foreignReplicas.isEmpty, foreignReplicas.count < row.members.count else { return }
+        for foreignReplica in foreignReplicas { row[foreignReplica.directory] = nil }
         row.endEpoch()
     }
 

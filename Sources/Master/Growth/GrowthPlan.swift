@@ -136,7 +136,7 @@ extension MasterShared {
             topology.servers.count > MasterShared.namedServers
             ? topology.servers.values : topology.sortedServers
         if servers.isEmpty {
-            return "no volume server is connected" + (foreigner.map { "; \($0)" } ?? "")
+            return "no volume server is connected" + (foreignClusterRefusal.map { "; \($0)" } ?? "")
         }
         return servers.lazy.map { $0.whyFull(diskType) }
             .listed(MasterShared.namedServers, separator: "; ")

@@ -167,7 +167,7 @@ extension MasterHandler {
                 }
             )
         case .missing:
-            let why = core.shared.withLock { $0.foreigner.map { "; \($0)" } ?? "" }
+            let why = core.shared.withLock { $0.foreignClusterRefusal.map { "; \($0)" } ?? "" }
             return (404, nil, refused("volume id \(text) not found\(why)"))
         case .unavailable(let message):
             return (503, MasterHandler.unavailableRetry, refused(message))

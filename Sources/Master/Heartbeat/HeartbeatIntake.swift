@@ -24,7 +24,7 @@ extension MasterCore {
             let refusal = HeartbeatRefusal.foreignTopology(
                 server: heartbeat.server.url, theirs: String(heartbeat.topologyID.prefix(64)),
                 ours: topologyID, adoption: adoption)
-            shared.withLock { if $0.topology.servers.isEmpty { $0.foreigner = "\(refusal)" } }
+            shared.withLock { if $0.topology.servers.isEmpty { $0.foreignClusterRefusal = "\(refusal)" } }
             throw refusal
         }
         // Refused before it can raise ids or keys, and again below: others came meanwhile.
@@ -55,7 +55,7 @@ extension MasterCore {
             if shared.leader?.warmUp.reported(heartbeat.server, now: .now) == true {
                 shared.stateVersion += 1
             }
-            shared.foreigner = nil
+            shared.foreignClusterRefusal = nil
             return shared.topology.digest(of: heartbeat.server.id)
         }
         // The same list again would not help.

@@ -12,7 +12,7 @@ struct LeaderView {
     let scheduler: Scheduler
     let conditions: Conditions
     /// Why a volume server of another cluster was refused, as long as none of this one has come.
-    let foreigner: String?
+    let foreignClusterRefusal: String?
     /// Why servers are being rejected that claim another one's id or directory.
     let identityConflicts: [String]
     /// The mark of the key with which this master signs write tokens; 0 for none.
@@ -29,7 +29,7 @@ struct LeaderView {
         topology = shared.topology
         scheduler = leader.scheduler
         conditions = shared.conditions
-        foreigner = shared.foreigner
+        foreignClusterRefusal = shared.foreignClusterRefusal
         identityConflicts = shared.identityConflicts.reasons(now: .now)
         secondsLeft = leader.warmUp.secondsLeft(now: .now)
         awaited = leader.warmUp.awaitedURLs

@@ -71,7 +71,7 @@ extension MasterCore {
 
     private func noServer(_ view: LeaderView) -> HealthIssue {
         let start = "`weed volume -dir=<directory> -master=\(advertised.shellWord)`"
-        let reasons = view.foreigner.map { [$0] } ?? []
+        let reasons = view.foreignClusterRefusal.map { [$0] } ?? []
         guard view.topology.acceptedVolumeID > 0 else {
             return HealthIssue(
                 .attention, "Next step: start a volume server to store files", reasons: reasons,

@@ -24,7 +24,7 @@ struct MasterShared {
     /// The servers whose reported largest key was ignored as implausibly large.
     var oddKeyServers: Set<String> = []
     /// Why a volume server of another cluster was refused; cleared when one of this cluster connects.
-    var foreigner: String?
+    var foreignClusterRefusal: String?
     var identityConflicts = IdentityConflicts()
     /// The volumes that were ignored because their id is too far above all others.
     var oddVolumes: Set<VolumeID> = []

@@ -37,7 +37,7 @@ extension Bootstrap {
     /// Records that this node rejected a connection from a master on an unknown host.
     public mutating func rejectedHost(_ host: String, now: Milliseconds) {
         guard stopReason == nil else { return }
-        stranger = (host, now + Bootstrap.strangerMemory)
+        unknownPeer = (host, now + Bootstrap.unknownPeerRetention)
         settle(now)
     }
 

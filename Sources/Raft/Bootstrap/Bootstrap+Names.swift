@@ -102,7 +102,7 @@ extension Bootstrap {
         guard mayShareOwnAddress, entry == advertise else { return }
         guard node == me else { return recordAddressConflict(node, now: now) }
         // This node rejected its own connection, which arrived through address translation.
-        stranger = nil
+        unknownPeer = nil
         settle(now)
     }
 

@@ -51,9 +51,9 @@ public struct Bootstrap: Sendable {
     var joining = RetryState()
     var announcing = RetryState()
     /// The most recent unknown host whose master was rejected.
-    var stranger: (host: String, until: Milliseconds)?
+    var unknownPeer: (host: String, until: Milliseconds)?
     /// How long to keep reporting a rejected host.
-    static let strangerMemory: Milliseconds = 10_000
+    static let unknownPeerRetention: Milliseconds = 10_000
     /// Another master that responded at the address this one advertises.
     var addressConflict: (node: NodeID, until: Milliseconds)?
     var lines = RepeatedLogLines()

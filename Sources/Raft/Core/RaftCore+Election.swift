@@ -25,7 +25,7 @@ extension RaftCore {
 
     /// Returns whether a candidate was removed: it is in neither the committed nor the latest
     /// membership, and its log is behind this node's.
-    func isStranger(_ node: NodeID, lastIndex: LogIndex, lastTerm: Term) -> Bool {
+    func isRemovedCandidate(_ node: NodeID, lastIndex: LogIndex, lastTerm: Term) -> Bool {
         let committed = history.asOf(commit)
         return committed.index > 0 && committed.membership[node] == nil
             && history.latest.membership[node] == nil
@@ -106,7 +106,7 @@ extension RaftCore {
 
     mutating func handlePreVoteRequest(_ message: Message, lastIndex: LogIndex, lastTerm: Term) {
         let isRecent = log.isCovered(byLastIndex: lastIndex, lastTerm: lastTerm)
-        if isStranger(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
+        if isRemovedCandidate(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
             sendRemovalNotice(message.from)
             return
         }
@@ -132,7 +132,7 @@ extension RaftCore {
     mutating func handleVoteRequest(
         _ message: Message, lastIndex: LogIndex, lastTerm: Term, isTransfer: Bool
     ) {
-        if isStranger(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
+        if isRemovedCandidate(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
             sendRemovalNotice(message.from)
             return
         }

@@ -44,7 +44,7 @@ extension RaftCore {
             // A pre-vote carries a proposed term, which must not be adopted.
             return true
         case .vote(let lastIndex, let lastTerm, let isTransfer):
-            if isStranger(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
+            if isRemovedCandidate(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
                 sendRemovalNotice(message.from)
                 return false
             }
@@ -66,13 +66,13 @@ extension RaftCore {
         case .append, .heartbeat, .snapshot:
             reply(.heartbeatReply(sequence: 0), to: message.from)
         case .preVote(let lastIndex, let lastTerm):
-            if isStranger(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
+            if isRemovedCandidate(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
                 sendRemovalNotice(message.from)
             } else {
                 reply(.preVoteReply(isGranted: false), to: message.from)
             }
         case .vote(let lastIndex, let lastTerm, _):
-            if isStranger(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
+            if isRemovedCandidate(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
                 sendRemovalNotice(message.from)
             } else {
                 reply(.voteReply(isGranted: false), to: message.from)
