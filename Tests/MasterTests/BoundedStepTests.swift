@@ -76,8 +76,8 @@ import Testing
         let core = try await makeCore()
         let topology = Topology(
             acceptedVolumeID: 2000, servers: ["rare:1": 1...3, "common:1": 4...2000])
-        var request = try wish()
-        request.whereabouts.node = "rare:1"
+        var request = try assignRequest()
+        request.constraint.node = "rare:1"
         let found = core.shared.withLock { [topology, request] shared in
             let own = exchange(&shared.topology, with: topology)
             defer { shared.topology = own }

@@ -38,7 +38,7 @@ import WireMessages
         let core = try await makeCore()
         let servers = (0..<4).map { FakeServer("s\($0):1", slots: ["": 20]) }
         for server in servers { try await core.report(server.report, from: server) }
-        let given = try await core.assign(wish(replication: replication))
+        let given = try await core.assign(assignRequest(replication: replication))
         #expect((1...VolumeID(volumes)).contains(given.fid.volume))
         #expect(given.fid.key == 1)
         await settled(core)
@@ -51,7 +51,7 @@ import WireMessages
         let core = try await makeCore()
         let servers = (0..<2).map { FakeServer("s\($0):1", slots: ["": 20]) }
         for server in servers { try await core.report(server.report, from: server) }
-        var request = try wish(replication: "001")
+        var request = try assignRequest(replication: "001")
         #expect(MasterPb_AssignResponse(try await core.assign(request)).replicas.count == 1)
         request.fileBytes = 4096
         let response = MasterPb_AssignResponse(try await core.assign(request))
@@ -69,13 +69,13 @@ import WireMessages
         let server = FakeServer("s:1", slots: ["": 3])
         try await core.report(server.report, from: server)
         // the first ones leave room for others
-        for collection in ["", "pics", "docs"] { _ = try await core.assign(wish(collection)) }
+        for collection in ["", "pics", "docs"] { _ = try await core.assign(assignRequest(collection)) }
         await settled(core)
         #expect(server.report.volumes.map(\.id) == [1, 2, 3])
         let refusal = AssignRefusal.noFreeSlots(
             LayoutKey(collection: "logs"), why: "s:1 has 3 of 3 hdd volumes (the limit of its -max)"
         )
-        await #expect(throws: refusal) { try await core.assign(wish("logs")) }
+        await #expect(throws: refusal) { try await core.assign(assignRequest("logs")) }
         #expect(
             refusal.description
                 == "failed to find writable volumes for collection:logs replication:000 ttl: "
@@ -102,11 +102,11 @@ import WireMessages
         let server = FakeServer("s:1", slots: ["": 30])
         try await core.report(server.report, from: server)
         // the others of its volumes are still being made when it is deleted
-        _ = try await core.assign(wish("pics"))
+        _ = try await core.assign(assignRequest("pics"))
         #expect(try await core.deleteCollection("pics"))
         #expect(core.growths.isEmpty)
         #expect(server.report.volumes.isEmpty)
-        _ = try await core.assign(wish("docs"))
+        _ = try await core.assign(assignRequest("docs"))
         await settled(core)
         let made = server.report.volumes
         // all but one of these are deleted by hand
@@ -115,7 +115,7 @@ import WireMessages
         let start = ContinuousClock.now
         for seconds in [0, 31, 62, 93] {
             core.tick(now: start + .seconds(seconds))
-            _ = try await core.assign(wish("docs"))
+            _ = try await core.assign(assignRequest("docs"))
         }
         await settled(core)
         #expect(server.report.volumes.map(\.id) == [made[0].id])
@@ -125,7 +125,7 @@ import WireMessages
         let core = try await makeCore()
         await #expect(
             throws: AssignRefusal.noFreeSlots(LayoutKey(), why: "no volume server is connected")
-        ) { try await core.assign(wish()) }
+        ) { try await core.assign(assignRequest()) }
     }
 
     @Test func concurrentAssignsShareOneGrowth() async throws {
@@ -134,7 +134,7 @@ import WireMessages
         let server = FakeServer("s:1", slots: ["": 50]) { _ in await gate.wait() }
         try await core.report(server.report, from: server)
         let given = try await withThrowingTaskGroup(of: FileID.self) { group in
-            for _ in 0..<200 { group.addTask { try await core.assign(wish()).fid } }
+            for _ in 0..<200 { group.addTask { try await core.assign(assignRequest()).fid } }
             await MasterTests.settled { core.growths.first?.waiters.count == 200 }
             gate.open()
             return try await group.reduce(into: [FileID]()) { $0.append($1) }
@@ -152,7 +152,7 @@ import WireMessages
         try await core.report(good.report, from: good)
         try await core.report(bad.report, from: bad)
         do {
-            _ = try await core.assign(wish(replication: "001"))
+            _ = try await core.assign(assignRequest(replication: "001"))
             Issue.record("an assign without volumes was answered")
         } catch let AssignRefusal.growing(_, why) {
             #expect(why?.hasSuffix(" on b:1: disk full") == true, "\(why ?? "")")
@@ -165,7 +165,7 @@ import WireMessages
         #expect(core.growths.isEmpty)
         // The server recovers, and with it the cluster.
         bad.state.withLock { $0.refusal = nil }
-        let given = try await core.assign(wish(replication: "001"))
+        let given = try await core.assign(assignRequest(replication: "001"))
         #expect(given.fid.volume > 6)
     }
 
@@ -174,7 +174,7 @@ import WireMessages
         let server = FakeServer("s:1")
         try await core.report(server.report, from: server)
         do {
-            _ = try await core.assign(wish(replication: "010"))
+            _ = try await core.assign(assignRequest(replication: "010"))
             Issue.record("placed where there is one rack")
         } catch {
             #expect(
@@ -192,16 +192,16 @@ import WireMessages
         )
         try await core.report(here.report, from: here)
         try await core.report(there.report, from: there)
-        #expect(try await core.assign(wish(dataCenter: "here")).target.url == "a:1")
+        #expect(try await core.assign(assignRequest(dataCenter: "here")).target.url == "a:1")
         await settled(core)
         #expect(there.report.volumes.isEmpty)
-        #expect(try await core.assign(wish(dataCenter: "there")).target.url == "b:1")
+        #expect(try await core.assign(assignRequest(dataCenter: "there")).target.url == "b:1")
         await settled(core)
         for _ in 0..<20 {
-            #expect(core.assignNow(try wish(dataCenter: "there"))?.target.url == "b:1")
+            #expect(core.assignNow(try assignRequest(dataCenter: "there"))?.target.url == "b:1")
         }
         await #expect(throws: AssignRefusal.self) {
-            try await core.assign(wish(dataCenter: "nowhere"))
+            try await core.assign(assignRequest(dataCenter: "nowhere"))
         }
     }
 
@@ -210,12 +210,12 @@ import WireMessages
         let server = FakeServer("s:1", slots: ["": 20])
         server.add(VolumeInfo(id: 1))
         try await core.report(server.report, from: server)
-        _ = try #require(core.assignNow(wish()))
+        _ = try #require(core.assignNow(assignRequest()))
         await settled(core)
         #expect(server.report.volumes.count == 1)
         server.change(1) { $0.size = 990_000 }
         try await core.report(server.report, from: server)
-        #expect(core.assignNow(try wish())?.fid.volume == 1)
+        #expect(core.assignNow(try assignRequest())?.fid.volume == 1)
         await settled(core)
         #expect(server.report.volumes.count == 5)
     }
@@ -229,7 +229,7 @@ import WireMessages
         try await core.report(two.report, from: two)
         await MasterTests.settled { core.topology.catalog.volumeCount == 7 }
         core.disconnected(one.id)
-        _ = try #require(core.assignNow(wish()))
+        _ = try #require(core.assignNow(assignRequest()))
         let now = ContinuousClock.now
         core.tick(now: now)
         core.tick(now: now + .seconds(29))
@@ -244,8 +244,8 @@ import WireMessages
         let core = try await makeCore()
         let server = FakeServer("s:1")
         try await core.report(server.report, from: server)
-        let large = try await core.assign(wish(count: 50_000))
-        let next = try await core.assign(wish(count: 1))
+        let large = try await core.assign(assignRequest(count: 50_000))
+        let next = try await core.assign(assignRequest(count: 1))
         #expect(large.fid.key == KeyWindows.smallest + 1)
         #expect(next.fid.key == 1)
     }
@@ -255,12 +255,12 @@ import WireMessages
         let first = try await makeCore(state: memory)
         let server = FakeServer("s:1")
         try await first.report(server.report, from: server)
-        _ = try await first.assign(wish())
+        _ = try await first.assign(assignRequest())
         await settled(first)
         await MasterTests.settled { !memory.state.catalog.directories.isEmpty }
         let second = try await makeCore(state: memory.afterCrash())
         do {
-            _ = try await second.assign(wish())
+            _ = try await second.assign(assignRequest())
             Issue.record("answered before its volumes were known")
         } catch let AssignRefusal.warmingUp(seconds) {
             #expect((1...16).contains(seconds))
@@ -268,7 +268,7 @@ import WireMessages
         #expect(try second.locations(of: 1) == ["s:1"])
         if case .warmingUp = second.lookUp(9) {} else { Issue.record("a miss, not a wait") }
         try await second.report(server.report, from: server)
-        _ = try #require(second.assignNow(wish()))
+        _ = try #require(second.assignNow(assignRequest()))
         #expect(second.shared.withLock { $0.topology.acceptedVolumeID } == 2)
     }
 
@@ -299,7 +299,7 @@ import WireMessages
         let kept = memory.state
         #expect(kept.maxVolumeID == 41)
         #expect(kept.keyCeiling > 77_000)
-        let given = try await core.assign(wish())
+        let given = try await core.assign(assignRequest())
         #expect(given.fid.key > 77_000)
         #expect(given.fid.volume <= 41)
     }
@@ -315,11 +315,11 @@ import WireMessages
         let other = FakeServer("b:1", rack: "r2")
         try await core.report(failing.report, from: failing)
         try await core.report(other.report, from: other)
-        var placed = try wish()
-        placed.whereabouts.rack = "r1"
+        var placed = try assignRequest()
+        placed.constraint.rack = "r1"
         let there = Task { [placed] in try await core.assign(placed) }
         await MasterTests.settled { !core.growths.isEmpty }
-        #expect(try await core.assign(wish()).target.url == "b:1")
+        #expect(try await core.assign(assignRequest()).target.url == "b:1")
         await #expect(throws: AssignRefusal.self) { try await there.value }
     }
 }

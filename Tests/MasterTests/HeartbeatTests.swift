@@ -87,9 +87,9 @@ import ReplicaControl
             await refusal(core, heartbeat(server), 1)
                 == "a:1 opened a newer heartbeat stream, which replaces this one")
         core.disconnected(connection: 1)
-        #expect(core.assignNow(try wish())?.fid.volume == 1)
+        #expect(core.assignNow(try assignRequest())?.fid.volume == 1)
         core.disconnected(connection: 2)
-        #expect(core.assignNow(try wish()) == nil)
+        #expect(core.assignNow(try assignRequest()) == nil)
         #expect(core.topology.servers.isEmpty)
         #expect(core.topology.directoryOwners.isEmpty)
         core.topology.checkInvariants()
@@ -105,12 +105,12 @@ import ReplicaControl
                 == "b:1 and a:1 serve the same directories (d2): stop one of them; a copied "
                 + "directory needs its own id")
         #expect(core.topology.servers.count == 1)
-        #expect(core.assignNow(try wish())?.target.url == "a:1")
+        #expect(core.assignNow(try assignRequest())?.target.url == "a:1")
         // Once the first is gone the other may have them.
         core.disconnected(connection: 1)
         // Not volume 1, which the catalog may have recorded in d1 by now.
         try await core.take(heartbeat(copy, volumes: [VolumeInfo(id: 2)]), from: link(3))
-        #expect(core.assignNow(try wish())?.target.url == "b:1")
+        #expect(core.assignNow(try assignRequest())?.target.url == "b:1")
     }
 
     @Test func aServerIDInUseIsRefusedButAMovedServerIsNot() async throws {
@@ -128,10 +128,10 @@ import ReplicaControl
             await refusal(core, heartbeat(moved, volumes: [VolumeInfo(id: 1)]), 2)
                 == "c:1 and a:1 serve the same directories (d1): stop one of them; a copied "
                 + "directory needs its own id")
-        #expect(core.assignNow(try wish())?.target.url == "a:1")
+        #expect(core.assignNow(try assignRequest())?.target.url == "a:1")
         core.disconnected(connection: 1)
         try await core.take(heartbeat(moved, volumes: [VolumeInfo(id: 1)]), from: link(3))
-        #expect(core.assignNow(try wish())?.target.url == "c:1")
+        #expect(core.assignNow(try assignRequest())?.target.url == "c:1")
         #expect(core.topology.servers.count == 1)
     }
 
@@ -149,7 +149,7 @@ import ReplicaControl
         )
         // clients hear of it while there is nobody else
         await #expect {
-            try await core.assign(try wish())
+            try await core.assign(try assignRequest())
         } throws: { error in
             "\(error)".contains("no volume server is connected; a:1 belongs to cluster another")
         }
@@ -202,7 +202,7 @@ import ReplicaControl
         #expect(await refusal(core, heartbeat(identity("bad:1"), slots: types), 2) != nil)
         #expect(core.topology.servers.count == 1)
         #expect(memory.state.maxVolumeID == before.maxVolumeID)
-        #expect(core.assignNow(try wish())?.target.url == "good:1")
+        #expect(core.assignNow(try assignRequest())?.target.url == "good:1")
     }
 
     @Test func keysNoMasterGaveOutAreNotBelieved() async throws {
@@ -211,10 +211,10 @@ import ReplicaControl
         var absurd = heartbeat(identity("a:1"), volumes: [VolumeInfo(id: 1)])
         absurd.largestKey = .max
         try await core.take(absurd, from: link(1))
-        #expect(core.assignNow(try wish())?.fid.key == 1)
+        #expect(core.assignNow(try assignRequest())?.fid.key == 1)
         absurd.largestKey = 50_000
         try await core.take(absurd, from: link(1))
-        let key = try await core.assign(wish()).fid.key
+        let key = try await core.assign(assignRequest()).fid.key
         // others gave it out, and perhaps more than is reported yet
         #expect(key > 50_000 + MasterCore.unknownKeys && key < 100_000 + MasterCore.unknownKeys)
         #expect(memory.state.keyCeiling > 50_000)

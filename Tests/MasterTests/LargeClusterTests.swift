@@ -28,7 +28,7 @@ import Testing
         let core = try await successor(of: cluster)
         #expect(found(core) == ["s0:1 s0:1 18080", "s1:1 s1:1 18080"])
         #expect(found(core, collection: "other").isEmpty)
-        let request = try wish(replication: "001")
+        let request = try assignRequest(replication: "001")
         try await core.report(cluster.servers[0].report, from: cluster.servers[0])
         #expect(core.assignNow(request) == nil)
         #expect(try core.locations(of: 3) == ["s0:1", "s1:1"])
@@ -108,7 +108,7 @@ import Testing
 
     @Test func aServerThatHasGoneIsNotNamedWhileItsVolumesAreBeingRefreshed() async throws {
         let core = try await makeCore()
-        let (large, request) = (largeTopology(), try wish())
+        let (large, request) = (largeTopology(), try assignRequest())
         core.shared.withLock { shared in
             let own = shared.topology
             defer { shared.topology = own }

@@ -29,17 +29,17 @@ import ReplicaControl
             #expect(core.isLeading && !other.isLeading)
             try await core.report(server.report, from: server)
             for _ in 0..<3 {
-                let key = try await core.assign(wish()).fid.key
+                let key = try await core.assign(assignRequest()).fid.key
                 // Whatever was reserved before, used or not, stays with the term before.
                 #expect(key >= taken)
                 keys.append(key)
             }
-            #expect(other.assignNow(try wish()) == nil)
+            #expect(other.assignNow(try assignRequest()) == nil)
             await #expect(
                 throws: AssignRefusal.notLeader(
                     cause: "the leader is 127.0.0.1:\(core === one ? 9333 : 9334)")
             ) {
-                _ = try await other.assign(wish())
+                _ = try await other.assign(assignRequest())
             }
             await settled { core.remainingKeys > 0 }
             taken = cluster.state.keyCeiling
@@ -79,7 +79,7 @@ import ReplicaControl
         let (cluster, one, two) = try pair()
         let server = FakeServer("s:1")
         try await one.report(server.report, from: server)
-        let given = try await one.assign(wish())
+        let given = try await one.assign(assignRequest())
         await settled { one.growths.isEmpty && !cluster.state.catalog.directories.isEmpty }
         cluster.elect(2)
         try await two.awaitCatalog()
@@ -87,7 +87,7 @@ import ReplicaControl
         #expect(try two.locations(of: given.fid.volume) == ["s:1"])
         if case .warmingUp = two.lookUp(99) {} else { Issue.record("a miss") }
         // An assign waits for the server and is answered as soon as it has reported.
-        async let waiting = two.assign(wish())
+        async let waiting = two.assign(assignRequest())
         try await two.report(server.report, from: server)
         let next = try await waiting
         #expect(next.target.url == "s:1" && next.fid.volume <= given.fid.volume + 6)
@@ -107,7 +107,7 @@ import ReplicaControl
         let (cluster, one, two) = try pair()
         let servers = [FakeServer("a:1"), FakeServer("b:1")]
         for server in servers { try await one.report(server.report, from: server) }
-        let id = try await one.assign(wish(replication: "001")).fid.volume
+        let id = try await one.assign(assignRequest(replication: "001")).fid.volume
         await settled { one.growths.isEmpty && cluster.state.catalog.directories.count == 2 }
         two.shared.withLock { shared in
             for change in one.topology.allLocations {
@@ -170,7 +170,7 @@ import ReplicaControl
             try? await Task.sleep(for: .seconds(10))
         }
         try await one.report(server.report, from: server)
-        let waiting = Task { try await one.assign(wish()) }
+        let waiting = Task { try await one.assign(assignRequest()) }
         await settled { entered.withLock { $0 } }
         cluster.elect(2)
         let began = ContinuousClock.now

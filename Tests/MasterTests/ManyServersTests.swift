@@ -188,7 +188,7 @@ import ReplicaControl
         _ = await core.volumeCreator.grow(GrowthPlan(layout: layout, volumes: 12)) {}
         core.disconnected(servers[0].id)
         for _ in 0..<200 {
-            let given = try #require(core.assignNow(try wish(replication: "001")))
+            let given = try #require(core.assignNow(try assignRequest(replication: "001")))
             #expect(!given.copies.map(\.url).contains("s0:1"))
         }
         // Back with the same volumes, it is written to with its first report.

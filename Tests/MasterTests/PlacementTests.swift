@@ -166,10 +166,10 @@ import Testing
             Candidate(key: 2, url: "b", dataCenter: "d2", rack: "r", free: 1),
             Candidate(key: 3, url: "c", dataCenter: "d2", rack: "q", free: 1, isNamed: true),
         ]
-        func first(_ whereabouts: PlacementConstraint, _ text: String = "000") throws -> ServerKey?
+        func first(_ constraint: PlacementConstraint, _ text: String = "000") throws -> ServerKey?
         {
             try Placement(
-                servers, replication: ReplicaPlacement(parsing: text), whereabouts: whereabouts
+                servers, replication: ReplicaPlacement(parsing: text), constraint: constraint
             ).choose(random: &random).first
         }
         #expect(try first(PlacementConstraint(dataCenter: "d2", rack: "r")) == 2)
@@ -179,12 +179,12 @@ import Testing
 
     private func refusal(
         _ servers: [PlacementCandidate], _ text: String,
-        _ whereabouts: PlacementConstraint = PlacementConstraint()
+        _ constraint: PlacementConstraint = PlacementConstraint()
     ) throws -> String {
         var random = SeededGenerator(seed: 1)
         do {
             let chosen = try Placement(
-                servers, replication: ReplicaPlacement(parsing: text), whereabouts: whereabouts
+                servers, replication: ReplicaPlacement(parsing: text), constraint: constraint
             ).choose(random: &random)
             return "chose \(chosen)"
         } catch let error as PlacementRefusal {

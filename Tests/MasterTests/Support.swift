@@ -48,7 +48,7 @@ func settled(sourceLocation: SourceLocation = #_sourceLocation, _ isSettled: () 
 }
 
 /// An assign of the default kind.
-func wish(
+func assignRequest(
     _ collection: String = "", count: UInt64 = 1, replication: String = "000",
     dataCenter: String = ""
 ) throws -> AssignRequest {
@@ -56,7 +56,7 @@ func wish(
         layout: LayoutKey(
             collection: collection, replication: try ReplicaPlacement(parsing: replication)))
     request.count = count
-    request.whereabouts.dataCenter = dataCenter
+    request.constraint.dataCenter = dataCenter
     return request
 }
 

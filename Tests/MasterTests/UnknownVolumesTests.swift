@@ -30,7 +30,7 @@ import Testing
         for server in [FakeServer("a:1"), FakeServer("b:1")] {
             try await core.report(server.report, from: server)
         }
-        #expect(try await core.assign(wish()).fid.volume < 10)
+        #expect(try await core.assign(assignRequest()).fid.volume < 10)
         #expect(!isWaiting(core))
     }
 
@@ -43,7 +43,7 @@ import Testing
         let first = 14 + RescueMargins.lastVolumeIDs
         #expect(memory.state.maxVolumeID == first)
         // A volume that is there is used, and a new one has to wait for other servers.
-        #expect(core.assignNow(try wish())?.fid.volume == 7)
+        #expect(core.assignNow(try assignRequest())?.fid.volume == 7)
         #expect(isWaiting(core))
         // The next report is nothing new.
         try await core.report(server.report, from: server)
@@ -96,7 +96,7 @@ import Testing
         server.add(VolumeInfo(id: 7))
         try await core.report(server.report, from: server)
         #expect(!isWaiting(core))
-        let given = try await core.assign(wish("new")).fid
+        let given = try await core.assign(assignRequest("new")).fid
         #expect(given.volume > RescueMargins.unknownVolumeIDs.lowerBound)
     }
 

@@ -167,7 +167,7 @@ extension MasterCore {
         #expect(try await core.deleteCollection("pics"))
         #expect(try await !core.deleteCollection("pics"))
         // The same name once more, on the server that is back, too.
-        let fresh = try await core.assign(wish("pics")).fid.volume
+        let fresh = try await core.assign(assignRequest("pics")).fid.volume
         #expect(fresh > 4)
         await settled { core.growths.isEmpty }
         away.add(VolumeInfo(id: fresh + 20, collection: "pics"))

@@ -39,7 +39,7 @@ import ReplicaControl
         let watching = try #require(core.watch(ClientIdentity(type: "client", address: "c")))
         let location = try #require(core.topology.servers.values.first?.location)
         #expect(watching.first == [.locations(LocationChange(server: location, added: [4]))])
-        let given = try await core.assign(wish("pics"))
+        let given = try await core.assign(assignRequest("pics"))
         await settled { core.growths.isEmpty }
         server.state.withLock { $0.volumes[4] = nil }
         try await core.report(server.report, from: server)

@@ -2,7 +2,7 @@ internal import HTTPClient
 internal import Synchronization
 
 /// The placement options of an assign request.
-package struct StorageWish: Sendable, Equatable {
+package struct UploadOptions: Sendable, Equatable {
     /// The collection; empty for the default one.
     package var collection = ""
     /// The replication as `xyz`; empty for the master's default.
@@ -68,7 +68,7 @@ extension ClusterClient {
     /// Requests `count` file ids in one volume.
     ///
     /// Retries for up to ``timeoutSeconds`` while the master creates volumes.
-    package func assign(_ wish: StorageWish, count: Int = 1) async throws(ClusterError)
+    package func assign(_ uploadOptions: UploadOptions, count: Int = 1) async throws(ClusterError)
         -> Assignment
     {
         struct Reply: Decodable {
@@ -84,7 +84,7 @@ extension ClusterClient {
             let master: String
             do throws(ClusterError) {
                 (response, master) = try await askMaster(
-                    what, "/dir/assign?\(wish.query(count: count))")
+                    what, "/dir/assign?\(uploadOptions.query(count: count))")
             } catch {
                 // With several masters, the outage may end with the next election.
                 guard masters.count > 1, case .noMaster = error,

@@ -6,7 +6,7 @@ internal import ReplicaControl
 package struct Uploader: Sendable {
     package let cluster: ClusterClient
     /// The placement options for assigning file ids.
-    package let wish: StorageWish
+    package let uploadOptions: UploadOptions
     /// The chunk size in bytes, above which a file is split; `nil` disables splitting.
     let chunkBytes: UInt64?
     /// Whether to upload to the volume servers' public URLs.
@@ -20,10 +20,10 @@ package struct Uploader: Sendable {
     package static let attempts = 3
 
     package init(
-        cluster: ClusterClient, wish: StorageWish, chunkBytes: UInt64?, usesPublicURL: Bool,
+        cluster: ClusterClient, uploadOptions: UploadOptions, chunkBytes: UInt64?, usesPublicURL: Bool,
         progress: any ProgressMeter
     ) {
-        (self.cluster, self.wish, self.chunkBytes) = (cluster, wish, chunkBytes)
+        (self.cluster, self.uploadOptions, self.chunkBytes) = (cluster, uploadOptions, chunkBytes)
         (self.usesPublicURL, self.progress) = (usesPublicURL, progress)
     }
 
@@ -86,7 +86,7 @@ package struct Uploader: Sendable {
             if let given = assignment {
                 target = given
             } else {
-                target = try await cluster.assign(wish)
+                target = try await cluster.assign(uploadOptions)
             }
             do throws(ClusterError) {
                 try await send(body, what, query, size, to: target)

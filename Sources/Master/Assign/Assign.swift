@@ -10,7 +10,7 @@ struct AssignRequest: Sendable {
     /// File ids in a row.
     var count: UInt64 = 1
     var layout: LayoutKey
-    var whereabouts = PlacementConstraint()
+    var constraint = PlacementConstraint()
     /// Volumes to make if there are none; 0 leaves it to the number of copies.
     var volumes = 0
     /// Bytes of one file as the client expects them; 0 is unknown.
@@ -94,7 +94,7 @@ extension MasterShared {
     {
         guard leader?.term != nil else { return .notLeading }
         guard let layout = topology.layouts.find(request.layout),
-            let (position, copies, choice) = pickConnected(layout, request.whereabouts)
+            let (position, copies, choice) = pickConnected(layout, request.constraint)
         else { return .noVolume }
         guard let key = reserved ?? leader?.keys.take(request.count) else { return .noKeys }
         let (volume, wantsRoom) = topology.layouts[layout].assign(
@@ -113,10 +113,10 @@ extension MasterShared {
 
     /// A writable volume of a layout, its servers, and which of them to name.
     private mutating func pickConnected(
-        _ layout: Int, _ whereabouts: PlacementConstraint
+        _ layout: Int, _ constraint: PlacementConstraint
     ) -> (position: Int, targets: [AssignTarget], choice: Int)? {
         for _ in 0..<Topology.refreshLimit {
-            guard let position = pick(layout, whereabouts) else { return nil }
+            guard let position = pick(layout, constraint) else { return nil }
             let slot = topology.layouts[layout].slots[position]
             let targets = topology.targets(slot.servers)
             guard targets.count == slot.servers.count else {
@@ -125,18 +125,18 @@ extension MasterShared {
                 continue
             }
             let choice =
-                whereabouts.isAnywhere
+                constraint.isAnywhere
                 ? targets.indices.randomElement(using: &picks)
-                : targets.indices.filter { topology.matches(targets[$0].server, whereabouts) }
+                : targets.indices.filter { topology.matches(targets[$0].server, constraint) }
                     .randomElement(using: &picks)
             return choice.map { (position, targets, $0) }
         }
         return nil
     }
 
-    private mutating func pick(_ layout: Int, _ whereabouts: PlacementConstraint) -> Int? {
-        if whereabouts.isAnywhere { return topology.layouts[layout].pick(random: &picks) }
-        return topology.pick(in: layout, on: whereabouts, random: &picks)
+    private mutating func pick(_ layout: Int, _ constraint: PlacementConstraint) -> Int? {
+        if constraint.isAnywhere { return topology.layouts[layout].pick(random: &picks) }
+        return topology.pick(in: layout, on: constraint, random: &picks)
     }
 }
 

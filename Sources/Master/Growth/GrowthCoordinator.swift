@@ -24,7 +24,7 @@ final class GrowthCoordinator: Sendable {
     typealias Waiter = CheckedContinuation<Outcome, Never>
 
     struct Growth {
-        var whereabouts = PlacementConstraint()
+        var constraint = PlacementConstraint()
         /// Whether the timeout has passed; further assigns then fail without waiting.
         var isOverdue = false
         var waiters: [Waiter] = []
@@ -65,7 +65,7 @@ final class GrowthCoordinator: Sendable {
     /// Waits for a new volume of the request's layout, and starts a growth if none is in flight.
     func awaitVolume(for request: AssignRequest) async throws(AssignRefusal) -> Outcome {
         let plan = GrowthPlan(
-            layout: request.layout, whereabouts: request.whereabouts,
+            layout: request.layout, constraint: request.constraint,
             volumes: request.volumes > 0 ? request.volumes : defaultCount(for: request.layout),
             preallocate: request.preallocate)
         var admission = Admission.join(hasSameConstraint: true)
@@ -143,14 +143,14 @@ final class GrowthCoordinator: Sendable {
                 return .refuse(.overloaded(limit: Self.waiterLimit))
             }
             growths[key]?.waiters.append(waiter)
-            return .join(hasSameConstraint: growth.whereabouts == plan.whereabouts)
+            return .join(hasSameConstraint: growth.constraint == plan.constraint)
         }
         if let joined { return joined }
         if let seconds = state.warmUpSecondsLeft { return .refuse(.warmingUp(seconds: seconds)) }
         if state.topology.free(plan.layout.diskType) == 0 {
             return .refuse(.noFreeSlots(plan.layout, why: state.whyFull(plan.layout.diskType)))
         }
-        growths.withLock { $0[key] = Growth(whereabouts: plan.whereabouts, waiters: [waiter]) }
+        growths.withLock { $0[key] = Growth(constraint: plan.constraint, waiters: [waiter]) }
         return .start(key)
     }
 

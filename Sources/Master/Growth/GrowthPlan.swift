@@ -6,7 +6,7 @@ import ReplicaControl
 /// A request to create volumes for one layout.
 struct GrowthPlan: Sendable {
     var layout: LayoutKey
-    var whereabouts = PlacementConstraint()
+    var constraint = PlacementConstraint()
     var volumes: Int
     var preallocate: UInt64 = 0
     /// The free space that each volume needs from the start, as a restored volume does.
@@ -54,7 +54,7 @@ extension MasterShared {
 
     private func placement(_ plan: GrowthPlan, avoids: Bool) -> Placement {
         let disk = plan.layout.diskType
-        let node = PlacementConstraint(node: plan.whereabouts.node)
+        let node = PlacementConstraint(node: plan.constraint.node)
         let failing =
             plan.layout.replication.copies > 1 ? PeerFailure.serversToAvoid(in: topology) : [:]
         let candidates = topology.servers.values.map { server in
@@ -73,7 +73,7 @@ extension MasterShared {
                     ?? (free == 0 || server.avoidedUntil != nil ? server.whyFull(disk) : ""))
         }
         return Placement(
-            candidates, replication: plan.layout.replication, whereabouts: plan.whereabouts)
+            candidates, replication: plan.layout.replication, constraint: plan.constraint)
     }
 
     /// Makes placement avoid a server that failed to create a volume.

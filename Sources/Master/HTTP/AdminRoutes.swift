@@ -179,7 +179,7 @@ extension MasterHandler {
         if let shortage { return .error(406, shortage, pretty: pretty) }
         let report = await core.volumeCreator.grow(
             GrowthPlan(
-                layout: layout, whereabouts: parameters.whereabouts, volumes: Int(count),
+                layout: layout, constraint: parameters.constraint, volumes: Int(count),
                 preallocate: UInt64(parameters["preallocate"]) ?? 0)
         ) {}
         if let failure = report.failure { return .error(406, failure, pretty: pretty) }

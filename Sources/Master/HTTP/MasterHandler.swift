@@ -167,26 +167,26 @@ struct MasterHandler: RequestHandler {
             return assign(plainAssign, pretty: false, request, exchange)
         }
         withParameters(request, exchange) { parameters in
-            let wish: AssignRequest
+            let assignRequest: AssignRequest
             do throws(ParameterError) {
-                wish = try parameters.assignRequest(core.configuration)
+                assignRequest = try parameters.assignRequest(core.configuration)
             } catch {
                 return Reply.error(406, error.description, pretty: parameters.isPretty)
                     .send(request, exchange)
             }
-            assign(wish, pretty: parameters.isPretty, request, exchange)
+            assign(assignRequest, pretty: parameters.isPretty, request, exchange)
         }
     }
 
     private func assign(
-        _ wish: AssignRequest, pretty: Bool, _ request: HTTPRequest, _ exchange: Exchange
+        _ assignRequest: AssignRequest, pretty: Bool, _ request: HTTPRequest, _ exchange: Exchange
     ) {
-        if let assigned = core.assignNow(wish) {
+        if let assigned = core.assignNow(assignRequest) {
             return send(assigned, pretty: pretty, request, exchange)
         }
         Task {
             do throws(AssignRefusal) {
-                let assigned = try await core.assign(wish)
+                let assigned = try await core.assign(assignRequest)
                 exchange.loop.execute { send(assigned, pretty: pretty, request, exchange) }
             } catch {
                 if case .notLeader = error, !request.hasBody {

@@ -161,7 +161,7 @@ extension Parameters {
     {
         var request = AssignRequest(layout: try layout(configuration))
         request.count = try count()
-        request.whereabouts = whereabouts
+        request.constraint = constraint
         request.volumes = min(Int(self["writableVolumeCount"]) ?? 0, Parameters.volumesLimit)
         request.fileBytes = UInt64(self["dataSize"]) ?? 0
         request.preallocate = try number("preallocate")
@@ -176,7 +176,7 @@ extension Parameters {
             diskType: self["disk"], defaultReplication: configuration.defaultReplication)
     }
 
-    var whereabouts: PlacementConstraint {
+    var constraint: PlacementConstraint {
         PlacementConstraint(
             dataCenter: self["dataCenter"], rack: self["rack"], node: self["dataNode"])
     }

@@ -57,7 +57,7 @@ extension MasterCore {
         } catch {
             throw Refusal(400, error.description)
         }
-        plan.whereabouts = parameters.whereabouts
+        plan.constraint = parameters.constraint
         plan.bytes = try parameters.number("size", as: UInt64.self) ?? 0
         plan.excluded = Set(parameters["exclude"].split(separator: ",").map(String.init))
         let (nodes, refusal) = shared.withLock { shared -> ([String], String?) in

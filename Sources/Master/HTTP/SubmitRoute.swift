@@ -45,26 +45,26 @@ extension MasterHandler {
         let parameters = Parameters(query: request.query)
         if let refusal = parameters.encodingError { return refusal.send(request, exchange) }
         let pretty = parameters.isPretty
-        let wish: AssignRequest
+        let assignRequest: AssignRequest
         do throws(ParameterError) {
             let count = parameters["count"]
             guard count.isEmpty || UInt64(count) != nil else {
                 throw ParameterError(
                     description: "strconv.ParseUint: parsing \"\(count)\": invalid syntax")
             }
-            wish = try parameters.assignRequest(core.configuration)
+            assignRequest = try parameters.assignRequest(core.configuration)
         } catch {
             return Reply.error(400, error.description, pretty: pretty).send(request, exchange)
         }
         if request.contentLength ?? 0 > submitLimit {
             return tooLarge(pretty).send(request, exchange)
         }
-        if let assigned = core.assignNow(wish) {
+        if let assigned = core.assignNow(assignRequest) {
             return upload(assigned, parameters, request, exchange)
         }
         Task {
             do throws(AssignRefusal) {
-                let assigned = try await core.assign(wish)
+                let assigned = try await core.assign(assignRequest)
                 exchange.loop.execute { upload(assigned, parameters, request, exchange) }
             } catch {
                 if case .notLeader = error {

@@ -138,7 +138,7 @@ extension MasterRPC {
         let report = await core.volumeCreator.grow(
             GrowthPlan(
                 layout: layout,
-                whereabouts: PlacementConstraint(
+                constraint: PlacementConstraint(
                     dataCenter: request.dataCenter, rack: request.rack, node: request.dataNode),
                 volumes: count)
         ) {}

@@ -69,17 +69,17 @@ struct MasterRPC: RPCService {
         {
             return response
         }
-        let wish = try core.wish(request)
-        if let assigned = core.assignNow(wish) { return .init(assigned) }
+        let assignRequest = try core.assignRequest(request)
+        if let assigned = core.assignNow(assignRequest) { return .init(assigned) }
         do throws(AssignRefusal) {
-            return .init(try await core.assign(wish))
+            return .init(try await core.assign(assignRequest))
         } catch {
             if case .notLeader = error,
                 let response = try await passOn({ try await peers.assign($0, request) })
             {
                 return response
             }
-            throw RPCError(error, for: wish, hasServers: core.hasServers)
+            throw RPCError(error, for: assignRequest, hasServers: core.hasServers)
         }
     }
 
@@ -191,8 +191,8 @@ extension MasterCore {
     var hasServers: Bool { shared.withLock { !$0.topology.servers.isEmpty } }
 
     /// What an assign over gRPC asks for.
-    func wish(_ message: MasterPb_AssignRequest) throws -> AssignRequest {
-        var wish = AssignRequest(
+    func assignRequest(_ message: MasterPb_AssignRequest) throws -> AssignRequest {
+        var assignRequest = AssignRequest(
             layout: try layout(
                 collection: message.collection, replication: message.replication,
                 ttl: message.ttl, diskType: message.diskType))
@@ -202,11 +202,11 @@ extension MasterCore {
                 message: "count \(message.count) exceeds the limit of \(AssignRequest.countLimit) "
                     + "file ids per request")
         }
-        wish.count = max(1, message.count)
-        wish.whereabouts = PlacementConstraint(
+        assignRequest.count = max(1, message.count)
+        assignRequest.constraint = PlacementConstraint(
             dataCenter: message.dataCenter, rack: message.rack, node: message.dataNode)
-        wish.volumes = min(Int(message.writableVolumeCount), Parameters.volumesLimit)
-        wish.fileBytes = message.expectedDataSize
+        assignRequest.volumes = min(Int(message.writableVolumeCount), Parameters.volumesLimit)
+        assignRequest.fileBytes = message.expectedDataSize
         let isKnown = shared.withLock { shared in
             message.dataCenter.isEmpty || shared.topology.racks[message.dataCenter] != nil
         }
@@ -215,7 +215,7 @@ extension MasterCore {
                 code: .unknown,
                 message: "data center \(message.dataCenter.prefix(255)) not found in topology")
         }
-        return wish
+        return assignRequest
     }
 
     /// Which volumes a request means.
@@ -320,10 +320,10 @@ extension MasterPb_AssignResponse {
 
 extension RPCError {
     /// The status that makes a caller do what helps: try again, or give up.
-    fileprivate init(_ refusal: AssignRefusal, for wish: AssignRequest, hasServers: Bool) {
+    fileprivate init(_ refusal: AssignRefusal, for assignRequest: AssignRequest, hasServers: Bool) {
         switch refusal {
         // Filers ask again without the place, at once, when they are told that there is nothing.
-        case .growing(let layout, let why) where !wish.whereabouts.isAnywhere && hasServers:
+        case .growing(let layout, let why) where !assignRequest.constraint.isAnywhere && hasServers:
             self.init(
                 code: .unknown,
                 message: "failed to find writable volumes for collection:\(layout.collection) "

@@ -46,12 +46,12 @@ struct Placement {
 
     private var centers: [Center]
     private let replication: ReplicaPlacement
-    private let whereabouts: PlacementConstraint
+    private let constraint: PlacementConstraint
 
     /// A choice among servers; the order they come in does not matter.
     init(
         _ candidates: [PlacementCandidate], replication: ReplicaPlacement,
-        whereabouts: PlacementConstraint = PlacementConstraint()
+        constraint: PlacementConstraint = PlacementConstraint()
     ) {
         var centers: [Center] = []
         let sorted = candidates.sorted {
@@ -69,7 +69,7 @@ struct Placement {
         }
         self.centers = centers
         self.replication = replication
-        self.whereabouts = whereabouts
+        self.constraint = constraint
     }
 
     /// The servers, the first copy's first.
@@ -133,7 +133,7 @@ struct Placement {
 
     /// Servers of a rack that can take the first copy.
     private func firstServers(_ rack: Rack) -> [PlacementCandidate] {
-        whereabouts.node.isEmpty ? rack.free : rack.free.filter(\.isNamed)
+        constraint.node.isEmpty ? rack.free : rack.free.filter(\.isNamed)
     }
 
     // MARK: Refusals
@@ -141,8 +141,8 @@ struct Placement {
     /// Why a data center cannot be that of the first copy.
     private func refusal(center index: Int) -> String? {
         let center = centers[index]
-        if !whereabouts.dataCenter.isEmpty, center.name != whereabouts.dataCenter {
-            return "Not matching preferred data center:\(whereabouts.dataCenter)"
+        if !constraint.dataCenter.isEmpty, center.name != constraint.dataCenter {
+            return "Not matching preferred data center:\(constraint.dataCenter)"
         }
         let racks = Int(replication.otherRacks) + 1
         if center.racks.count < racks {
@@ -161,8 +161,8 @@ struct Placement {
     /// Why a rack cannot be that of the first copy.
     private func refusal(rack index: Int, in center: Int) -> String? {
         let rack = centers[center].racks[index]
-        if !whereabouts.rack.isEmpty, rack.name != whereabouts.rack {
-            return "Not matching preferred rack:\(whereabouts.rack)"
+        if !constraint.rack.isEmpty, rack.name != constraint.rack {
+            return "Not matching preferred rack:\(constraint.rack)"
         }
         let servers = Int(replication.sameRack) + 1
         if rack.servers.count < servers {
@@ -180,7 +180,7 @@ struct Placement {
                 "Only \(racks) other racks with a slot, not enough for \(replication.otherRacks)."
         }
         if firstServers(rack).isEmpty {
-            return "Not matching preferred data node:\(whereabouts.node)"
+            return "Not matching preferred data node:\(constraint.node)"
         }
         return nil
     }

@@ -108,15 +108,15 @@ extension Topology {
     }
 
     /// Whether a server is where a request wants it.
-    func matches(_ server: ServerNode, _ whereabouts: PlacementConstraint) -> Bool {
-        (whereabouts.dataCenter.isEmpty || whereabouts.dataCenter == server.dataCenter)
-            && (whereabouts.rack.isEmpty || whereabouts.rack == server.rack)
-            && (whereabouts.node.isEmpty || whereabouts.node == server.url
-                || whereabouts.node == server.publicURL || whereabouts.node == server.id)
+    func matches(_ server: ServerNode, _ constraint: PlacementConstraint) -> Bool {
+        (constraint.dataCenter.isEmpty || constraint.dataCenter == server.dataCenter)
+            && (constraint.rack.isEmpty || constraint.rack == server.rack)
+            && (constraint.node.isEmpty || constraint.node == server.url
+                || constraint.node == server.publicURL || constraint.node == server.id)
     }
 
-    func matches(_ key: ServerKey, _ whereabouts: PlacementConstraint) -> Bool {
-        servers.index(forKey: key).map { matches(servers.values[$0], whereabouts) } ?? false
+    func matches(_ key: ServerKey, _ constraint: PlacementConstraint) -> Bool {
+        servers.index(forKey: key).map { matches(servers.values[$0], constraint) } ?? false
     }
 
     /// Slots of every server together.

@@ -40,8 +40,8 @@ struct AcceptedCodings: Sendable, Equatable {
         }
         takesPlain = (plain ?? others ?? 1) > 0
         // With `*` alone both are equally good, and plain bytes are what everybody can read.
-        let wish = gzip ?? (takesPlain ? 0 : others ?? 0)
-        takesGzip = wish > 0 && (!takesPlain || wish >= plain ?? 0)
+        let quality = gzip ?? (takesPlain ? 0 : others ?? 0)
+        takesGzip = quality > 0 && (!takesPlain || quality >= plain ?? 0)
     }
 
     /// Thousandths of `;q=0.5`; all of them without a weight that can be read.

@@ -23,7 +23,7 @@ struct UploadCommand: Runnable {
     let dir: String?
     let include: String
     let maxMB: Int
-    let wish: StorageWish
+    let uploadOptions: UploadOptions
     let usesPublicURL: Bool
     let isVerbose: Bool
     let name: String?
@@ -39,7 +39,7 @@ struct UploadCommand: Runnable {
         maxMB = flags.value(
             "maxMB", default: 4,
             "Split files larger than this many megabytes into chunks; 0 disables splitting.")
-        wish = StorageWish(
+        uploadOptions = UploadOptions(
             collection: flags.value("collection", default: "", "The collection to store in."),
             replication: flags.value(
                 "replication", default: "",
@@ -94,7 +94,7 @@ struct UploadCommand: Runnable {
         ) {
             client async throws(CommandFailure) in
             let uploader = Uploader(
-                cluster: client, wish: command.wish,
+                cluster: client, uploadOptions: command.uploadOptions,
                 chunkBytes: command.maxMB > 0 ? UInt64(command.maxMB) << 20 : nil,
                 usesPublicURL: command.usesPublicURL, progress: progress)
             if let dir = command.dir { return try await command.uploadTree(dir, uploader) }
@@ -122,7 +122,7 @@ struct UploadCommand: Runnable {
             for start in stride(from: 0, to: files.count, by: UploadCommand.assignLimit) {
                 let end = min(files.count, start + UploadCommand.assignLimit)
                 let assignment = try await uploader.cluster.assign(
-                    uploader.wish, count: end - start)
+                    uploader.uploadOptions, count: end - start)
                 let numbered = files[start..<end].enumerated()
                 await OrderedWork.run(numbered, parallel: UploadCommand.parallelFiles) {
                     [name] number, path in

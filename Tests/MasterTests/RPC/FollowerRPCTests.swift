@@ -121,7 +121,7 @@ import WireMessages
             let server = FakeServer("127.0.0.1:8080")
             try await masters.cores[0].report(server.report, from: server)
             // Assigned beforehand: the fake is not reached over gRPC.
-            _ = try await masters.cores[0].assign(wish())
+            _ = try await masters.cores[0].assign(assignRequest())
             let leader = masters.cores[0].longAddress
             let known = try await masters.call(1) {
                 try await $0.unary(MasterPb_Seaweed.getMasterConfiguration, .init())

@@ -248,7 +248,7 @@ import WireMessages
             let first = try #require(await heard.next())
             #expect(first.volumeLocation.leader == "127.0.0.1:9333.\(address.grpcPort)")
             try await core.report(server.report, from: server)
-            let given = try await core.assign(wish())
+            let given = try await core.assign(assignRequest())
             var next = await heard.next()
             // The client hears of itself, too.
             while let one = next, one.hasClusterNodeUpdate { next = await heard.next() }
@@ -350,9 +350,9 @@ import WireMessages
                 }
             }
             try await mark(true)
-            #expect(core.assignNow(try wish()) == nil)
+            #expect(core.assignNow(try assignRequest()) == nil)
             try await mark(false)
-            #expect(core.assignNow(try wish()) != nil)
+            #expect(core.assignNow(try assignRequest()) != nil)
             await #expect(throws: PeerError.self) { try await mark(true, port: 8099) }
         }
     }
