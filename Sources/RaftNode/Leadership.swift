@@ -46,7 +46,7 @@ public struct Leadership: Sendable, Hashable {
     public init(node: NodeID) { self.node = node }
 
     /// The fields whose change is reported to observers.
-    struct News: Hashable {
+    struct ObservedState: Hashable {
         var role: RaftRole
         var term: Term
         var leader, successor: Member?
@@ -60,8 +60,8 @@ public struct Leadership: Sendable, Hashable {
         var upgradeBlockers: [String]
     }
 
-    var news: News {
-        News(
+    var observedState: ObservedState {
+        ObservedState(
             role: role, term: term, leader: leader, successor: successor, leaderRoute: leaderRoute,
             isServing: isServing,
             identity: identity, membership: membership, waiting: waiting, stopped: stopped,

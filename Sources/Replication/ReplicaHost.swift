@@ -193,13 +193,13 @@ package final class ReplicaHost: Sendable {
     /// `needsMember` is false for a tool that fills a replica which the catalog does not list.
     package func admitWithoutEpoch(_ volume: Volume, needsMember: Bool = true) -> Admission? {
         guard let replica = replica(volume) else { return nil }
-        let admitted = replica.state.withLock { state -> (isNews: Bool, drains: UInt64)? in
+        let admitted = replica.state.withLock { state -> (isNew: Bool, drains: UInt64)? in
             guard !needsMember || state.standby?.isMember != false else { return nil }
             defer { state.admitUnreplicated() }
             state.admittedLate += 1
             return (!state.isUnmanaged && !state.status.hasUnreplicatedChanges, state.drains)
         }
-        if admitted?.isNews == true { environment.statusChanged() }
+        if admitted?.isNew == true { environment.statusChanged() }
         return admitted.map { Admission(replica: replica, drains: $0.drains) }
     }
 

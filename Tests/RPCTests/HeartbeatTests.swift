@@ -106,7 +106,7 @@ import WireMessages
         let accepts = MasterPb_HeartbeatResponse.with { $0.acceptsDeltas = true }
         var asks = accepts
         asks.resendFullVolumeList = true
-        pair.master.react(.news(Array(repeating: accepts, count: 59) + [asks]))
+        pair.master.react(.updates(Array(repeating: accepts, count: 59) + [asks]))
         var hearing = Hearing(pair.master)
         var listed = report([VolumeInfo(id: 1)])
         listed.takesDirectives = true
@@ -213,7 +213,7 @@ import WireMessages
         other.lead(pair.address.long)
         let masters = [pair.address.long, otherAddress.long].sorted()
         pair.master.react(
-            .news([.with { $0.masters = [pair.address.long] }, .with { $0.masters = masters }]))
+            .updates([.with { $0.masters = [pair.address.long] }, .with { $0.masters = masters }]))
         pair.client.update(report([]))
         await until { pair.remembered.all.last?.masters == [pair.address.long] }
         pair.client.update(report([VolumeInfo(id: 1)]))

@@ -99,7 +99,7 @@ import WireMessages
             }
         }
         let other = try await HeartbeatPair(topologyID: "cluster")
-        other.master.react(.news(responses))
+        other.master.react(.updates(responses))
         let leader = Quiet.address(other.server.port, port: 9334).long
         other.master.lead(leader, topologyID: "cluster")
         pair.master.react(.respond(.with { $0.leader = leader }))

@@ -10,7 +10,7 @@ final class ScriptedMaster: RPCService {
         /// Takes the reports.
         case member(MasterPb_HeartbeatResponse)
         /// Takes the reports, and answers each with the next of these.
-        case news([MasterPb_HeartbeatResponse])
+        case updates([MasterPb_HeartbeatResponse])
         /// Answers once and goes on reading.
         case respond(MasterPb_HeartbeatResponse)
         /// Answers and ends the stream with an error.
@@ -110,12 +110,12 @@ final class ScriptedMaster: RPCService {
         for try await heartbeat in reports {
             heard.yield(.heartbeat(heartbeat))
             count += 1
-            if case .news(let responses) = reaction, count <= responses.count {
+            if case .updates(let responses) = reaction, count <= responses.count {
                 try await response.write(responses[count - 1])
             }
             guard count == 1 else { continue }
             switch reaction {
-            case .news: break
+            case .updates: break
             case .member(let reply), .respond(let reply): try await response.write(reply)
             case .refuse(let reply, let text):
                 if let reply { try await response.write(reply) }

@@ -146,7 +146,7 @@ extension MeetingPlace {
             let hello = node.bootstrap?.hello(
                 to: other.id, dialedAs: isDialer ? link.address : "")
             let last = isDialer ? link.told.from : link.told.to
-            guard let hello, hello.isNews(since: last) else { continue }
+            guard let hello, hello.isNew(since: last) else { continue }
             link.say(hello, byDialer: isDialer)
             if !isReachable(node, other) || random(1...100) <= lossPercent / 4 {
                 close(link)

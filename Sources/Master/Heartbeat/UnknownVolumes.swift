@@ -56,8 +56,8 @@ extension MasterCore {
         let limit = steps.count + MasterCore.volumeIDSteps
         for id in reported.sorted() where id > largest {
             guard id - largest <= MasterState.volumeIDJump, id < .max, steps.count < limit else {
-                let isNews = shared.withLock { $0.oddVolumes.insert(id, upTo: 10_000) }
-                if isNews {
+                let isNew = shared.withLock { $0.oddVolumes.insert(id, upTo: 10_000) }
+                if isNew {
                     logger.error(
                         "a reported volume is not writable",
                         metadata: [

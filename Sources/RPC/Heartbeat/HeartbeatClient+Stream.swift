@@ -178,7 +178,7 @@ extension HeartbeatClient {
             {
                 state.withLock { $0.wake }?.yield()
             }
-            let news = learn(
+            let update = learn(
                 masters: message.masters, topologyID: message.topologyID,
                 epoch: message.topologyEpoch, isLeading: true)
             joined(
@@ -188,7 +188,7 @@ extension HeartbeatClient {
                     intervalSeconds: Int(message.metricsIntervalSeconds)),
                 closed: Set(message.closedDirectories),
                 catalogAuthority: message.catalogAuthority)
-            remember(news)
+            remember(update)
         }
         return HeartbeatEnd(
             problem: "\(master) closed the stream", wasMember: responded.isSet)

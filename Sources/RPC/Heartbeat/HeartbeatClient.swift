@@ -230,8 +230,8 @@ public final class HeartbeatClient: Sendable {
     /// Tells what is known of the cluster to be remembered, until nothing is newer.
     ///
     /// That waits for the disk, so it comes after all that is waited for.
-    func remember(_ news: ClusterMemory?) {
-        var new = news
+    func remember(_ update: ClusterMemory?) {
+        var new = update
         while let told = new {
             configuration.remember(told)
             new = state.withLock { state in

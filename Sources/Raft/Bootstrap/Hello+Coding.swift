@@ -77,7 +77,7 @@ extension Hello {
     /// Returns whether this value differs from `last` and must be sent.
     ///
     /// The term and the last index change constantly and are ignored.
-    public func isNews(since last: Hello?) -> Bool {
+    public func isNew(since last: Hello?) -> Bool {
         guard var last else { return true }
         last.term = term
         last.lastIndex = lastIndex

@@ -10,9 +10,9 @@ extension Driver {
         isStateNew = false
         let observers = shared.withLock { shared -> [@Sendable (Leadership) -> Void] in
             if let copy { shared.state = copy }
-            let isNews = shared.leadership.news != current.news
+            let isNew = shared.leadership.observedState != current.observedState
             shared.leadership = current
-            return isNews ? shared.observers : []
+            return isNew ? shared.observers : []
         }
         let ready = responses
         responses = []

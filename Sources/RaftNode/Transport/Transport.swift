@@ -123,7 +123,7 @@ final class Transport {
 
     private func greet(_ greeting: (_ node: NodeID?, _ dialedAs: String) -> Hello, at index: Int) {
         let hello = greeting(links[index].hello?.node, links[index].connection.dialed ?? "")
-        guard hello.isNews(since: links[index].said) else { return }
+        guard hello.isNew(since: links[index].said) else { return }
         links[index].said = hello
         write(Frame(kind: .hello, payload: hello.encoded), at: index)
     }
@@ -221,7 +221,7 @@ final class Transport {
                 dials[dial].isLost = !reaches(hello.node)
                 if dials[dial].isLost { dialSoon(dial) }
             }
-        } else if !link.isProbe, isNews(reason, of: connection) {
+        } else if !link.isProbe, isNew(reason, of: connection) {
             logger.warning(
                 "connection closed",
                 metadata: ["remote": "\(connection.name)", "reason": "\(reason)"])
@@ -238,7 +238,7 @@ final class Transport {
         }
     }
 
-    private func isNews(_ complaint: String, of connection: PeerConnection) -> Bool {
+    private func isNew(_ complaint: String, of connection: PeerConnection) -> Bool {
         guard let dial = dials.firstIndex(where: { $0.address == connection.dialed }) else {
             return true
         }

@@ -61,8 +61,8 @@ extension MastersWorld {
         lost = [old.id]
         // whoever began the cluster alone must not do so again
         let isBeginner = old.peers.addresses.allSatisfy { $0 == old.address }
-        let isNews = isBeginner && old.store.nodeState.phase != .blank
-        addBlank(at: old.address, peers: isNews ? .list(addresses) : old.peers)
+        let isNew = isBeginner && old.store.nodeState.phase != .blank
+        addBlank(at: old.address, peers: isNew ? .list(addresses) : old.peers)
         events.add(
             .restart(node: masters.count - 1, boot: 0),
             at: now + UInt64(dice.below(weather.downTime)))
