@@ -34,7 +34,7 @@ package protocol ClusterEnvironment: Sendable {
     /// Calls a method that SeaweedFS has too. `progress` hears how many bytes a copy has.
     @discardableResult
     func call(
-        _ call: ServerCall, on server: ConnectedServer, progress: @escaping @Sendable (UInt64) -> Void
+        _ call: ServerOperation, on server: ConnectedServer, progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(StepError) -> CallResult
 
     func log(_ level: ClusterLogLevel, _ message: String)
@@ -43,7 +43,7 @@ package protocol ClusterEnvironment: Sendable {
 package enum ClusterLogLevel: Sendable { case debug, info, warning, error }
 
 /// What the leader asks of any volume server.
-package enum ServerCall: Sendable, Hashable {
+package enum ServerOperation: Sendable, Hashable {
     case create(VolumeInfo, preallocate: UInt64, timeout: Duration)
     /// Copies a volume from another server. A joining copy opens inactive, and may lack the latest changes.
     case copy(VolumeID, from: PeerAddress, isJoining: Bool)
@@ -79,11 +79,11 @@ package struct LegacyComparison: Sendable, Hashable {
 }
 
 package struct CallResult: Sendable, Hashable {
-    /// What ``ServerCall/countUniqueFiles(_:)`` found.
+    /// What ``ServerOperation/countUniqueFiles(_:)`` found.
     package var files: UInt64
-    /// What ``ServerCall/measureGarbage(_:)`` found, 0 to 1.
+    /// What ``ServerOperation/measureGarbage(_:)`` found, 0 to 1.
     package var garbage: Double
-    /// The volume's size in bytes after ``ServerCall/commitCompaction(_:)``.
+    /// The volume's size in bytes after ``ServerOperation/commitCompaction(_:)``.
     package var size: UInt64 = 0
 
     package init(files: UInt64 = 0, garbage: Double = 0) {

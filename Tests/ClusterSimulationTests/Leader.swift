@@ -306,7 +306,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     }
 
     func call(
-        _ call: ServerCall, on server: ConnectedServer, progress: @escaping @Sendable (UInt64) -> Void
+        _ call: ServerOperation, on server: ConnectedServer, progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(StepError) -> CallResult {
         try requireTerm()
         let (machine, permit) = (world.machine(at: server.url), permit(call.volume))
@@ -343,7 +343,7 @@ extension CatalogChange {
     }
 }
 
-extension ServerCall {
+extension ServerOperation {
     var volume: VolumeID {
         switch self {
         case .create(let info, _, _): info.id

@@ -58,7 +58,7 @@ extension Server {
         }
     }
 
-    func handle(_ call: ServerCall, _ permit: Permit?, _ respond: @escaping Completion<CallResult>) {
+    func handle(_ call: ServerOperation, _ permit: Permit?, _ respond: @escaping Completion<CallResult>) {
         if case .copy(let id, let source, let isJoining) = call {
             return copy(id, from: world.machine(at: source.http), isHeld: isJoining, respond)
         }
@@ -69,7 +69,7 @@ extension Server {
         }
     }
 
-    private func carryOut(_ call: ServerCall, _ permit: Permit?) throws -> CallResult {
+    private func carryOut(_ call: ServerOperation, _ permit: Permit?) throws -> CallResult {
         func volume(_ id: VolumeID) throws -> Volume {
             guard let volume = volumes[id] else { throw NeedleError.noVolume(id) }
             world.touch(id)

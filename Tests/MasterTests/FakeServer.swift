@@ -104,7 +104,7 @@ final class FakeServer: VolumeServerPeer {
     }
 
     func call(
-        _ call: ServerCall, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
+        _ call: ServerOperation, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(PeerError) -> CallResult {
         var result = CallResult()
         switch call {

@@ -165,7 +165,7 @@ struct JobRun: Sendable {
 
     @discardableResult
     func call(
-        _ call: ServerCall, on server: ConnectedServer,
+        _ call: ServerOperation, on server: ConnectedServer,
         progress: @escaping @Sendable (UInt64) -> Void = { _ in }
     ) async throws(StepError) -> CallResult {
         do throws(StepError) {

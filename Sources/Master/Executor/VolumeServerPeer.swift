@@ -9,7 +9,7 @@ protocol VolumeServerPeer: Sendable {
     ///
     /// During a copy, `progress` receives the number of bytes copied so far.
     func call(
-        _ call: ServerCall, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
+        _ call: ServerOperation, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(PeerError) -> CallResult
 
     /// Executes directives concurrently, and passes each result with its directive's index to `receive`.

@@ -6,7 +6,7 @@ import ReplicaControl
 
 extension RemoteVolumeServer: VolumeServerPeer {
     func call(
-        _ call: ServerCall, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
+        _ call: ServerOperation, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(PeerError) -> CallResult {
         var result = CallResult()
         switch call {
