@@ -30,7 +30,7 @@ struct VolumeEnvironment: Sendable {
     var maintenance: MaintenanceBudget?
     /// Decides which writes bypass the page cache; if `nil`, none do.
     var bypass: CacheBypass?
-    var runway = Runway.Policy()
+    var preallocation = Preallocation.Policy()
     /// The body size from which a batch uses a vectored write instead of copying the body.
     var gatheredBytes: UInt64 = 8 << 10
     /// How long syncs took.

@@ -59,7 +59,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             disk: machine.disk, sync: world.syncMode, committers: Server.inline,
             maintainers: Server.inline,
             logger: World.isTelling ? Logger(level: .notice) { print("    \($0)") } : .silent,
-            compactionBytesPerSecond: 0, runway: Runway.Policy(bytes: 1 << 10, groupsBefore: 8),
+            compactionBytesPerSecond: 0, preallocation: Preallocation.Policy(bytes: 1 << 10, groupsBefore: 8),
             space: space, onChange: { [weak self] in self?.statusChanged() },
             now: { [machine] in machine.wallClock })
     }

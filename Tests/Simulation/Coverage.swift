@@ -19,7 +19,7 @@ struct Coverage: CustomStringConvertible {
     var cutsInCompaction = 0
     var cutsInSwitch = 0
     var cutsInRecovery = 0
-    var stopsOnRunway = 0
+    var stopsOnPreallocation = 0
     var runwaysGivenBack = 0
     var tornFiles = 0
     var lostFiles = 0
@@ -59,7 +59,7 @@ struct Coverage: CustomStringConvertible {
         cutsInCompaction += other.cutsInCompaction
         cutsInSwitch += other.cutsInSwitch
         cutsInRecovery += other.cutsInRecovery
-        stopsOnRunway += other.stopsOnRunway
+        stopsOnPreallocation += other.stopsOnPreallocation
         runwaysGivenBack += other.runwaysGivenBack
         tornFiles += other.tornFiles
         lostFiles += other.lostFiles

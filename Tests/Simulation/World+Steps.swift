@@ -66,7 +66,7 @@ extension World {
     /// Ends a cycle: power cut, kill or clean stop; then recovers.
     private func stop() throws {
         shadowIndexes()
-        if hasRunway { coverage.stopsOnRunway += 1 }
+        if hasPreallocation { coverage.stopsOnPreallocation += 1 }
         if !disk.isCut, chance(mutant == .cutAtFirstDamage ? 100 : 4) { try rot() }
         if disk.isCut, chance(25) {
             phase.value = .idle
@@ -97,8 +97,8 @@ extension World {
         }
     }
 
-    private var hasRunway: Bool {
-        open?.state.withLock { $0.generation.data.runway.hasZeros } ?? false
+    private var hasPreallocation: Bool {
+        open?.state.withLock { $0.generation.data.preallocation.hasZeros } ?? false
     }
 
     private func notePhase() {
@@ -126,7 +126,7 @@ extension World {
             try volume.repairIndex("the simulation asks for it")
             expectsDigest = false
         case 92: try failSync()
-        case 95 where hasRunway:
+        case 95 where hasPreallocation:
             volume.trimPreallocation()
             coverage.runwaysGivenBack += 1
         case 93..<95:

@@ -17,7 +17,7 @@ final class DataFile: Sendable {
     let file: any DiskFile
     let superBlock: SuperBlock
     /// The preallocated zeros after the last record.
-    let runway = Runway()
+    let preallocation = Preallocation()
     /// Notices writes by other programs.
     let watch: WriteWatch
     /// Large needles that were verified, by the offsets of their records.

@@ -90,7 +90,7 @@ extension Volume {
         do throws(NeedleError) {
             let length = try disk { () throws(DiskError) in try data.file.length() }
             guard length > end, try data.isZero(from: end, to: length) else { return }
-            data.runway.forget()
+            data.preallocation.forget()
             try disk { () throws(DiskError) in try data.file.truncate(to: end) }
             state.withLock { $0.preparation = nil }
         } catch {

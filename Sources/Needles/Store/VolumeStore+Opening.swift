@@ -297,7 +297,7 @@ extension Volume {
         let (due, isIdle) = state.withLock { state in
             guard !state.checkpointQueued, !state.isClosed else { return (false, false) }
             guard state.needsCheckpoint else {
-                return (false, state.generation.data.runway.hasZeros)
+                return (false, state.generation.data.preallocation.hasZeros)
             }
             state.checkpointQueued = true
             return (true, false)

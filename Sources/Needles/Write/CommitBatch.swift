@@ -309,7 +309,7 @@ struct CommitBatch: ~Copyable {
     private mutating func fail(_ error: DiskError) -> NeedleError {
         let reason = NeedleError(error)
         failure = reason
-        data.runway.forget()
+        data.preallocation.forget()
         do throws(DiskError) {
             try data.file.truncate(to: start)
             // Without a sync, a power failure could mix the truncated bytes into the next batch.
@@ -331,7 +331,7 @@ struct CommitBatch: ~Copyable {
         let isChanged = position > start
         if failure == nil, isChanged && mustSync || mustSyncEarlierWrites {
             if isChanged {
-                data.runway.extend(data.file, group: start..<position, volume.environment.runway)
+                data.preallocation.extend(data.file, group: start..<position, volume.environment.preallocation)
             }
             do throws(DiskError) {
                 try volume.environment.syncTimes.measure { () throws(DiskError) in

@@ -8,7 +8,7 @@ internal import Synchronization
 /// cheaper than the journal commit.
 ///
 /// Recovery skips trailing zeros, and the volume truncates them when it is idle or closed.
-final class Runway: Sendable {
+final class Preallocation: Sendable {
     /// When zeros are written, and how many.
     struct Policy: Sendable {
         /// Bytes of zeros written at once.
@@ -33,7 +33,7 @@ final class Runway: Sendable {
     /// Called on the commit thread between a batch's write and its sync. Failures are ignored.
     func extend(_ file: any DiskFile, group: Range<UInt64>, _ policy: Policy) {
         let start = state.withLock { state -> UInt64? in
-            guard UInt64(group.count) <= Runway.largestGroup else {
+            guard UInt64(group.count) <= Preallocation.largestGroup else {
                 state.groups = 0
                 return nil
             }
