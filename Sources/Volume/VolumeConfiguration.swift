@@ -41,7 +41,7 @@ public struct VolumeConfiguration: Sendable {
     /// Seconds between reports to the master.
     public var heartbeatSeconds = 5
     /// Seconds between looks for files whose copies on other servers may differ.
-    public var mendSeconds = 1.0
+    public var hintReplaySeconds = 1.0
     /// Seconds within which every record is read from the disk and verified; 0 disables that.
     public var scrubPeriodSeconds = 14 * 86_400
     /// The version that headers and pages tell.

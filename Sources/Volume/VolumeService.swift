@@ -168,7 +168,7 @@ public final class VolumeService: Sendable {
         compatibility = CompatibilityReplicator(
             hintLog: hintLog, directories: directories, replicas: replicas,
             locationCache: locationCache, peers: peers, address: address, instruments: instruments,
-            replaySeconds: configuration.mendSeconds, logger: logger)
+            replaySeconds: configuration.hintReplaySeconds, logger: logger)
         let forwarder = ChangeForwarder(
             store: store, locationCache: locationCache, peers: peers, address: address,
             hasMaster: master != nil)

@@ -174,9 +174,9 @@ import Testing
             // Key 2 was written behind the gap, and key 9 never.
             func expectDoubt(_ keys: [NeedleKey], on number: Int, line: Int = #line) throws {
                 try world.wait(for: "the volume", line: line) { world.holders(of: id) == [number] }
-                let doubtful = [1, 2, 3, 9].filter(try world.volume(id, on: number).mayBeOutdated)
+                let unconfirmed = [1, 2, 3, 9].filter(try world.volume(id, on: number).mayBeOutdated)
                 try world.expect(
-                    doubtful == keys, "doubt about \(keys), not \(doubtful)", line: line)
+                    unconfirmed == keys, "doubt about \(keys), not \(unconfirmed)", line: line)
             }
             for _ in 0..<2 {
                 world.machines[0].stop()

@@ -80,7 +80,7 @@ final class CopiesFixture {
             store: StoreConfiguration(directories: [.init(path: directory, maxVolumes: 8)]))
         // not one of the system's: a client that redials a stopped server could end up holding it
         configuration.port = port > 0 ? port : try FreePorts.pair().volume
-        configuration.mendSeconds = 0.05
+        configuration.hintReplaySeconds = 0.05
         change(&configuration)
         let logger = Logger.silent
         let service = try await VolumeService.start(

@@ -12,7 +12,7 @@ struct CopiesHintTests {
     func last() async throws {
         // nothing is replayed in the background
         try await CopiesFixture.run(2) {
-            $0.mendSeconds = 3600
+            $0.hintReplaySeconds = 3600
         } _: { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
             let hintLog = cluster[0].service.compatibility.hintLog
@@ -34,7 +34,7 @@ struct CopiesHintTests {
     @Test("A replayed file with a TTL keeps its append time, to a millisecond")
     func keepsAppendTime() async throws {
         try await CopiesFixture.run(2) {
-            $0.mendSeconds = 3600
+            $0.hintReplaySeconds = 3600
         } _: { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
             let id = FileID(volume: 3, key: 1, cookie: 1)

@@ -199,8 +199,8 @@ struct FailingReplicaTests {
                 case .started = hintLog.begin(ids[3], start: { _ in })
             else { return #expect(Bool(false), "nothing was under way") }
             hintLog.end(ids[2], slot)
-            let mending = try #require(hintLog.beginReplay(Hint(ids[0])))
-            #expect(hintLog.endReplay(Hint(ids[0]), mending, isEqual: true))
+            let repairing = try #require(hintLog.beginReplay(Hint(ids[0])))
+            #expect(hintLog.endReplay(Hint(ids[0]), repairing, isEqual: true))
             await recordHint(hintLog, ids[1])
         }
         #expect(Set(try open().hints.keys) == [Hint(ids[1]), Hint(ids[3])])
@@ -221,8 +221,8 @@ struct FailingReplicaTests {
         for key in 1000..<3200 {
             let id = FileID(volume: 4, key: NeedleKey(key), cookie: 1)
             hintLog.recordHint(for: id) {}
-            let mending = try #require(hintLog.beginReplay(Hint(id)))
-            #expect(hintLog.endReplay(Hint(id), mending, isEqual: true))
+            let repairing = try #require(hintLog.beginReplay(Hint(id)))
+            #expect(hintLog.endReplay(Hint(id), repairing, isEqual: true))
         }
         loopEnded.signal()
         for key in 1...2 {
@@ -235,7 +235,7 @@ struct FailingReplicaTests {
 
     /// What is sent to mend a copy was read before: it must not arrive behind a change that was answered.
     @Test("of one file one change runs at a time, and mending is one")
-    func mendingAndChanges() async throws {
+    func repairingAndChanges() async throws {
         let directory = "/tmp/volume-hints-\(UUID().uuidString)"
         try FileManager.default.createDirectory(
             atPath: directory, withIntermediateDirectories: true)
@@ -266,13 +266,13 @@ struct FailingReplicaTests {
         #expect(!hintLog.follow(id) && hintLog.beginReplay(Hint(id)) == nil)
         hintLog.end(id, first)
         // the same while it is mended here
-        let mending = try #require(hintLog.beginReplay(Hint(id)))
+        let repairing = try #require(hintLog.beginReplay(Hint(id)))
         #expect(!hintLog.follow(id) && hintLog.beginReplay(Hint(id)) == nil)
         mustWait()
         mustWait()
         hintLog.recordHint(for: id) {}
         #expect(started.withLock { $0.count } == 1)
-        #expect(!hintLog.endReplay(Hint(id), mending, isEqual: true), "it is owed anew")
+        #expect(!hintLog.endReplay(Hint(id), repairing, isEqual: true), "it is owed anew")
         #expect(started.withLock { $0.count } == 2)
         hintLog.end(id, try #require(started.withLock { $0.last }))
         #expect(started.withLock { $0.count } == 3)

@@ -60,7 +60,7 @@ struct ReplicaSafetyTests {
     @Test("an upload that spans a raise of the replication", arguments: [8, 100_000, 9_000_000])
     func raised(size: Int) async throws {
         try await CopiesFixture.run(2) {
-            $0.mendSeconds = 3600
+            $0.hintReplaySeconds = 3600
         } _: { cluster in
             try await cluster.makeVolume(3, on: [0], replication: 0)
             let service = cluster[0].service

@@ -48,18 +48,18 @@ extension MasterCore {
     }
 
     private func listen(to master: PeerAddress, _ source: any LocationSource) async {
-        let doubtful = DoubtfulChanges()
+        let unconfirmed = UnconfirmedChanges()
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
                 try? await source.watch(master, as: nil) { change in
                     guard let change else { return }
-                    let certain = doubtful.take(change, now: .now)
+                    let certain = unconfirmed.take(change, now: .now)
                     self.shared.withLock { $0.recall(certain, self.configuration) }
                 }
             }
             group.addTask {
                 while (try? await Task.sleep(for: MasterCore.recallPause)) != nil {
-                    for change in doubtful.settle(now: .now) {
+                    for change in unconfirmed.settle(now: .now) {
                         self.shared.withLock { $0.recall(change, self.configuration) }
                     }
                 }
@@ -73,7 +73,7 @@ extension MasterCore {
 /// Volumes that are said to have gone.
 ///
 /// A master of the original that ends says so of all of them, as their servers leave it, and then no more.
-final class DoubtfulChanges: Sendable {
+final class UnconfirmedChanges: Sendable {
     /// After so long it did not end.
     static let doubt = Duration.seconds(3)
 
@@ -95,7 +95,7 @@ final class DoubtfulChanges: Sendable {
     /// What has become certain since it was asked for last.
     func settle(now: ContinuousClock.Instant) -> [LocationChange] {
         changes.withLock { changes in
-            let count = changes.prefix { now - $0.at >= DoubtfulChanges.doubt }.count
+            let count = changes.prefix { now - $0.at >= UnconfirmedChanges.doubt }.count
             defer { changes.removeFirst(count) }
             return changes.prefix(count).map(\.change)
         }

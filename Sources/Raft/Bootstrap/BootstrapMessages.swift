@@ -61,11 +61,11 @@ enum BootstrapMessages {
         let about =
             "\(hello.advertise) of cluster \(cluster) expects its member \(id(member.id)) at "
             + "\(member.address), but this master is in separate cluster \(mine)"
-        let mend =
+        let remedy =
             "To join the other cluster: weed raft reset, then -peers=\(hello.advertise)"
         return isFenced
-            ? "\(about) and has allocated nothing: it stops serving. \(mend)"
-            : "\(about) and has allocated ids. Stop one of the two clusters. \(mend)"
+            ? "\(about) and has allocated nothing: it stops serving. \(remedy)"
+            : "\(about) and has allocated ids. Stop one of the two clusters. \(remedy)"
     }
 
     static func rejectedHost(_ host: String) -> String {

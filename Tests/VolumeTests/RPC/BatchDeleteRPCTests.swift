@@ -115,7 +115,7 @@ struct BatchDeleteRPCTests {
     @Test("a batch sent to all replicas at once, as filers do, fails nowhere and leaves no hints")
     func filer() async throws {
         try await CopiesFixture.run(3) {
-            $0.mendSeconds = 3600
+            $0.hintReplaySeconds = 3600
         } _: { cluster in
             try await cluster.makeVolume(3, on: [0, 1, 2], replication: 2)
             let ids = (16..<48).map { "3,\(String($0, radix: 16))637037d6" }

@@ -142,10 +142,10 @@ import WireMessages
     @Test(
         "What is pending for a volume is replayed before it is deleted, also when it is marked read-only"
     )
-    func debtsOfDeleted() async throws {
+    func hintsOfDeleted() async throws {
         // nothing is replayed in the background
         try await CopiesFixture.run(2) {
-            $0.mendSeconds = 3600
+            $0.hintReplaySeconds = 3600
         } _: { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
             await cluster.stop(1)
@@ -170,7 +170,7 @@ import WireMessages
     @Test("A copy that the master leaves out changes nothing on the others")
     func debtsOfAnOldCopy() async throws {
         try await CopiesFixture.run(3) {
-            $0.mendSeconds = 3600
+            $0.hintReplaySeconds = 3600
         } _: { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
             await cluster.stop(1)
@@ -180,7 +180,7 @@ import WireMessages
             try await cluster.restart(1)
             try await cluster.makeVolume(3, on: [2])
             cluster.master.set(3, [1, 2].map { cluster[$0].service.url })
-            try await cluster.restart(0) { $0.mendSeconds = 3600 }
+            try await cluster.restart(0) { $0.hintReplaySeconds = 3600 }
             try await VolumeCopyTests.deleteVolume(on: cluster[0].service)
             for index in [1, 2] { #expect(try cluster.stored(index, "3,01637037d6") == nil) }
         }
