@@ -14,10 +14,10 @@ extension MasterRPC {
     /// A call that was passed on already is not passed on again. A leader that is gone, or does not
     /// lead any more or yet, is followed by the next one for a moment; then the caller hears that it
     /// may try again.
-    func passOn<R: Sendable>(
+    func forwardToLeader<R: Sendable>(
         _ ask: @escaping @Sendable (PeerAddress) async throws -> R
     ) async throws -> R? {
-        guard !PassedOn.isMarked else { throw noLeader }
+        guard !ForwardedCall.isMarked else { throw noLeader }
         var start = ContinuousClock.now
         var failed: (leader: PeerAddress, error: PeerError)?
         while true {

@@ -9,7 +9,7 @@ extension MasterRPC {
         response: RPCWriter<MasterPb_KeepConnectedResponse>, context: ServerContext
     ) async throws {
         // it is another master that asks, which cannot learn it from a leader
-        if PassedOn.isMarked, !core.isLeading {
+        if ForwardedCall.isMarked, !core.isLeading {
             let last = core.shared.withLock { $0.topology.previousLocations }
             for change in await ListingExecutor.run({ last.changes }) {
                 try await response.write(MasterPb_KeepConnectedResponse(.locations(change)))

@@ -65,7 +65,7 @@ struct MasterRPC: RPCService {
 
     private func assign(_ request: MasterPb_AssignRequest) async throws -> MasterPb_AssignResponse {
         if !core.isLeading,
-            let response = try await passOn({ try await peers.assign($0, request) })
+            let response = try await forwardToLeader({ try await peers.assign($0, request) })
         {
             return response
         }
@@ -75,7 +75,7 @@ struct MasterRPC: RPCService {
             return .init(try await core.assign(assignRequest))
         } catch {
             if case .notLeader = error,
-                let response = try await passOn({ try await peers.assign($0, request) })
+                let response = try await forwardToLeader({ try await peers.assign($0, request) })
             {
                 return response
             }
@@ -114,7 +114,7 @@ struct MasterRPC: RPCService {
         }
         guard !core.isLeading else { return core.locations(request) }
         do {
-            if let response = try await passOn({ try await peers.lookUp($0, request) }) {
+            if let response = try await forwardToLeader({ try await peers.lookUp($0, request) }) {
                 return response
             }
         } catch {

@@ -62,7 +62,7 @@ extension RemoteCalls {
         try await channels.call(address, timeout: passTimeout) { client in
             do {
                 return Result<Response, RPCError>.success(
-                    try await client.unary(method, request, isPassedOn: true))
+                    try await client.unary(method, request, isForwarded: true))
             } catch let error as RPCError where error.code != .unavailable {
                 return .failure(error)
             }
@@ -81,7 +81,7 @@ struct RemoteLocations: LocationSource {
         let (isOpen, close) = AsyncStream.makeStream(of: Void.self)
         try await channels.stream(master) { client in
             try await client.bidirectional(
-                MasterPb_Seaweed.keepConnected, isPassedOn: own == nil
+                MasterPb_Seaweed.keepConnected, isForwarded: own == nil
             ) { writer in
                 try await writer.write(
                     .with {

@@ -5,7 +5,7 @@ internal import Sockets
 final class ClientCall {
     let path: String
     private let timeout: Duration?
-    private let isPassedOn: Bool
+    private let isForwarded: Bool
     /// Whether the request is one message.
     private let request: [UInt8]?
     private let loop: Loop
@@ -17,11 +17,11 @@ final class ClientCall {
     private var hasFinished = false
 
     init(
-        path: String, timeout: Duration?, isPassedOn: Bool, request: [UInt8]?, loop: Loop
+        path: String, timeout: Duration?, isForwarded: Bool, request: [UInt8]?, loop: Loop
     ) {
         self.path = path
         self.timeout = timeout
-        self.isPassedOn = isPassedOn
+        self.isForwarded = isForwarded
         self.request = request
         self.loop = loop
     }
@@ -50,7 +50,7 @@ final class ClientCall {
             "te": "trailers", "user-agent": "weed",
         ]
         if let timeout { head.add("grpc-timeout", Framing.timeout(timeout)) }
-        if isPassedOn { head.add(PassedOn.key, "1") }
+        if isForwarded { head.add(ForwardedCall.key, "1") }
         guard let id = connection.request(head) else {
             return end(
                 RPCError(code: .unavailable, message: "the connection accepts no more calls"))

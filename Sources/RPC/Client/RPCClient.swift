@@ -12,27 +12,27 @@ public struct RPCClient: Sendable {
 
     /// Sends a message and returns the answer.
     ///
-    /// `isPassedOn` marks a call that another server was asked: it is not passed on again.
+    /// `isForwarded` marks a call that another server was asked: it is not passed on again.
     public func unary<Request, Response>(
-        _ method: UnaryMethod<Request, Response>, _ request: Request, isPassedOn: Bool = false
+        _ method: UnaryMethod<Request, Response>, _ request: Request, isForwarded: Bool = false
     ) async throws -> Response {
         let bytes = request.framed
         var pause = Duration.milliseconds(1)
         for _ in 1..<RPCClient.attempts {
             do {
-                return try await single(method.path, bytes, isPassedOn)
+                return try await single(method.path, bytes, isForwarded)
             } catch let error as RPCError where error == ClientStream.refused {
                 try await Task.sleep(for: pause * Double.random(in: 0.5...1))
                 pause *= 2
             }
         }
-        return try await single(method.path, bytes, isPassedOn)
+        return try await single(method.path, bytes, isForwarded)
     }
 
     private func single<Response: WireMessage>(
-        _ path: String, _ request: [UInt8], _ isPassedOn: Bool
+        _ path: String, _ request: [UInt8], _ isForwarded: Bool
     ) async throws -> Response {
-        let call = OpenCall(self, path, request: request, isPassedOn: isPassedOn)
+        let call = OpenCall(self, path, request: request, isForwarded: isForwarded)
         return try await call.whileOpen {
             var response: Response?
             for try await message in RPCAsyncSequence<Response>(inbox: call.inbox) {
@@ -57,13 +57,13 @@ public struct RPCClient: Sendable {
     /// Opens a call whose both sides send any number of messages.
     ///
     /// `requests` runs beside `responses`; our side ends when it returns, the call when `responses` does. What
-    /// `requests` throws ends the answers. `isPassedOn` is that of ``unary(_:_:isPassedOn:)``.
+    /// `requests` throws ends the answers. `isForwarded` is that of ``unary(_:_:isForwarded:)``.
     public func bidirectional<Request, Response, R: Sendable>(
-        _ method: BidirectionalMethod<Request, Response>, isPassedOn: Bool = false,
+        _ method: BidirectionalMethod<Request, Response>, isForwarded: Bool = false,
         requests: @escaping @Sendable (RPCWriter<Request>) async throws -> Void,
         responses: (RPCAsyncSequence<Response>) async throws -> R
     ) async throws -> R {
-        let call = OpenCall(self, method.path, request: nil, isPassedOn: isPassedOn)
+        let call = OpenCall(self, method.path, request: nil, isForwarded: isForwarded)
         return try await call.whileOpen {
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask {
@@ -88,11 +88,11 @@ private struct OpenCall: Sendable {
     private let call: OnLoop<ClientCall>
 
     /// Sends the call.
-    init(_ client: RPCClient, _ path: String, request: [UInt8]?, isPassedOn: Bool = false) {
+    init(_ client: RPCClient, _ path: String, request: [UInt8]?, isForwarded: Bool = false) {
         let loop = client.channel.loop
         let call = OnLoop(
             ClientCall(
-                path: path, timeout: client.timeout, isPassedOn: isPassedOn, request: request,
+                path: path, timeout: client.timeout, isForwarded: isForwarded, request: request,
                 loop: loop), on: loop)
         let inbox = Inbox { count in call.run { $0.release(count) } }
         let outbox = Outbox { call.run { $0.fetch() } }

@@ -137,7 +137,7 @@ public struct ServerContext: Sendable {
 
 /// The mark of a call that one master passed on to another: it is not passed on again, so that none
 /// goes round in circles while masters are not of one mind who leads.
-public enum PassedOn {
+public enum ForwardedCall {
     static let key = "x-weed-forwarded"
 
     @TaskLocal static var isSet = false

@@ -269,7 +269,7 @@ final class ServerCall: HTTP2Stream {
                 try await rules.admit(context.caller, to: path)
                 let message =
                     context.caller.isForwarded
-                    ? try await PassedOn.$isSet.withValue(true) { try await respond(context) }
+                    ? try await ForwardedCall.$isSet.withValue(true) { try await respond(context) }
                     : try await respond(context)
                 box.run { $0.succeed(message) }
             } catch {

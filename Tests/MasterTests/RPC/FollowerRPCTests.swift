@@ -12,7 +12,7 @@ import WireMessages
     @Test func aCallDoesNotWaitForALeaderThatIsNoneAnyMore() async throws {
         try await withRemoteMasters { masters in
             let follower = MasterRPC(core: masters.cores[1], peers: RemoteCalls(masters.channels))
-            let response = try await follower.passOn { [cluster = masters.cluster] leader in
+            let response = try await follower.forwardToLeader { [cluster = masters.cluster] leader in
                 cluster.elect(2)
                 try await Task.sleep(for: .seconds(3600))
                 return leader
@@ -221,7 +221,7 @@ import WireMessages
         try await withRemoteMasters { masters in
             let rpc = MasterRPC(core: masters.cores[1], peers: RemoteCalls(masters.channels))
             let asked = Mutex(0)
-            let response = try await rpc.passOn { leader in
+            let response = try await rpc.forwardToLeader { leader in
                 let count = asked.withLock { count in
                     count += 1
                     return count
