@@ -73,7 +73,8 @@ package struct KeyWindows {
     /// Completes a refill with the reserved window, or with `nil` if the reservation failed.
     package mutating func finishRefill(_ window: Range<NeedleKey>?) {
         isRefilling = false
-        guard let window = window.map({ KeyWindows.cut($0, through: maxReportedKey) }), !window.isEmpty
+        guard let window = window.map({ KeyWindows.cut($0, through: maxReportedKey) }),
+            !window.isEmpty
         else { return }
         if current.isEmpty {
             current = window

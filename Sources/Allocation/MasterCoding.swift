@@ -175,7 +175,8 @@ extension MasterState {
     {
         var input = ByteReader(bytes, faults: MasterFaults())
         let version = try input.integer(UInt8.self)
-        guard (MasterState.versionWithoutLegacyMembers...MasterState.version).contains(version) else {
+        guard (MasterState.versionWithoutLegacyMembers...MasterState.version).contains(version)
+        else {
             throw .version(found: version, expected: MasterState.version)
         }
         let predecessor = try input.text()
@@ -199,14 +200,17 @@ extension MasterState {
             let authority = try input.integer(UInt64.self)
             guard authority != 0 else { throw .contradictory }
             catalog = try Catalog(authority: authority, pages: pages)
-        } else if version == MasterState.versionWithoutCatalog, legacyMembership == LegacyMembership() {
+        } else if version == MasterState.versionWithoutCatalog,
+            legacyMembership == LegacyMembership()
+        {
             throw .contradictory
         }
         try input.end()
         guard catalog.isEnabled || pages.isEmpty,
             let state = MasterState(
                 predecessor: predecessor.isEmpty ? nil : predecessor, maxVolumeID: maxVolumeID,
-                keyCeiling: keyCeiling, allocations: allocations, legacyMembership: legacyMembership, catalog: catalog
+                keyCeiling: keyCeiling, allocations: allocations,
+                legacyMembership: legacyMembership, catalog: catalog
             )
         else { throw .contradictory }
         self = state

@@ -34,7 +34,8 @@ package protocol ClusterEnvironment: Sendable {
     /// Calls a method that SeaweedFS has too. `progress` hears how many bytes a copy has.
     @discardableResult
     func call(
-        _ call: ServerOperation, on server: ConnectedServer, progress: @escaping @Sendable (UInt64) -> Void
+        _ call: ServerOperation, on server: ConnectedServer,
+        progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(StepError) -> CallResult
 
     func log(_ level: ClusterLogLevel, _ message: String)

@@ -86,7 +86,8 @@ package final class ProxyRequest {
     }
 
     /// Reads the whole response into memory.
-    package func collect(_ head: ResponseHead, then completion: @escaping (ClientResponse) -> Void) {
+    package func collect(_ head: ResponseHead, then completion: @escaping (ClientResponse) -> Void)
+    {
         state = .collecting(head, completion)
     }
 

@@ -64,7 +64,9 @@ extension ConnectionHandler {
         method = layout.method
         isHTTP10 = layout.isHTTP10
         keepAlive = layout.keepAlive
-        if shared.requestIDGenerator != nil, let name = request.header("x-amz-request-id"), !name.isEmpty {
+        if shared.requestIDGenerator != nil, let name = request.header("x-amz-request-id"),
+            !name.isEmpty
+        {
             clientRequestID = name
         }
         if layout.isChunked {

@@ -16,7 +16,8 @@ package enum Descriptor {
         var written = 0
         while written < bytes.byteCount {
             let count = unsafe bytes.withUnsafeBytes {
-                unsafe Glibc.write(descriptor, $0.baseAddress?.advanced(by: written), $0.count - written)
+                unsafe Glibc.write(
+                    descriptor, $0.baseAddress?.advanced(by: written), $0.count - written)
             }
             if count >= 0 {
                 written += count

@@ -22,7 +22,8 @@ extension Contents {
 
     /// Reads and verifies pages.
     func pages(
-        _ references: [PageReference], _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
+        _ references: [PageReference], _ txn: borrowing ReadTransaction,
+        _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> [UInt64: [UInt8]] {
         var pages: [UInt64: [UInt8]] = [:]
         for reference in references {

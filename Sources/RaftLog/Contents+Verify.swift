@@ -178,8 +178,12 @@ extension Contents {
     }
 
     /// Returns why data of this cluster and epoch cannot be in the node's log, or `nil` if it can.
-    static func rejectionReason(to identity: ClusterIdentity, in nodeState: StoredNodeState) -> String? {
-        guard let own = nodeState.identity else { return "cluster \(identity.cluster), none chosen" }
+    static func rejectionReason(to identity: ClusterIdentity, in nodeState: StoredNodeState)
+        -> String?
+    {
+        guard let own = nodeState.identity else {
+            return "cluster \(identity.cluster), none chosen"
+        }
         guard identity.cluster == own.cluster else { return "cluster \(identity.cluster)" }
         guard identity.epoch <= own.epoch else {
             return "epoch \(identity.epoch), this node is of epoch \(own.epoch)"

@@ -54,7 +54,8 @@ extension Contents {
         }
         for entry in batch.entries {
             if let rejectionReason = Self.rejectionReason(to: entry, in: tail.nodeState) {
-                throw refuse("entry \(entry.index) is not from this node's cluster: \(rejectionReason)")
+                throw refuse(
+                    "entry \(entry.index) is not from this node's cluster: \(rejectionReason)")
             }
             try append(entry, after: &tail.link, txn, &refuse)
         }

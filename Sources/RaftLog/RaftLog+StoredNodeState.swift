@@ -56,7 +56,8 @@ extension RaftLog {
 
     /// Commits a phase transition, then updates `IDENTITY` if the cluster has changed.
     private func change(
-        _ body: (borrowing WriteTransaction, inout Contents.ErrorCarrier) throws(LMDBError) -> StoredNodeState
+        _ body: (borrowing WriteTransaction, inout Contents.ErrorCarrier) throws(LMDBError) ->
+            StoredNodeState
     ) throws(RaftLogError) {
         let before = clusterID
         let after = try contents.transact(body)

@@ -26,7 +26,8 @@ extension Loop {
         from sources: [SocketAddress], _ then: @escaping (Result<Connection, SocketError>) -> Void
     ) {
         preconditionCurrent()
-        let dialing = ConnectAttempt(loop: self, port: port, sources: sources, limit: limit, then: then)
+        let dialing = ConnectAttempt(
+            loop: self, port: port, sources: sources, limit: limit, then: then)
         guard !Names.isNumeric(host) else { return dialing.add([host]) }
         dialing.awaitLookup(fallback: resolver.known(host), isSlow: resolver.isSlow(host))
         resolver.lookUp(host, then: returning { dialing.resolved($0) })
@@ -98,7 +99,9 @@ private final class ConnectAttempt {
     /// Waits for ``resolved(_:)``, but only briefly if there are addresses from an earlier lookup.
     func awaitLookup(fallback: [String], isSlow: Bool) {
         if fallback.isEmpty {
-            limit = loop.after(ConnectAttempt.lookupTimeout) { self.finish(.failure(.lookupFailed)) }
+            limit = loop.after(ConnectAttempt.lookupTimeout) {
+                self.finish(.failure(.lookupFailed))
+            }
         } else if isSlow {
             add(fallback)
         } else {

@@ -64,7 +64,8 @@ public final class Resolver: Sendable {
     public convenience init() { self.init { Names.lookUp($0) } }
 
     /// Creates a resolver that calls `query`, which may block, and caches each result for `reuse`.
-    public init(reuse: Duration = .seconds(1), query: @escaping @Sendable (String) -> LookupResult) {
+    public init(reuse: Duration = .seconds(1), query: @escaping @Sendable (String) -> LookupResult)
+    {
         self.reuse = reuse
         self.query = query
     }

@@ -23,7 +23,8 @@ extension VolumeService {
                 else { return }
                 let place = ProblemPlace.volumes(in: queues.path)
                 let found = lines.isEmpty ? nil : lines.listed(5)
-                if heartbeatSender.findings.withLock({ exchange(&$0[place], with: found) }) != found {
+                if heartbeatSender.findings.withLock({ exchange(&$0[place], with: found) }) != found
+                {
                     heartbeatSender.changed()
                 }
             }

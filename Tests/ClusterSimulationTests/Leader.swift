@@ -306,7 +306,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     }
 
     func call(
-        _ call: ServerOperation, on server: ConnectedServer, progress: @escaping @Sendable (UInt64) -> Void
+        _ call: ServerOperation, on server: ConnectedServer,
+        progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(StepError) -> CallResult {
         try requireTerm()
         let (machine, permit) = (world.machine(at: server.url), permit(call.volume))

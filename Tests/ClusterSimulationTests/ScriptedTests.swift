@@ -174,7 +174,8 @@ import Testing
             // Key 2 was written behind the gap, and key 9 never.
             func expectDoubt(_ keys: [NeedleKey], on number: Int, line: Int = #line) throws {
                 try world.wait(for: "the volume", line: line) { world.holders(of: id) == [number] }
-                let unconfirmed = [1, 2, 3, 9].filter(try world.volume(id, on: number).mayBeOutdated)
+                let unconfirmed = [1, 2, 3, 9].filter(
+                    try world.volume(id, on: number).mayBeOutdated)
                 try world.expect(
                     unconfirmed == keys, "doubt about \(keys), not \(unconfirmed)", line: line)
             }

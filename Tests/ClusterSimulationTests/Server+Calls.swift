@@ -58,7 +58,9 @@ extension Server {
         }
     }
 
-    func handle(_ call: ServerOperation, _ permit: Permit?, _ respond: @escaping Completion<CallResult>) {
+    func handle(
+        _ call: ServerOperation, _ permit: Permit?, _ respond: @escaping Completion<CallResult>
+    ) {
         if case .copy(let id, let source, let isJoining) = call {
             return copy(id, from: world.machine(at: source.http), isHeld: isJoining, respond)
         }
@@ -128,7 +130,8 @@ extension Server {
     // MARK: Copies
 
     func copy(
-        _ id: VolumeID, from source: Machine, isHeld: Bool, _ respond: @escaping Completion<CallResult>
+        _ id: VolumeID, from source: Machine, isHeld: Bool,
+        _ respond: @escaping Completion<CallResult>
     ) {
         guard volumes[id] == nil, absences[id] == nil || absences[id] == .expired,
             world.plant != .convergence

@@ -59,7 +59,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             disk: machine.disk, sync: world.syncMode, committers: Server.inline,
             maintainers: Server.inline,
             logger: World.isTelling ? Logger(level: .notice) { print("    \($0)") } : .silent,
-            compactionBytesPerSecond: 0, preallocation: Preallocation.Policy(bytes: 1 << 10, groupsBefore: 8),
+            compactionBytesPerSecond: 0,
+            preallocation: Preallocation.Policy(bytes: 1 << 10, groupsBefore: 8),
             space: space, onChange: { [weak self] in self?.statusChanged() },
             now: { [machine] in machine.wallClock })
     }
@@ -284,7 +285,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     func run<R: Sendable>(
         for id: VolumeID, isLong: Bool, _ work: @escaping @Sendable () throws -> R
     ) async throws(StepError) -> R {
-        try await world.timeline.suspend(isCancellable: false) { (respond: @escaping Completion<R>) in
+        try await world.timeline.suspend(isCancellable: false) {
+            (respond: @escaping Completion<R>) in
             let delay =
                 diskTime + (isLong && world.chance(10) ? world.pick(1...800) * millisecond : 0)
             after(delay, orElse: { respond(.failure(StepError(.cancelled, "killed"))) }) { [self] in

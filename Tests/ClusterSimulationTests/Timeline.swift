@@ -118,7 +118,8 @@ final class Timeline: TaskExecutor, @unchecked Sendable {
 
     /// Suspends the task until the first answer, the timeout, or its cancellation.
     func suspend<R: Sendable>(
-        timeout: Ticks? = nil, isCancellable: Bool = true, _ start: (@escaping Completion<R>) -> Void
+        timeout: Ticks? = nil, isCancellable: Bool = true,
+        _ start: (@escaping Completion<R>) -> Void
     ) async throws(StepError) -> R {
         if isCancellable, Task.isCancelled { throw StepError(.cancelled, "stopped") }
         let waiting = Box<CheckedContinuation<Result<R, StepError>, Never>?>(nil)

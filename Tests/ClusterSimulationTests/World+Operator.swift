@@ -42,7 +42,9 @@ extension World {
         return createVolume(replication, ttl: ttl ?? usual, on: chosen)
     }
 
-    func createVolume(_ replication: ReplicaPlacement, ttl: TimeToLive, on chosen: [ConnectedServer])
+    func createVolume(
+        _ replication: ReplicaPlacement, ttl: TimeToLive, on chosen: [ConnectedServer]
+    )
         -> Bool
     {
         let id = oracle.addVolume(ttl: ttl)
@@ -133,7 +135,9 @@ extension World {
         machine.has(id) && (isDrained(machine) || isDrained(machine.directory(of: id)))
     }
 
-    private var drains: [DirectoryID] { register.legacyMembership.members[LegacyMembership.drained] ?? [] }
+    private var drains: [DirectoryID] {
+        register.legacyMembership.members[LegacyMembership.drained] ?? []
+    }
 
     func setDrains(_ marks: [DirectoryID]) {
         propose(.setLegacyMembers(LegacyMembership.drained, marks.sorted()))

@@ -116,7 +116,8 @@ extension MasterConfiguration {
             served.isSuperset(of: ["SendHeartbeat", "Assign", "LeaseAdminToken", "VolumeList"]))
         #expect(served.isDisjoint(with: ["CollectionDelete", "VolumeGrow", "RaftAddServer"]))
         let warning = try #require(core.accessIssues.first)
-        #expect(warning.reasons == [unknownPeer.address] && warning.remedy.contains("-guard.enforce"))
+        #expect(
+            warning.reasons == [unknownPeer.address] && warning.remedy.contains("-guard.enforce"))
 
         let assigned = MasterPb_AssignResponse.with { $0.fid = "3,01637037d6" }
         var listed = Caller("10.1.2.3")

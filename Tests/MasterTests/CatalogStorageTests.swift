@@ -29,7 +29,8 @@ import Testing
         (row.isResizing, row.hasDiverged) = (random.next() % 2 == 0, random.next() % 2 == 0)
         row.replicas = (0..<random.next() % 5).map { _ in
             CatalogReplica(
-                DirectoryID(bits: random.next()), CatalogReplica.Role.allCases[Int(random.next() % 5)])
+                DirectoryID(bits: random.next()),
+                CatalogReplica.Role.allCases[Int(random.next() % 5)])
         }
         return row
     }
@@ -57,7 +58,9 @@ import Testing
                 )
                 (change, directories[row.id]) = (.putDirectory(row), row)
             case 2:
-                (change, directories[DirectoryID("d\(id)")]) = (.dropDirectory(DirectoryID("d\(id)")), nil)
+                (change, directories[DirectoryID("d\(id)")]) = (
+                    .dropDirectory(DirectoryID("d\(id)")), nil
+                )
             default:
                 var row = Self.randomRow(id, &random)
                 row.revision = revision
@@ -188,6 +191,7 @@ import Testing
             commands: RescueMargins.recovery + before.drainCommands)
         let after = try stored(root).state
         #expect(after.catalog == before.state.catalog)
-        #expect(after.legacyMembership.members == [LegacyMembership.drained: [DirectoryID("server s")]])
+        #expect(
+            after.legacyMembership.members == [LegacyMembership.drained: [DirectoryID("server s")]])
     }
 }

@@ -42,7 +42,8 @@ import Testing
 
     @Test func theReplicaSetOfAnEarlierReleaseDecidesOnceAndIsCleared() async throws {
         let masters = MemoryCluster()
-        _ = try await MemoryConsensus(masters, 1).propose(.setLegacyMembers(3, [DirectoryID("id-s1:1")]))
+        _ = try await MemoryConsensus(masters, 1).propose(
+            .setLegacyMembers(3, [DirectoryID("id-s1:1")]))
         let servers = ["s0:1", "s1:1"].map { FakeServer($0) }
         for server in servers { server.add(VolumeInfo(id: 3, fileCount: 1)) }
         let cluster = try await ManagedCluster(servers, masters: masters)

@@ -69,7 +69,9 @@ import WireMessages
         let server = FakeServer("s:1", slots: ["": 3])
         try await core.report(server.report, from: server)
         // the first ones leave room for others
-        for collection in ["", "pics", "docs"] { _ = try await core.assign(assignRequest(collection)) }
+        for collection in ["", "pics", "docs"] {
+            _ = try await core.assign(assignRequest(collection))
+        }
         await settled(core)
         #expect(server.report.volumes.map(\.id) == [1, 2, 3])
         let refusal = AssignRefusal.noFreeSlots(
@@ -274,7 +276,8 @@ import WireMessages
 
     @Test func warmUpEndsWhenAwaitedServersReported() {
         let now = ContinuousClock.now
-        var warmUp = WarmUp(seconds: 15, awaited: ["a:1": [], "b:1": [DirectoryID("disk")]], now: now)
+        var warmUp = WarmUp(
+            seconds: 15, awaited: ["a:1": [], "b:1": [DirectoryID("disk")]], now: now)
         #expect(warmUp.secondsLeft(now: now + .milliseconds(14_500)) == 1)
         _ = warmUp.reported(ServerIdentity(id: "a", url: "a:1"), now: now)
         #expect(warmUp.secondsLeft(now: now) != nil)

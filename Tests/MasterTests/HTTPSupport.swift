@@ -41,7 +41,8 @@ func http(
     response.status = Int(lines[0].split(separator: " ")[1]) ?? 0
     for line in lines.dropFirst() {
         let pair = line.split(separator: ":", maxSplits: 1)
-        response.headers[pair[0].lowercased()] = pair.count > 1 ? pair[1].drop { $0 == " " } + "" : ""
+        response.headers[pair[0].lowercased()] =
+            pair.count > 1 ? pair[1].drop { $0 == " " } + "" : ""
     }
     return response
 }

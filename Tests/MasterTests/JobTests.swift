@@ -169,7 +169,8 @@ struct ManagedCluster: Sendable {
             for one in marks { group.addTask { try await cluster.core.setDrained(one, true) } }
         }
         #expect(
-            cluster.masters.state.legacyMembership.members[LegacyMembership.drained] == marks.joined().sorted())
+            cluster.masters.state.legacyMembership.members[LegacyMembership.drained]
+                == marks.joined().sorted())
         #expect(cluster.core.topology.drainedDirectories(of: "id-s1:1") == ["id-s1:1"])
     }
 

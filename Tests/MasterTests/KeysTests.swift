@@ -38,7 +38,9 @@ import ReplicaControl
                     memory.failNext(Bool.random(using: &random) ? .before : .after)
                 default:
                     let count = UInt64.random(in: 1...6000, using: &random)
-                    guard let assigned = try? await core.assign(assignRequest(count: count)) else { break }
+                    guard let assigned = try? await core.assign(assignRequest(count: count)) else {
+                        break
+                    }
                     let keys = assigned.fid.key...assigned.fid.key + count - 1
                     #expect(keys.lowerBound > reported, "\(place)")
                     #expect(!given.contains { $0.overlaps(keys) }, "\(place)")

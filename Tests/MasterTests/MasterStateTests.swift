@@ -171,7 +171,8 @@ import Testing
             .succeed("6f3c666f-1111-4222-8333-444455556666"), .succeed("é"),
             .allocateVolumeIDs(count: 7, request: RequestID(high: .max, low: 0)),
             .raiseMaxVolumeID(.max), .reserveKeys(count: .max), .raiseKeyCeiling(0),
-            .setLegacyMembers(3, [DirectoryID("one"), DirectoryID("two")]), .setLegacyMembers(.max, []),
+            .setLegacyMembers(3, [DirectoryID("one"), DirectoryID("two")]),
+            .setLegacyMembers(.max, []),
             .clearLegacyMembers, .expectCopy(4, [DirectoryID("three")]),
         ]
         for command in commands {
@@ -217,9 +218,12 @@ import Testing
         #expect(state.legacyMembership.include(three, of: 5))
         // One that is being made does not count before it is said to.
         _ = state.apply(.expectCopy(5, [two]))
-        #expect(!state.legacyMembership.include(two, of: 5) && state.legacyMembership.include(three, of: 5))
+        #expect(
+            !state.legacyMembership.include(two, of: 5)
+                && state.legacyMembership.include(three, of: 5))
         _ = state.apply(.setLegacyMembers(5, [one, two]))
-        #expect(state.legacyMembership.include(two, of: 5) && state.legacyMembership.expected.isEmpty)
+        #expect(
+            state.legacyMembership.include(two, of: 5) && state.legacyMembership.expected.isEmpty)
         _ = state.apply(.clearLegacyMembers)
         #expect(state.legacyMembership == LegacyMembership())
         // The oldest volumes make room.

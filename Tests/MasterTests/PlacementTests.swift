@@ -166,8 +166,7 @@ import Testing
             Candidate(key: 2, url: "b", dataCenter: "d2", rack: "r", free: 1),
             Candidate(key: 3, url: "c", dataCenter: "d2", rack: "q", free: 1, isNamed: true),
         ]
-        func first(_ constraint: PlacementConstraint, _ text: String = "000") throws -> ServerKey?
-        {
+        func first(_ constraint: PlacementConstraint, _ text: String = "000") throws -> ServerKey? {
             try Placement(
                 servers, replication: ReplicaPlacement(parsing: text), constraint: constraint
             ).choose(random: &random).first

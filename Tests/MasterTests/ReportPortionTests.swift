@@ -61,7 +61,9 @@ import Testing
                 // one directory has it, and another one too
                 if let double = heartbeat.volumes?.randomElement(using: &random) {
                     heartbeat.volumes?.append(double)
-                    if let last = heartbeat.volumes?.indices.last { heartbeat.volumes?[last].diskID += 1 }
+                    if let last = heartbeat.volumes?.indices.last {
+                        heartbeat.volumes?[last].diskID += 1
+                    }
                 }
                 if random.next() % 4 == 0 { heartbeat.absences = [19: .opening, 20: .failed] }
                 let isNew = random.next() % 3 > 0
@@ -79,8 +81,8 @@ import Testing
                     try take(part, of: server, &parts)
                     #expect(abs(parts.replicaCount - before) <= 3)
                     let node = try #require(parts.server(at: server.url))
-                    for id in heartbeat.volumes?.map(\.id) ?? [] where isFirst && node.volumes[id] == nil
-                    {
+                    for id in heartbeat.volumes?.map(\.id) ?? []
+                    where isFirst && node.volumes[id] == nil {
                         #expect(node.absence(of: id) == .opening)
                     }
                 }

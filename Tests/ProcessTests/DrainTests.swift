@@ -15,7 +15,9 @@ struct DrainTests {
         private let responses: Mutex<[String: [(status: Int, body: String)]]>
         private let log = Mutex<[String]>([])
 
-        init(_ responses: [String: [(status: Int, body: String)]]) { self.responses = Mutex(responses) }
+        init(_ responses: [String: [(status: Int, body: String)]]) {
+            self.responses = Mutex(responses)
+        }
 
         var asked: [String] { log.withLock { $0 } }
 

@@ -44,7 +44,8 @@ struct ServedFile: Sendable, Equatable {
             // The original guesses a part's type from that part, and none for HEAD.
             if ["head", "range", "tail"].contains(name) { kept["content-type"] = nil }
             // Servers rightly differ about the last bytes of nothing, and about packing it.
-            if ["tail", "gzip"].contains(name) && responses["get"]?.headers["content-length"] == "0" {
+            if ["tail", "gzip"].contains(name) && responses["get"]?.headers["content-length"] == "0"
+            {
                 continue
             }
             responses[name] = Response(

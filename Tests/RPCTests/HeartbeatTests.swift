@@ -95,7 +95,9 @@ import WireMessages
         pair.client.update(report([]))
         for _ in 0..<3 {
             let heartbeat = await hearing.heartbeat()
-            #expect(heartbeat.hasNoVolumes_p && heartbeat.volumes.isEmpty && heartbeat.maxVolumeCounts == ["": 8])
+            #expect(
+                heartbeat.hasNoVolumes_p && heartbeat.volumes.isEmpty
+                    && heartbeat.maxVolumeCounts == ["": 8])
         }
         await pair.end()
     }

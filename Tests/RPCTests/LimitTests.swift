@@ -88,7 +88,8 @@ import WireMessages
         var frames: [UInt8] = []
         for _ in 0..<3 {
             let call = ClientCall(
-                path: "/a/b", timeout: nil, isForwarded: false, request: [0, 0, 0, 0, 0], loop: loop)
+                path: "/a/b", timeout: nil, isForwarded: false, request: [0, 0, 0, 0, 0], loop: loop
+            )
             let inbox = Inbox { _ in }
             call.attach(inbox, nil)
             if let client { call.begin(on: client) }
@@ -224,7 +225,8 @@ import WireMessages
         socket.arrivals.append(.bytes(Array("GET / HTTP/1.1\r\nHost: a\r\n\r\n".utf8)))
         loop.settle()
         let response = String(decoding: socket.takeSent(), as: UTF8.self)
-        #expect(response.hasPrefix("HTTP/1.1 400 ") && response.contains("this port serves only gRPC"))
+        #expect(
+            response.hasPrefix("HTTP/1.1 400 ") && response.contains("this port serves only gRPC"))
         #expect(socket.isClosed)
     }
 

@@ -64,7 +64,11 @@ import WireMessages
                     for try await response in responses {
                         counts.append(response.count)
                         #expect(channels.counts.streams == 1)
-                        if response.count < 5 { next.yield(response.count + 1) } else { next.finish() }
+                        if response.count < 5 {
+                            next.yield(response.count + 1)
+                        } else {
+                            next.finish()
+                        }
                     }
                     return counts
                 })

@@ -142,7 +142,9 @@ import Testing
                 logger: Logger { line in lines.withLock { $0.append(line) } })
             cluster.masters = [master]
             let enough = waitsForLine ? 1 : 6
-            try await within(.seconds(60), "answers") { responses.load(ordering: .relaxed) >= enough }
+            try await within(.seconds(60), "answers") {
+                responses.load(ordering: .relaxed) >= enough
+            }
             let name = "it speaks only HTTP: a SeaweedFS master"
             try await within(.seconds(60), "its name") {
                 master.node.leadership.waiting.first?.contains("\(address) (\(name)") == true

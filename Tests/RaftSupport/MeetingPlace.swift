@@ -197,7 +197,8 @@ extension MeetingPlace {
     ) {
         let boot = node.boot
         after(random(1...10)) { [self] in
-            guard let other = resolve(address), isReachable(node, other), var joinCoordinator = other.joinCoordinator
+            guard let other = resolve(address), isReachable(node, other),
+                var joinCoordinator = other.joinCoordinator
             else { return }
             let id = random(1...UInt64.max)
             callers.append(

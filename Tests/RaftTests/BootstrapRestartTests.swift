@@ -154,7 +154,8 @@ struct BootstrapRestartTests {
         #expect(subject.bootstrap.dialTargets.isEmpty)
         let again = Subject(
             .list(["b:2"]),
-            StoredBootstrapState(node: 1, phase: .removed, identity: Sample.identity, removedAt: 42))
+            StoredBootstrapState(node: 1, phase: .removed, identity: Sample.identity, removedAt: 42)
+        )
         #expect(again.quiets == [text])
         #expect(!again.has(.startCore(Sample.identity)))
     }
@@ -162,7 +163,8 @@ struct BootstrapRestartTests {
     @Test func whoeverAsksToJoinDoesNotHeedAnEarlierRemoval() {
         var subject = Subject(
             .list(["b:2"]),
-            StoredBootstrapState(node: 1, phase: .joining, identity: Sample.identity, joiningVia: ["b:2"]))
+            StoredBootstrapState(
+                node: 1, phase: .joining, identity: Sample.identity, joiningVia: ["b:2"]))
         var leader = Sample.member(2, of: [2, 3], leader: 2)
         leader.term = 3
         subject.hear(leader, at: "b:2")

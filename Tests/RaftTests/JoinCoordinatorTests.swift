@@ -150,7 +150,9 @@ struct JoinCoordinatorTests {
         office.run(5000)
         #expect(office.changes.isEmpty)
         #expect(
-            office.responses == [.retry(reason: "member 0000000000000003 at c:3 may still be alive")])
+            office.responses == [
+                .retry(reason: "member 0000000000000003 at c:3 may still be alive")
+            ])
     }
 
     @Test func ofTwoAtOneAddressTheOneThatCameLastIsReplaced() {
@@ -251,7 +253,8 @@ struct JoinCoordinatorTests {
             var office = Office()
             let request = ReaddressRequest(
                 node: 2, boot: 200, address: "n:22", version: 1, identity: Sample.identity)
-            office.joinCoordinator.readdress(request, id: 1, connection: Sample.local, now: office.now)
+            office.joinCoordinator.readdress(
+                request, id: 1, connection: Sample.local, now: office.now)
             office.take()
             office.probe("n:22", 2, .member)
             return office
@@ -344,7 +347,9 @@ struct JoinCoordinatorTests {
             .accepted, .redirect(leader: 3, address: "c:3"), .retry(reason: "r"),
             .refused(reason: "no"), .duplicate(address: "d:4"),
         ]
-        for response in responses { #expect(try JoinResponse(decoding: response.encoded) == response) }
+        for response in responses {
+            #expect(try JoinResponse(decoding: response.encoded) == response)
+        }
         let requests: [AdminRequest] = [
             .add(address: "d:4"), .remove(4), .transfer(nil), .transfer(2), .list,
         ]

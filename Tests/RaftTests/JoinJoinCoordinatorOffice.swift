@@ -94,7 +94,9 @@ struct Office {
     }
 
     var adminResponses: [AdminResponse] {
-        actions.compactMap { if case .respondToAdmin(_, let response) = $0 { response } else { nil } }
+        actions.compactMap {
+            if case .respondToAdmin(_, let response) = $0 { response } else { nil }
+        }
     }
 
     var changes: [MembershipChange] {

@@ -238,7 +238,9 @@ extension World {
             disk.state.withLock { $0.failNextWrite = ENOSPC }
             coverage.fullDisks += 1
         }
-        let responses = try during(onlyDeletes ? .deletes : .batch) { try submit(steps, to: volume) }
+        let responses = try during(onlyDeletes ? .deletes : .batch) {
+            try submit(steps, to: volume)
+        }
         disk.state.withLock { $0.failNextWrite = nil }
         try settle(steps, responses, isFull: isFull)
         if disk.isCut { throw DiskError(call: "batch", path: "", code: ENXIO) }
@@ -292,7 +294,9 @@ extension World {
     ) throws {
         var settles = mode == .always
         for (step, response) in zip(steps, responses) {
-            if case .write(_, _, _, forced: true) = step, case .success? = response { settles = true }
+            if case .write(_, _, _, forced: true) = step, case .success? = response {
+                settles = true
+            }
         }
         for (step, response) in zip(steps, responses) {
             count(step)

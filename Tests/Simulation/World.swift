@@ -97,7 +97,8 @@ final class World {
             logger: Logger.silent,
             compactionBytesPerSecond: 0,
             // short, so that runs of a few writes begin it, outgrow it and end on it
-            preallocation: Preallocation.Policy(bytes: 8 << 10, groupsBefore: 2), gatheredBytes: 600,
+            preallocation: Preallocation.Policy(bytes: 8 << 10, groupsBefore: 2),
+            gatheredBytes: 600,
             onChange: {},
             now: {
                 clock.change { $0 += 1_000_003 }

@@ -27,7 +27,8 @@ extension VolumeConfiguration {
         try await ServiceFixture.run({ $0.restrict() }) { server async throws in
             #expect(try await server.post("/3,07c0ffee42", [1, 2, 3]).status == 201)
             let manifest = #"{"size":3,"chunks":[{"fid":"3,07c0ffee42","offset":0,"size":3}]}"#
-            #expect(try await server.post("/3,0800000001?cm=true", Array(manifest.utf8)).status == 201)
+            #expect(
+                try await server.post("/3,0800000001?cm=true", Array(manifest.utf8)).status == 201)
             let data = try FileHandle(forUpdating: URL(filePath: server.directory + "/3.dat"))
             // The first byte of the body follows the superblock, the header and the length.
             try data.seek(toOffset: 8 + 16 + 4)

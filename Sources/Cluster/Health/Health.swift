@@ -100,7 +100,9 @@ package struct AbsentServer: Sendable {
     /// When the directories were last seen, in Unix seconds; 0 until a leader records it.
     package var lastSeen: UInt64 { directories.map(\.lastSeen).max() ?? 0 }
 
-    fileprivate static func all(_ map: some ClusterMap, members: [DirectoryID: Int]) -> [AbsentServer] {
+    fileprivate static func all(_ map: some ClusterMap, members: [DirectoryID: Int])
+        -> [AbsentServer]
+    {
         let running = Set(map.connectedServers.map(\.url))
         return Dictionary(grouping: map.disconnectedDirectories, by: \.url)
             .sorted { $0.key < $1.key }.map { url, rows in

@@ -140,7 +140,9 @@ package struct ObservedReplica: Sendable {
 /// The keys under which drains are stored in the masters' replicated state.
 package enum DrainMark {
     /// Returns the key for the drain of one directory.
-    package static func directory(_ name: String) -> DirectoryID { DirectoryID("directory \(name)") }
+    package static func directory(_ name: String) -> DirectoryID {
+        DirectoryID("directory \(name)")
+    }
 
     /// Returns the keys for the drain of a whole server.
     ///

@@ -84,7 +84,8 @@ extension Checker {
         guard let status = replica.status, status.movedFrom != 0, !status.isWitness else {
             return false
         }
-        return map.catalog.directories[DirectoryID(bits: status.movedFrom)]?.url != replica.server.url
+        return map.catalog.directories[DirectoryID(bits: status.movedFrom)]?.url
+            != replica.server.url
     }
 
     /// Resolves an interrupted creation.

@@ -165,7 +165,9 @@ struct Checker<Map: ClusterMap> {
 
     private mutating func redundancy() throws(Obstacle) -> Job? {
         let healthyMembers = set.members.count - note.failing.count
-        guard healthyMembers < set.wanted, healthyMembers > 0, set.row.stage == .established else { return nil }
+        guard healthyMembers < set.wanted, healthyMembers > 0, set.row.stage == .established else {
+            return nil
+        }
         for job in [planner.rejoin(set), planner.readmission(set)] {
             if let job, note.mayTry(job.kind, now: now), !awaitsLateMember() { return job }
         }

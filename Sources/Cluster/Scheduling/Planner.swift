@@ -23,7 +23,9 @@ struct Planner<Map: ClusterMap> {
 
     /// Returns a leftover replica whose location would improve the placement.
     private func leftover(of set: ReplicaSet, toward relocation: Relocation?) -> ObservedReplica? {
-        let (replication, staying) = (set.row.replication, healthyMembers(set).map(\.server.location))
+        let (replication, staying) = (
+            set.row.replication, healthyMembers(set).map(\.server.location)
+        )
         return set.leftovers.first { replica in
             let place = replica.server.location
             let isWanted =
@@ -52,7 +54,9 @@ struct Planner<Map: ClusterMap> {
     }
 
     private func readmissible(in set: ReplicaSet) -> ObservedReplica? {
-        let (replication, staying) = (set.row.replication, healthyMembers(set).map(\.server.location))
+        let (replication, staying) = (
+            set.row.replication, healthyMembers(set).map(\.server.location)
+        )
         return set.unlisted.first { replica in
             guard !mayHaveUniqueFiles(replica, set), !replica.server.isSilent,
                 replica.info.collection.isExactly(set.row.collection),

@@ -72,7 +72,8 @@ extension JobRun {
             // that only if the replica is open and takes directives.
             let cannotCheckLeaving =
                 leaving.count < directories.count || leaving.contains { $0.status == nil }
-            guard reply.unresolved == 0, reply.status.damagedFiles == 0 || !cannotCheckLeaving else {
+            guard reply.unresolved == 0, reply.status.damagedFiles == 0 || !cannotCheckLeaving
+            else {
                 throw StepError(
                     .refused,
                     "the replica on \(member.server.url) has \(reply.status.damagedFiles) damaged files"
@@ -199,7 +200,8 @@ extension JobRun {
         }
     }
 
-    private func delete(on server: ConnectedServer, _ scope: DeletionScope) async throws(StepError) {
+    private func delete(on server: ConnectedServer, _ scope: DeletionScope) async throws(StepError)
+    {
         do throws(StepError) {
             try await call(.delete(id, scope), on: server)
         } catch {

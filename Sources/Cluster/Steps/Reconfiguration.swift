@@ -89,7 +89,9 @@ struct Reconfiguration: Sendable {
             guard try await areAdoptable(responded, in: epoch) else { return }
         }
         let (source, isMerged) = try await chooseContent(responded, fenced, in: epoch)
-        if case .unknown(let reason) = verdict { warnOfOverwrite(of: responded, by: source, reason) }
+        if case .unknown(let reason) = verdict {
+            warnOfOverwrite(of: responded, by: source, reason)
+        }
         let reconciled = try await reconcile(fenced, to: source, isMerged: isMerged, in: epoch)
         let absorbed = await absorb(fenced, into: source, in: epoch)
         let members = reconciled.filter { !change.drop.contains($0.directory) }

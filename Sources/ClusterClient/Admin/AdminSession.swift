@@ -74,7 +74,8 @@ package struct AdminSession: Sendable {
                         ? "\(master.http) requires TLS: \(ClusterClient.tlsRemedy)"
                         : response.isRefusalOrFault
                             ? "\(master.http): \(response.failure)"
-                            : "\(master.http) is not a master: it returned status \(response.status)")
+                            : "\(master.http) is not a master: it returned status \(response.status)"
+                )
                 continue
             }
             guard let leader = status.leader.flatMap({ PeerAddress($0) }) else { continue }

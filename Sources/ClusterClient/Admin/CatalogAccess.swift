@@ -61,7 +61,9 @@ extension AdminSession {
         // because a cluster can also be recognized by its volumes.
         let response = try await client.send("GET", "/dir/status", [], retriesUnreachable: true)
             .response
-        guard response.status < 500 else { throw ClientFailure("\(leader.http): \(response.failure)") }
+        guard response.status < 500 else {
+            throw ClientFailure("\(leader.http): \(response.failure)")
+        }
         return MasterStatus(response)?.topologyID ?? ""
     }
 

@@ -83,8 +83,10 @@ extension AdminSession {
         struct Refusal: Decodable { var cause: Reported<CauseName> }
         let response: ClusterClient.Response
         do throws(ClientFailure) {
-            response = try await client.send("POST", "/vol/job", parameters, retriesUnreachable: true)
-                .response
+            response = try await client.send(
+                "POST", "/vol/job", parameters, retriesUnreachable: true
+            )
+            .response
         } catch {
             throw JobFailure(error.description)
         }

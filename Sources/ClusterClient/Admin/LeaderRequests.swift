@@ -36,7 +36,9 @@ extension ClusterClient {
     ) async throws(ClientFailure) -> Found {
         let (response, master) = try await send(
             method, path, parameters, retriesUnreachable: retriesUnreachable)
-        guard response.status == 404 else { return try response.require(type, from: master, at: path) }
+        guard response.status == 404 else {
+            return try response.require(type, from: master, at: path)
+        }
         if try await isHTTPDisabled() { throw AdminSession.disabledHTTP }
         throw ClientFailure(
             "\(master) does not support moves: it runs another version, or SeaweedFS, whose "

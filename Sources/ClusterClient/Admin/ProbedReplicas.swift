@@ -102,7 +102,8 @@ extension AdminSession {
     package func lookUp(_ id: VolumeID) async throws(ClientFailure) -> Set<PeerAddress> {
         let response = try await ask(
             MasterPb_Seaweed.lookupVolume, .with { $0.volumeOrFileIds = ["\(id)"] })
-        return Set(response.volumeIDLocations.flatMap(\.locations).compactMap { PeerAddress($0.url) })
+        return Set(
+            response.volumeIDLocations.flatMap(\.locations).compactMap { PeerAddress($0.url) })
     }
 
     /// Returns whether a server has a volume, or throws if the server is unreachable or refuses.

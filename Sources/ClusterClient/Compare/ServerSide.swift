@@ -29,7 +29,9 @@ package struct ServerSide: ComparedSide {
                 throw ClientFailure("\(error)")
             }
         }
-        guard !response.isRefusalOrFault else { throw ClientFailure("\(name): \(response.failure)") }
+        guard !response.isRefusalOrFault else {
+            throw ClientFailure("\(name): \(response.failure)")
+        }
         guard response.status == 200, let status = response.decoded(Status.self) else {
             throw ClientFailure(
                 "\(name) is not a volume server: it returned status \(response.status)")

@@ -107,7 +107,8 @@ extension ClusterClient {
             let next = ContinuousClock.now + .milliseconds(max(200, seconds * 500))
             guard [502, 503].contains(response.status), next < deadline else {
                 throw .refused(
-                    what: what, address: master, status: response.status, text: response.errorMessage)
+                    what: what, address: master, status: response.status,
+                    text: response.errorMessage)
             }
             reportWait(response.errorMessage, until: deadline)
             try? await Task.sleep(until: next, clock: .continuous)

@@ -20,7 +20,8 @@ package struct Uploader: Sendable {
     package static let attempts = 3
 
     package init(
-        cluster: ClusterClient, uploadOptions: UploadOptions, chunkBytes: UInt64?, usesPublicURL: Bool,
+        cluster: ClusterClient, uploadOptions: UploadOptions, chunkBytes: UInt64?,
+        usesPublicURL: Bool,
         progress: any ProgressMeter
     ) {
         (self.cluster, self.uploadOptions, self.chunkBytes) = (cluster, uploadOptions, chunkBytes)

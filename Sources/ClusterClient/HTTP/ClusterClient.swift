@@ -109,7 +109,8 @@ package struct ClusterClient: Sendable {
     }
 
     /// Sends a request and buffers the response; `what` names the operation in errors.
-    package func ask(_ what: String, _ request: ClusterRequest) async throws(ClusterError) -> Response
+    package func ask(_ what: String, _ request: ClusterRequest) async throws(ClusterError)
+        -> Response
     {
         let response = try await send(what, request) { loop, then in
             http.send(request.build(on: loop), on: loop) { then($0.mapError { $0 }) }

@@ -93,7 +93,9 @@ final class MasterGroup: Sendable {
         let wanted = Set(
             (others + configuration.peers.addresses).compactMap { PeerAddress($0)?.host })
         let isNew = state.withLock { view in
-            if raftStatus.isHandover, raftStatus.term != view.raftStatus.term { view.handoverAt = .now }
+            if raftStatus.isHandover, raftStatus.term != view.raftStatus.term {
+                view.handoverAt = .now
+            }
             let previous = view.shownLeader
             view.raftStatus = raftStatus
             view.isOwn = isOwn

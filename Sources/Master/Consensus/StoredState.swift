@@ -28,7 +28,9 @@ public struct StoredState: Sendable {
 
     /// Commands that restore the drains after ``RescueMargins/recovery``, which clears them with the replica sets.
     public var drainCommands: [[UInt8]] {
-        guard let marks = state.legacyMembership.members[LegacyMembership.drained] else { return [] }
+        guard let marks = state.legacyMembership.members[LegacyMembership.drained] else {
+            return []
+        }
         return [MasterCommand.setLegacyMembers(LegacyMembership.drained, marks).encoded]
     }
 }

@@ -6,7 +6,8 @@ extension LeaderEnvironment {
     private typealias Outcome = Result<CallResult, PeerError>
 
     func call(
-        _ call: ServerOperation, on server: ConnectedServer, progress: @escaping @Sendable (UInt64) -> Void
+        _ call: ServerOperation, on server: ConnectedServer,
+        progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(StepError) -> CallResult {
         let (link, term) = try change {
             ($0.topology.servers[server.key]?.link, $0.leader?.term.term ?? 0)

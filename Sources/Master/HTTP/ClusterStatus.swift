@@ -114,7 +114,8 @@ extension MasterCore {
                 role: member.role == .voter ? "voter" : "learner",
                 isLeader: raftStatus.leader?.id == member.id && view.leader != nil,
                 behind: view.isOwn && !isOwn
-                    ? progress.map { raftStatus.lastIndex - min($0.match, raftStatus.lastIndex) } : nil,
+                    ? progress.map { raftStatus.lastIndex - min($0.match, raftStatus.lastIndex) }
+                    : nil,
                 isSilent: view.isOwn && !isOwn && progress?.isAlive != true,
                 hasRegressed: progress?.hasRegressed ?? false,
                 isStalled: progress?.isStalled ?? false)

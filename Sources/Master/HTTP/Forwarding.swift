@@ -76,7 +76,9 @@ extension MasterHandler {
             // A leader that was just elected does not answer for a moment.
             let seen = core.leader
             let pause = seen == nil ? left : min(left, MasterGroup.leaderPause)
-            await core.masters.raftStatusChanged.wait(within: pause) { core.isLeading || core.leader != seen }
+            await core.masters.raftStatusChanged.wait(within: pause) {
+                core.isLeading || core.leader != seen
+            }
             exchange.loop.execute {
                 forward(route, request, exchange, since: start, failed: failed.map { ("", $0.1) })
             }

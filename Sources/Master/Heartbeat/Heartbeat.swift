@@ -215,10 +215,13 @@ extension Topology {
             servers.values[$0].volumes
         }
         let held = known?.count ?? 0
-        let added = heartbeat.added.count + heartbeat.changed.count { known?.contains($0.id) != true }
+        let added =
+            heartbeat.added.count + heartbeat.changed.count { known?.contains($0.id) != true }
         if held + added > Topology.serverVolumeLimit, heartbeat.volumes == nil {
             let fresh = Set(
-                (heartbeat.added + heartbeat.changed).lazy.map(\.id).filter { known?.contains($0) != true })
+                (heartbeat.added + heartbeat.changed).lazy.map(\.id).filter {
+                    known?.contains($0) != true
+                })
             guard held + fresh.count <= Topology.serverVolumeLimit else {
                 throw .tooMany(
                     what: "volumes including those already reported", server: server.url,

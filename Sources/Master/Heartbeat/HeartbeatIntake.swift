@@ -24,7 +24,9 @@ extension MasterCore {
             let refusal = HeartbeatRefusal.foreignTopology(
                 server: heartbeat.server.url, theirs: String(heartbeat.topologyID.prefix(64)),
                 ours: topologyID, adoption: adoption)
-            shared.withLock { if $0.topology.servers.isEmpty { $0.foreignClusterRefusal = "\(refusal)" } }
+            shared.withLock {
+                if $0.topology.servers.isEmpty { $0.foreignClusterRefusal = "\(refusal)" }
+            }
             throw refusal
         }
         // Refused before it can raise ids or keys, and again below: others came meanwhile.
@@ -59,7 +61,8 @@ extension MasterCore {
             return shared.topology.digest(of: heartbeat.server.id)
         }
         // The same list again would not help.
-        let isInSync = heartbeat.volumes != nil || heartbeat.digest == nil || heartbeat.digest == digest
+        let isInSync =
+            heartbeat.volumes != nil || heartbeat.digest == nil || heartbeat.digest == digest
         if !isInSync { counters.heartbeats.add("digestMismatch") }
         heartbeatApplied.notifyAll()
         isTaken = true
@@ -67,7 +70,9 @@ extension MasterCore {
         guard isNew else { return isInSync }
         logger.info(
             "volume server connected",
-            metadata: ["url": "\(heartbeat.server.url)", "volumes": "\(heartbeat.volumes?.count ?? 0)"])
+            metadata: [
+                "url": "\(heartbeat.server.url)", "volumes": "\(heartbeat.volumes?.count ?? 0)",
+            ])
         return isInSync
     }
 
@@ -87,7 +92,8 @@ extension MasterCore {
     /// Its copy of the server ends here: while there is one, a change would copy all the server's replicas.
     private func parts(of heartbeat: Heartbeat) -> some Sequence<Heartbeat> {
         let known =
-            heartbeat.volumes == nil ? nil : shared.withLock { $0.topology.server(id: heartbeat.server.id) }
+            heartbeat.volumes == nil
+            ? nil : shared.withLock { $0.topology.server(id: heartbeat.server.id) }
         return heartbeat.parts(after: known)
     }
 

@@ -46,17 +46,22 @@ struct HeartbeatReader {
         heartbeat.removedShards = message.deletedEcShards.map { ShardInfo($0) }
         if message.hasState { heartbeat.isInMaintenance = message.state.maintenance }
         if isFull {
-            (heartbeat.problems, heartbeat.peerFailures) = (message.directoryProblems, message.peerFailures)
+            (heartbeat.problems, heartbeat.peerFailures) = (
+                message.directoryProblems, message.peerFailures
+            )
             heartbeat.keyMarks = message.keyMarks
             heartbeat.hasFailedReload = message.isReloadFailing
         }
-        (heartbeat.takesDirectives, heartbeat.isStopping) = (message.takesDirectives, message.isStopping)
+        (heartbeat.takesDirectives, heartbeat.isStopping) = (
+            message.takesDirectives, message.isStopping
+        )
         (heartbeat.statuses, heartbeat.absences) = (message.replicaStatuses, message.volumeAbsences)
         heartbeat.markedReadOnly = Set(
             [message.volumes, message.changedVolumes].joined().filter(\.isMarkedReadOnly).map(\.id))
         if message.hasReplicaDigest { heartbeat.digest = message.replicaDigest }
         // A digest covers the absences, which then name every volume that is being opened.
-        for id in message.openingVolumes where heartbeat.absences[id] == nil && heartbeat.digest == nil {
+        for id in message.openingVolumes
+        where heartbeat.absences[id] == nil && heartbeat.digest == nil {
             heartbeat.absences[id] = .opening
         }
         if isFull {

@@ -85,7 +85,8 @@ extension MasterCore {
 
     /// Says why ids are skipped, and waits for servers that may be on their way.
     private func noteUnknownVolumes(
-        _ seaweedFS: SeaweedFSMasterState?, _ heartbeat: Heartbeat, upTo largest: VolumeID, _ first: VolumeID
+        _ seaweedFS: SeaweedFSMasterState?, _ heartbeat: Heartbeat, upTo largest: VolumeID,
+        _ first: VolumeID
     ) {
         shared.withLock { shared in
             guard !configuration.hasVolumeServer, shared.warmUpSecondsLeft == nil else { return }

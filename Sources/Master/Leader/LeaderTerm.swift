@@ -37,7 +37,8 @@ extension MasterCore {
             let raftStatus = consensus.raftStatus
             var begun: LeaderTerm?
             var ended: LeaderState?
-            if let term = shared.leader?.term, !raftStatus.isLeading || raftStatus.term != term.term {
+            if let term = shared.leader?.term, !raftStatus.isLeading || raftStatus.term != term.term
+            {
                 ended = shared.endTerm()
             }
             if shared.leader == nil, raftStatus.isServing {

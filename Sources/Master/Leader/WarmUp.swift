@@ -25,7 +25,8 @@ struct WarmUp {
     /// The servers that the last leader had; after a stop of all of them, those that stopped last.
     ///
     /// `remembered` stands in for a catalog that knows none. `nil` when that is empty too.
-    static func servers(in catalog: Catalog, remembered: Set<String>) -> [String: Set<DirectoryID>]? {
+    static func servers(in catalog: Catalog, remembered: Set<String>) -> [String: Set<DirectoryID>]?
+    {
         let all = catalog.directories.values
         var last = all.filter { $0.lastSeen == 0 }
         if last.isEmpty, let latest = all.map(\.lastSeen).max() {

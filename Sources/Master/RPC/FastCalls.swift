@@ -14,7 +14,9 @@ extension MasterCore {
         var path = FastPath()
         path.add(MasterPb_Seaweed.assign, requestBytes: MasterCore.assignBytes) { request, caller in
             guard let assignRequest = try? self.assignRequest(request) else { return nil }
-            return self.assignNow(assignRequest).map { self.addingToken(to: .init($0), for: caller) }
+            return self.assignNow(assignRequest).map {
+                self.addingToken(to: .init($0), for: caller)
+            }
         }
         path.add(MasterPb_Seaweed.lookupVolume, requestBytes: MasterCore.lookupBytes) {
             self.isLeading ? self.addingTokens(to: self.locations($0), of: $0, for: $1) : nil

@@ -143,7 +143,8 @@ extension MasterRPC {
         _ message: MasterPb_Heartbeat, _ reader: inout HeartbeatReader, _ connection: ConnectionID,
         _ context: ServerContext, _ greet: (String) async throws -> Void
     ) async throws -> Applied {
-        guard let heartbeat = reader.read(message), let address = PeerAddress(heartbeat.server) else {
+        guard let heartbeat = reader.read(message), let address = PeerAddress(heartbeat.server)
+        else {
             if message.ip.isEmpty, !HeartbeatReader.isFull(message) { return .ignored }
             throw HeartbeatRefusal.nameless
         }
@@ -151,7 +152,9 @@ extension MasterRPC {
         let link = ServerLink(
             connection: connection, peer: peers.volumeServer(address), host: context.caller.address
         )
-        let isInSync = try await core.take(heartbeat, from: link) { try await greet(heartbeat.server.id) }
+        let isInSync = try await core.take(heartbeat, from: link) {
+            try await greet(heartbeat.server.id)
+        }
         return .taken(heartbeat, isInSync: isInSync)
     }
 

@@ -46,7 +46,8 @@ final class MasterCore: Sendable {
         self.logger = logger
         self.events = events
         isSuccessor =
-            !configuration.hasVolumeServer && SeaweedFSMasterState.isThere(in: configuration.directory)
+            !configuration.hasVolumeServer
+            && SeaweedFSMasterState.isThere(in: configuration.directory)
         self.lane = lane
         let topology = Topology(
             volumeSizeLimit: configuration.volumeSizeLimit, acceptedVolumeID: 0)

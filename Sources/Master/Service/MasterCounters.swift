@@ -12,7 +12,8 @@ struct MasterCounters: Sendable {
     func count(_ heartbeat: Heartbeat, isNew: Bool) {
         let kinds = [
             ("total", true), ("dataNode", isNew), ("Volumes", heartbeat.volumes != nil),
-            ("newVolumes", !heartbeat.added.isEmpty), ("changedVolumes", !heartbeat.changed.isEmpty),
+            ("newVolumes", !heartbeat.added.isEmpty),
+            ("changedVolumes", !heartbeat.changed.isEmpty),
             ("deletedVolumes", !heartbeat.removed.isEmpty),
         ]
         for (kind, applies) in kinds where applies { heartbeats.add(kind) }

@@ -117,7 +117,8 @@ extension ServerNode {
                 changes.significant.insert(id)
             }
         }
-        for (id, absence) in heartbeat.absences where !volumes.contains(id) && absences[id] != absence {
+        for (id, absence) in heartbeat.absences
+        where !volumes.contains(id) && absences[id] != absence {
             guard absences[id] != nil || absences.count < Topology.serverVolumeLimit else {
                 continue
             }

@@ -143,7 +143,8 @@ struct ServerNode {
         }
         areFactsStale =
             areFactsStale || changed || disks != server.disks
-            || takesDirectives != heartbeat.takesDirectives || !heartbeat.paths.isEmpty && paths != heartbeat.paths
+            || takesDirectives != heartbeat.takesDirectives
+            || !heartbeat.paths.isEmpty && paths != heartbeat.paths
         (takesDirectives, silentSeconds) = (heartbeat.takesDirectives, 0)
         directories = server.directories
         disks = server.disks

@@ -77,7 +77,9 @@ struct HeldShards: Sendable {
 
     /// Takes the shards of a message.
     mutating func take(_ heartbeat: Heartbeat) {
-        if heartbeat.shards == nil, heartbeat.addedShards.isEmpty, heartbeat.removedShards.isEmpty { return }
+        if heartbeat.shards == nil, heartbeat.addedShards.isEmpty, heartbeat.removedShards.isEmpty {
+            return
+        }
         if let whole = heartbeat.shards {
             places = [:]
             add(whole)
@@ -152,7 +154,8 @@ extension Topology {
         }
         for info in reported where !VolumeName.isValid(collection: info.collection) {
             throw .unprintable(
-                field: "collection of erasure-coded volume \(info.id)", server: heartbeat.server.url)
+                field: "collection of erasure-coded volume \(info.id)", server: heartbeat.server.url
+            )
         }
     }
 

@@ -40,7 +40,8 @@ final class NeedleIndex: Sendable {
         isReader = readOnly
         do {
             var options = Environment.Options(tables: ["needles", "meta"])
-            options.mapSize = readOnly ? NeedleIndex.minimumSharedMapSize : NeedleIndex.minimumMapSize
+            options.mapSize =
+                readOnly ? NeedleIndex.minimumSharedMapSize : NeedleIndex.minimumMapSize
             options.verifiesPages = verifiesPages
             options.readOnly = readOnly
             options.createIfMissing = !readOnly
@@ -131,7 +132,8 @@ final class NeedleIndex: Sendable {
         }
     }
 
-    private static func verifiedKey(_ record: borrowing LMDB.Record) throws(LMDBError) -> NeedleKey? {
+    private static func verifiedKey(_ record: borrowing LMDB.Record) throws(LMDBError) -> NeedleKey?
+    {
         let key = try record.key
         let words = try record.withBytes { _, value throws(LMDBError) in NeedleIndex.words(value) }
         return words.flatMap { IndexEntry($0, for: key) } == nil ? nil : key

@@ -152,7 +152,8 @@ extension Recovery {
     ///
     /// Returns `false` if no record follows.
     private func pass(
-        _ reason: String, _ stretch: ScanExtent, _ expectsSeal: Bool, _ scanner: inout RecordScanner,
+        _ reason: String, _ stretch: ScanExtent, _ expectsSeal: Bool,
+        _ scanner: inout RecordScanner,
         _ walk: inout Walk,
         _ hints: LegacyHints, _ builder: inout IndexBuilder
     ) throws(NeedleError) -> Bool {

@@ -331,7 +331,8 @@ struct CommitBatch: ~Copyable {
         let isChanged = position > start
         if failure == nil, isChanged && mustSync || mustSyncEarlierWrites {
             if isChanged {
-                data.preallocation.extend(data.file, group: start..<position, volume.environment.preallocation)
+                data.preallocation.extend(
+                    data.file, group: start..<position, volume.environment.preallocation)
             }
             do throws(DiskError) {
                 try volume.environment.syncTimes.measure { () throws(DiskError) in

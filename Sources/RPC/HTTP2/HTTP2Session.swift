@@ -357,7 +357,8 @@ extension HTTP2Session {
             if frame.length == 0, !isLast { idleFramesLeft -= 1 }
             if isLast { stream(frame.stream_id)?.endInput() }
         case NGHTTP2_GOAWAY: goingAway()
-        case NGHTTP2_PING where frame.flags & UInt8(NGHTTP2_FLAG_ACK.rawValue) != 0: pingAcknowledged()
+        case NGHTTP2_PING where frame.flags & UInt8(NGHTTP2_FLAG_ACK.rawValue) != 0:
+            pingAcknowledged()
         case NGHTTP2_PING, NGHTTP2_SETTINGS, NGHTTP2_PRIORITY: idleFramesLeft -= 1
         case NGHTTP2_RST_STREAM where isServer:
             idleFramesLeft -= HTTP2Session.idleFramesPerReset

@@ -175,7 +175,8 @@ extension HeartbeatClient {
             logger.warning("cannot join cluster \(found.cluster): \(error)")
             return nil
         }
-        guard let response, response.topologyID == found.cluster, PeerAddress(response.leader) == master
+        guard let response, response.topologyID == found.cluster,
+            PeerAddress(response.leader) == master
         else { return nil }
         guard isOrphaned else { return false }
         logger.notice(

@@ -55,7 +55,8 @@ final class MessageRoom: Sendable {
     /// The message is whole, or given up.
     func release(_ message: ObjectIdentifier, on connection: ObjectIdentifier) {
         state.withLock { state in
-            guard let holder = state.legacyMembership[connection]?.removeValue(forKey: message) else {
+            guard let holder = state.legacyMembership[connection]?.removeValue(forKey: message)
+            else {
                 return
             }
             state.total -= holder.bytes

@@ -15,7 +15,9 @@ extension Bootstrap {
         case .removed:
             stopServing(BootstrapMessages.removed(stored.removedAt))
         case .member:
-            say(BootstrapMessages.resuming(name, Member(id: me, role: .voter, address: advertise), membership))
+            say(
+                BootstrapMessages.resuming(
+                    name, Member(id: me, role: .voter, address: advertise), membership))
             if settings.peers == .none, membership.members.count > 1 {
                 say(BootstrapMessages.noPeersButMembers(name, membership), .warning)
             }

@@ -134,7 +134,8 @@ extension Bootstrap {
             lines.append(
                 RepeatedLogLine(
                     subject: "claim \(visitor.hello.node)",
-                    text: BootstrapMessages.claimed(claim, visitor.hello, mine: name, isFenced: false),
+                    text: BootstrapMessages.claimed(
+                        claim, visitor.hello, mine: name, isFenced: false),
                     severity: .error, interval: 2 * settings.lineInterval, issue: .otherCluster))
         }
         for (address, node) in rejectingPeers where !named.contains(node) {

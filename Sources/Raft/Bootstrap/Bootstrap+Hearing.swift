@@ -101,10 +101,13 @@ extension Bootstrap {
     }
 
     private mutating func visited(_ hello: Hello, _ connection: ConnectionEnds, now: Milliseconds) {
-        let before = inboundPeers.first { $0.hello.node == hello.node && $0.hello.boot == hello.boot }
+        let before = inboundPeers.first {
+            $0.hello.node == hello.node && $0.hello.boot == hello.boot
+        }
         let isNew = before == nil
         inboundPeers.removeAll { $0.hello.node == hello.node }
-        inboundPeers.append(InboundPeer(hello: hello, connection: connection, since: before?.since ?? now))
+        inboundPeers.append(
+            InboundPeer(hello: hello, connection: connection, since: before?.since ?? now))
         if inboundPeers.count > InboundPeer.limit { inboundPeers.removeFirst() }
         guard isNew else { return }
         refreshContacts()

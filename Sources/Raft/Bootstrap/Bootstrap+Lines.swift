@@ -40,7 +40,9 @@ extension Bootstrap {
                         + "-peers and restart")
             ]
         }
-        let others = respondingListed.compactMap { unavailablePeerLine($0.hello, $0.contact.address) }
+        let others = respondingListed.compactMap {
+            unavailablePeerLine($0.hello, $0.contact.address)
+        }
         if !others.isEmpty { return others }
         if let line = namesLine(now) { return [line] }
         let met = met

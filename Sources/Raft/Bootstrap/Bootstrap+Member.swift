@@ -19,11 +19,13 @@ extension Bootstrap {
                     subject: "no member \(contact.address)",
                     text: "\(contact.address) is not a member; use weed raft add"))
         }
-        if let unknownPeer, now < unknownPeer.until, membership.members == [membership[me]], !hasAllocated
+        if let unknownPeer, now < unknownPeer.until, membership.members == [membership[me]],
+            !hasAllocated
         {
             lines.append(
                 RepeatedLogLine(
-                    subject: "stranger", text: BootstrapMessages.rejectedHost(unknownPeer.host), severity: .error))
+                    subject: "stranger", text: BootstrapMessages.rejectedHost(unknownPeer.host),
+                    severity: .error))
         }
         if let pendingReason = announcing.pendingReason {
             let text = "this master is now at \(advertise), not yet recorded: \(pendingReason)"

@@ -78,7 +78,8 @@ extension Bootstrap {
     }
 
     private mutating func heed(
-        _ response: JoinResponse, _ path: WritableKeyPath<Bootstrap, RetryState>, from address: String,
+        _ response: JoinResponse, _ path: WritableKeyPath<Bootstrap, RetryState>,
+        from address: String,
         now: Milliseconds
     ) {
         var asking = self[keyPath: path]
@@ -93,7 +94,8 @@ extension Bootstrap {
             asking.hops += 1
             if isOwn(next) {
                 asking.fail(
-                    BootstrapMessages.recordedAsMe(leader, next), at: now, pause: settings.lineInterval)
+                    BootstrapMessages.recordedAsMe(leader, next), at: now,
+                    pause: settings.lineInterval)
             } else if asking.hops > settings.redirectLimit || next.isEmpty {
                 let reason = "too many leader redirects (\(settings.redirectLimit))"
                 asking.fail(reason, at: now, pause: settings.requestTimeout / 2)

@@ -146,7 +146,9 @@ public struct Bootstrap: Sendable {
             checkRemovalInLog(now)
         } else if phase == .pledged, status.commit >= 2 {
             becomeMember()
-            if let genesis, genesis.membership.members.count > 1 { say(BootstrapMessages.formed(genesis)) }
+            if let genesis, genesis.membership.members.count > 1 {
+                say(BootstrapMessages.formed(genesis))
+            }
         } else if phase == .joining, status.identity == identity, status.membershipIndex > 0,
             status.commit >= status.membershipIndex, let member = status.membership[me]
         {

@@ -170,7 +170,8 @@ extension JoinCoordinator {
     func isReplaceable(_ id: NodeID, _ status: RaftStatus) -> Bool {
         let heard = status.progress.first { $0.id == id }?.lastHeard
         guard let since = heard ?? leaderSince else { return false }
-        return id != me && silence(since) > JoinCoordinator.replacementTimeouts * timing.responseTimeout
+        return id != me
+            && silence(since) > JoinCoordinator.replacementTimeouts * timing.responseTimeout
     }
 
     /// Returns whether a quorum would be alive after removing a member.

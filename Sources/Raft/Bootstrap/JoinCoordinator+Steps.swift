@@ -82,7 +82,8 @@ extension JoinCoordinator {
             }
             guard hello.node == job.node else {
                 return .refused(
-                    reason: "the node at \(job.address) is \(BootstrapMessages.id(hello.node)), not "
+                    reason:
+                        "the node at \(job.address) is \(BootstrapMessages.id(hello.node)), not "
                         + "\(BootstrapMessages.id(job.node)); start it with -ip=<its address>")
             }
             if job.kind == .join, hello.boot != job.boot {
@@ -94,7 +95,8 @@ extension JoinCoordinator {
                         + "cluster's state; install the release of the other masters there")
             }
             let removed = JoinResponse.refused(
-                reason: "node \(BootstrapMessages.id(job.node)) was removed; run weed raft reset there")
+                reason:
+                    "node \(BootstrapMessages.id(job.node)) was removed; run weed raft reset there")
             if hello.phase == .removed { return removed }
             if let theirs = hello.identity, let mine = status.identity, theirs != mine {
                 return .refused(
@@ -135,7 +137,8 @@ extension JoinCoordinator {
             guard hello.node == job.node, hello.identity == status.identity else {
                 return .done(
                     .refused(
-                        reason: "the node at \(job.address) is \(BootstrapMessages.id(hello.node)), not "
+                        reason:
+                            "the node at \(job.address) is \(BootstrapMessages.id(hello.node)), not "
                             + "\(BootstrapMessages.id(job.node)) of this cluster"))
             }
             if hello.boot != job.boot { return .done(.duplicate(address: job.address)) }
@@ -190,10 +193,12 @@ extension JoinCoordinator {
         if job.node == me { return .done(.accepted) }
         if job.node != 0 {
             guard status.membership.isVoter(job.node) else {
-                return .done(.refused(reason: "node \(BootstrapMessages.id(job.node)) is not a voter"))
+                return .done(
+                    .refused(reason: "node \(BootstrapMessages.id(job.node)) is not a voter"))
             }
             guard isAlive(job.node, status) else {
-                return .done(.refused(reason: "node \(BootstrapMessages.id(job.node)) is unreachable"))
+                return .done(
+                    .refused(reason: "node \(BootstrapMessages.id(job.node)) is unreachable"))
             }
         } else if status.membership.voters.count < 2 {
             return .done(.refused(reason: "there is no other voter"))

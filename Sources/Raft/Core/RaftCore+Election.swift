@@ -119,7 +119,9 @@ extension RaftCore {
             send(.preVoteReply(isGranted: true), to: message.from, term: message.term)
         } else {
             let isLearner = history.latest.membership[id]?.role == .learner
-            if isLearner, !isRecent, !protectsLeader(against: message.from) { mayCampaignAsLearner = true }
+            if isLearner, !isRecent, !protectsLeader(against: message.from) {
+                mayCampaignAsLearner = true
+            }
             reply(.preVoteReply(isGranted: false), to: message.from)
         }
     }

@@ -101,7 +101,8 @@ extension RaftCore {
     /// Sends a round of heartbeats; responses from a quorum prove that there is no newer leader.
     mutating func startRound() {
         leadership.sequence += 1
-        let longest = leadership.isHeartbeatCapped ? RaftSettings.defaultHeartbeat : settings.heartbeat
+        let longest =
+            leadership.isHeartbeatCapped ? RaftSettings.defaultHeartbeat : settings.heartbeat
         leadership.heartbeatDue = now + min(settings.heartbeat, longest)
         leadership.rounds.append((sequence: leadership.sequence, sent: now))
         if leadership.rounds.count > Leadership.roundLimit { leadership.rounds.removeFirst() }

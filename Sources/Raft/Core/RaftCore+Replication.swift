@@ -21,7 +21,8 @@ extension RaftCore {
         }
         if peer.flow == .probe {
             guard !peer.isProbeSent else { return false }
-            sendAppend(to: &peer, previousTerm: previousTerm, entries: entriesToSend(from: peer.next))
+            sendAppend(
+                to: &peer, previousTerm: previousTerm, entries: entriesToSend(from: peer.next))
             peer.isProbeSent = true
             return false
         }

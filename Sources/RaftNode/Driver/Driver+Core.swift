@@ -166,7 +166,9 @@ extension Driver {
     /// Fails the proposals that are already in the log, whose outcome is now unknown.
     func abandonWaiting() {
         abandonWaitingAt = nil
-        for one in waiting.removeAll() { responses.append { one.respond(.failure(.leadershipLost)) } }
+        for one in waiting.removeAll() {
+            responses.append { one.respond(.failure(.leadershipLost)) }
+        }
     }
 
     func refuseAll() {

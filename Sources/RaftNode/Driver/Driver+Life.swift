@@ -34,7 +34,8 @@ extension Driver {
 
     private func stored(_ log: RaftLog, _ image: LogImage) throws -> StoredBootstrapState {
         let nodeState = log.nodeState
-        var stored = StoredBootstrapState(node: node, phase: nodeState.phase, identity: nodeState.identity)
+        var stored = StoredBootstrapState(
+            node: node, phase: nodeState.phase, identity: nodeState.identity)
         stored.genesis = try log.genesis
         stored.membership = image.membership
         for hint in try log.hints() {

@@ -181,7 +181,8 @@ extension Driver {
                             driver.transport.write(frame, to: number)
                         })
                 }
-            case .hello, .probe, .message, .joinResponse, .readdressResponse, .adminResponse, .goodbye,
+            case .hello, .probe, .message, .joinResponse, .readdressResponse, .adminResponse,
+                .goodbye,
                 .snapshotPart:
                 break
             }

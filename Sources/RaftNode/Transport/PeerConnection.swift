@@ -131,7 +131,8 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         if dialed != nil { write(ByteBuffer(bytes: Array("\r\n\r\n".utf8))) }
         loop.after(dialed == nil ? .zero : PeerConnection.lineTimeout) { [weak self] in
             guard let self, !hasHandshake else { return }
-            fail("handshake timed out after \(PeerConnection.handshakeTimeout.components.seconds) s")
+            fail(
+                "handshake timed out after \(PeerConnection.handshakeTimeout.components.seconds) s")
         }
     }
 

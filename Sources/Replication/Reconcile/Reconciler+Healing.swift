@@ -36,7 +36,9 @@ extension Reconciler {
             let (repaired, unconfirmedKeys) = try await heal(keys, from: peers)
             files += repaired
             guard keys.count >= Volume.listedDamagedFiles, repaired > 0 else {
-                return (files, UInt64(unconfirmedKeys.intersection(access.volume.damagedKeys).count))
+                return (
+                    files, UInt64(unconfirmedKeys.intersection(access.volume.damagedKeys).count)
+                )
             }
             // the list was full, so it may have left some out
             readsAll = true

@@ -84,7 +84,8 @@ private final class ChunkInquiry {
         reader.client.send(request, on: loop) { [self] result in
             let rest = locations.dropFirst()
             switch result {
-            case .success(let response) where response.status == 404: ask(rest, of: all, else: error)
+            case .success(let response) where response.status == 404:
+                ask(rest, of: all, else: error)
             case .success(let response) where response.status >= 500:
                 ask(rest, of: all, else: ChunkError(status: response.status, fileID: chunk))
             case .success(let response):

@@ -49,7 +49,8 @@ extension VolumeService {
 
     /// Everything that is wrong as far as this server knows.
     func healthIssues(_ directories: [DirectoryRow], _ volumes: [VolumeInfo]) -> [HealthIssue] {
-        let reload = configuration.access.hasFailedReload ? [HealthIssue.failedReload(on: [url])] : []
+        let reload =
+            configuration.access.hasFailedReload ? [HealthIssue.failedReload(on: [url])] : []
         return diskIssues(directories) + volumeIssues(volumes, directories) + reload
             + [damagedFiles, lostData, owedCopies, waitingReplicas, unheard, opening, maintenance]
             .compactMap(\.self)

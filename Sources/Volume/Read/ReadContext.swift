@@ -34,7 +34,8 @@ final class ReadContext: Sendable {
     let failures: ReadFailureLog
 
     init(
-        store: VolumeStore, replicas: ReplicaHost, directories: Directories, access: AccessControl, readMode: ReadMode,
+        store: VolumeStore, replicas: ReplicaHost, directories: Directories, access: AccessControl,
+        readMode: ReadMode,
         serverHeader: String, locationCache: LocationCache?, logger: Logger,
         chunks: any ChunkFetcher,
         forwarder: PeerReader?, imageWorkers: Int

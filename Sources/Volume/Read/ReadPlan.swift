@@ -76,7 +76,8 @@ enum ReadPlan {
 
     /// Type, name, encoding and the headers that writers and clients add.
     private static func describe(
-        _ needle: StoredNeedle, _ source: Source, _ ask: ReadRequest, in response: inout ReadResponse
+        _ needle: StoredNeedle, _ source: Source, _ ask: ReadRequest,
+        in response: inout ReadResponse
     ) {
         var name = HeaderText(ask.name)
         var mime: HeaderText
@@ -190,7 +191,9 @@ enum ReadPlan {
     /// Guesses the type that nobody told from how the file begins, whatever part is sent: all parts
     /// are of one type.
     private static func guess(_ content: ReadContent, in response: inout ReadResponse) {
-        guard response.contentType.isNone, response.encoding.isNone, content.length > 0 else { return }
+        guard response.contentType.isNone, response.encoding.isNone, content.length > 0 else {
+            return
+        }
         if case .bytes(let buffer) = content {
             response.contentType = .text(ContentType.sniff(buffer.readableBytesUInt8Span))
         } else {

@@ -145,7 +145,8 @@ extension Undelete {
                 return outcome
             }
             // Other releases take the path for a malformed file id.
-            let reason = response.status == 400 ? "it has no undelete" : CopyMessage.reason(response)
+            let reason =
+                response.status == 400 ? "it has no undelete" : CopyMessage.reason(response)
             let status = [404, 503].contains(response.status) ? response.status : 500
             if status == 404 { service.locationCache.invalidate(id.volume) }
             throw Failure(status: status, text: "\(server): \(reason)")

@@ -31,7 +31,9 @@ enum ClusterCommand {
 
         func run() throws {
             let masters = admin.masters
-            let response = try ClusterClient.with(masters: masters, responseLimit: Status.responseLimit) {
+            let response = try ClusterClient.with(
+                masters: masters, responseLimit: Status.responseLimit
+            ) {
                 client async throws(CommandFailure) in
                 // Without a leader, the report of the first reachable master explains why.
                 let leader = try await AdminSession.findLeader(masters, client)?.http

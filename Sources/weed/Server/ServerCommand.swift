@@ -33,7 +33,8 @@ struct ServerCommand: Runnable, ServerRunnable {
     func run() throws {
         let configuration = try ServerConfiguration(self)
         try ServerProcess(configuration.process, process) { context in
-            try await DirectoryHistoryQuery.checkMasterDirectory(configuration, loops: context.loops)
+            try await DirectoryHistoryQuery.checkMasterDirectory(
+                configuration, loops: context.loops)
             return try await ComposedServer.start(configuration, context)
         }.runUntilStopped()
     }

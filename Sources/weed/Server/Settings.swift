@@ -127,8 +127,10 @@ struct MasterSettings: Sendable {
         }
         raft = try RaftSettings(flags.raft)
         peers = try Checked.peers(flags.peers, "\(prefix)peers")
-        peersWithCustomGRPCPort = Checked.list(flags.peers).compactMap { PeerAddress(argument: $0[...]) }
-            .filter { $0.grpcPort != $0.port + PeerAddress.grpcOffset }
+        peersWithCustomGRPCPort = Checked.list(flags.peers).compactMap {
+            PeerAddress(argument: $0[...])
+        }
+        .filter { $0.grpcPort != $0.port + PeerAddress.grpcOffset }
     }
 }
 

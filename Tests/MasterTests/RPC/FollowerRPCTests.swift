@@ -12,7 +12,8 @@ import WireMessages
     @Test func aCallDoesNotWaitForALeaderThatIsNoneAnyMore() async throws {
         try await withRemoteMasters { masters in
             let follower = MasterRPC(core: masters.cores[1], peers: RemoteCalls(masters.channels))
-            let response = try await follower.forwardToLeader { [cluster = masters.cluster] leader in
+            let response = try await follower.forwardToLeader {
+                [cluster = masters.cluster] leader in
                 cluster.elect(2)
                 try await Task.sleep(for: .seconds(3600))
                 return leader

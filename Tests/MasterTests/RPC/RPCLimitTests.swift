@@ -97,7 +97,9 @@ extension RPCTests {
         ] as [(inout ServerIdentity) -> Void] {
             var heartbeat = Heartbeat(server: ServerIdentity(id: "s:1", url: "s:1"))
             change(&heartbeat.server)
-            await #expect(throws: HeartbeatRefusal.self) { try await core.take(heartbeat, from: link) }
+            await #expect(throws: HeartbeatRefusal.self) {
+                try await core.take(heartbeat, from: link)
+            }
         }
         #expect(core.topology.servers.isEmpty)
     }

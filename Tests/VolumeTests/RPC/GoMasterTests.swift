@@ -71,7 +71,9 @@ import ReplicaControl
 
     @Test("It joins, gets volumes, is vacuumed, loses a collection, rejoins and leaves")
     func life() async throws {
-        guard let program = SeaweedFSBinary.path(neededFor: "the life under a Go master") else { return }
+        guard let program = SeaweedFSBinary.path(neededFor: "the life under a Go master") else {
+            return
+        }
         let (masterPort, volumePort) = try FreePorts.pair()
         let masterDirectory = try TemporaryDirectory("go-master")
         let volumeDirectory = try TemporaryDirectory("volume")
