@@ -56,11 +56,6 @@ extension VolumeService {
         }
         return false
     }
-
-    /// The token for this server's change of a file on another server; `nil` without a key.
-    func changeToken(_ id: FileID) -> String? {
-        policy.writeTokens.sign(id.description, for: .server)
-    }
 }
 
 extension AccessControl {

@@ -123,7 +123,7 @@ final class Timeline: TaskExecutor, @unchecked Sendable {
     ) async throws(StepError) -> R {
         if isCancellable, Task.isCancelled { throw StepError(.cancelled, "stopped") }
         let waiting = Box<CheckedContinuation<Result<R, StepError>, Never>?>(nil)
-        let response: Completion<R> = { result in
+        let respond: Completion<R> = { result in
             waiting.value?.resume(returning: result)
             waiting.value = nil
         }
@@ -133,7 +133,7 @@ final class Timeline: TaskExecutor, @unchecked Sendable {
         let result = await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
                 waiting.value = continuation
-                start(response)
+                start(respond)
             }
         } onCancel: {
             if isCancellable { after(0) { respond(.failure(StepError(.cancelled, "stopped"))) } }

@@ -55,7 +55,7 @@ struct ClientChange: Change {
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
         let (world, hasResponded) = (server.world, Box(false))
-        let response: Completion<ChangeOutcome<Void>> = { [server] result in
+        let respond: Completion<ChangeOutcome<Void>> = { [server] result in
             guard !hasResponded.value else { return }
             hasResponded.value = true
             let reply = world.planted((try? result.get()) ?? .failure(.indeterminate("no answer")))

@@ -40,7 +40,7 @@ private struct Step {
     }
 
     /// The body of the answer to a request with this path, of which so much was read.
-    static func respond(_ path: String, _ responding: Responding, read: [UInt8]) -> [UInt8] {
+    static func responseBody(_ path: String, _ responding: Responding, read: [UInt8]) -> [UInt8] {
         let text = Array("\(path) \(read.count) \(read.last ?? 0) ".utf8)
         return switch responding {
         case .small, .late: text
@@ -49,7 +49,9 @@ private struct Step {
         }
     }
 
-    var response: [UInt8] { Step.respond(path, responding, read: reading == .none ? [] : body) }
+    var response: [UInt8] {
+        Step.responseBody(path, responding, read: reading == .none ? [] : body)
+    }
 }
 
 /// Reads and answers as a path says.
@@ -59,18 +61,18 @@ private struct Stepper: Sendable {
         guard parts.count == 3, let reading = Step.Reading(rawValue: parts[1]),
             let responding = Step.Responding(rawValue: parts[2])
         else { return exchange.respond(400, body: .empty) }
-        let response = { (read: [UInt8]) in
-            respond(exchange, responding, Step.respond(request.path, responding, read: read))
+        let finish = { (read: [UInt8]) in
+            respond(exchange, responding, Step.responseBody(request.path, responding, read: read))
         }
         let collected = { (result: consuming Result<ByteBuffer, BodyError>) in
-            if case .success(let body) = result { respond(Self.bytes(body)) }
+            if case .success(let body) = result { finish(Self.bytes(body)) }
         }
         switch reading {
-        case .none: respond([])
+        case .none: finish([])
         case .collect: exchange.readBody(limit: 1 << 30, collected)
         case .room: exchange.readBody(limit: 1 << 30, headroom: 7, tailroom: 9, collected)
         case .stream, .pausing:
-            let sink = Gathering(exchange, pauses: reading == .pausing, then: response)
+            let sink = Gathering(exchange, pauses: reading == .pausing, then: finish)
             exchange.readBody(limit: 1 << 30, into: sink)
         }
     }

@@ -11,9 +11,9 @@ import WireMessages
         let server = try await Quiet.serve(SmallMaster())
         let caller = try await RawCaller(port: server.port)
         let path = MasterPb_Seaweed.volumeListStream.path
-        let read = try await caller.respond(path, parts: [RawCaller.framed([])])
+        let read = try await caller.response(path, parts: [RawCaller.framed([])])
         #expect(read.values("grpc-status") == ["5"] && !read.trailers.isEmpty)
-        let unread = try await caller.respond(path, parts: [RawCaller.framed([0])])
+        let unread = try await caller.response(path, parts: [RawCaller.framed([0])])
         #expect(unread.values("grpc-status") == ["3"] && unread.trailers.isEmpty)
         caller.close()
         await server.shutdown(grace: .seconds(2))
@@ -50,7 +50,7 @@ import WireMessages
             await call.send(message, isLast: true)
             call.reset()
         }
-        #expect(try await caller.respond(parts: [RawCaller.framed([0x08, 7])]).status == 0)
+        #expect(try await caller.response(parts: [RawCaller.framed([0x08, 7])]).status == 0)
         #expect(caller.isOpen)
         caller.close()
         await server.shutdown(grace: .seconds(2))

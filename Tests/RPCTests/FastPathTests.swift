@@ -129,21 +129,21 @@ import WireMessages
         let plain = try await RawCaller(port: pair.plain.port)
         let fast = try await RawCaller(port: pair.fast.port)
         for one in cases() {
-            let wanted = try await plain.respond(one.path, headers: one.headers, parts: one.parts)
+            let wanted = try await plain.response(one.path, headers: one.headers, parts: one.parts)
             let before = pair.quick.current
-            let found = try await fast.respond(one.path, headers: one.headers, parts: one.parts)
+            let found = try await fast.response(one.path, headers: one.headers, parts: one.parts)
             #expect(found == wanted, "\(one.name)")
             if let isQuick = one.isQuick {
                 // on a busy machine a message may come too late after its head: once must do
                 for _ in 0..<50 where isQuick && pair.quick.current == before {
-                    _ = try await fast.respond(one.path, headers: one.headers, parts: one.parts)
+                    _ = try await fast.response(one.path, headers: one.headers, parts: one.parts)
                 }
                 #expect((pair.quick.current > before) == isQuick, "\(one.name)")
             }
             if let status = one.status { #expect(found.status == status, "\(one.name): \(found)") }
             #expect(found.status != nil, "\(one.name): \(found)")
         }
-        #expect(try await fast.respond(parts: [RawCaller.framed(request("c"))]).status == 0)
+        #expect(try await fast.response(parts: [RawCaller.framed(request("c"))]).status == 0)
         #expect(fast.isOpen && plain.isOpen)
         await pair.end()
     }
@@ -166,7 +166,7 @@ import WireMessages
                         String(repeating: "y", count: number % 10 == 0 ? 2000 : 5),
                         UInt64(number % 100))
                 )
-                group.addTask { (number, try await caller.respond(parts: [bytes])) }
+                group.addTask { (number, try await caller.response(parts: [bytes])) }
             }
             for try await (number, response) in group {
                 #expect(response.status == 0)
@@ -179,7 +179,7 @@ import WireMessages
         #expect(pair.quick.current + pair.served.current == 200)
         #expect(pair.served.current >= 20)
         await stalled.send(Array(message.dropFirst(7)), isLast: true)
-        #expect(try await stalled.respond().status == 0)
+        #expect(try await stalled.response().status == 0)
         #expect(pair.quick.current + pair.served.current == 201)
         await pair.end()
     }
@@ -199,10 +199,10 @@ import WireMessages
             await call.send(Array(whole.dropFirst(6)), isLast: true)
             if whole == none {
                 caller.listen()
-                #expect(try await call.respond().status == 8)
+                #expect(try await call.response().status == 8)
             }
         }
-        #expect(try await waiting.respond().status == 0)
+        #expect(try await waiting.response().status == 0)
         #expect(caller.isOpen)
         await pair.end()
     }
@@ -216,7 +216,7 @@ import WireMessages
         await until { pair.served.current == 1 }
         call.reset()
         await until { pair.cancelled.current == 1 }
-        #expect(try await caller.respond(parts: [RawCaller.framed(request("c"))]).status == 0)
+        #expect(try await caller.response(parts: [RawCaller.framed(request("c"))]).status == 0)
         let other = try await caller.call()
         await other.send(RawCaller.framed(request("c", 101)), isLast: true)
         await until { pair.served.current == 2 }
@@ -229,7 +229,7 @@ import WireMessages
     func notAdmitted() async throws {
         let pair = try await Pair(isAdmitted: false)
         let caller = try await RawCaller(port: pair.fast.port)
-        let response = try await caller.respond(parts: [RawCaller.framed(request("c"))])
+        let response = try await caller.response(parts: [RawCaller.framed(request("c"))])
         #expect(response.status == 7 && response.message.contains("-whiteList"))
         #expect(response.body.isEmpty && pair.quick.current == 0 && pair.served.current == 0)
         await pair.end()
@@ -250,12 +250,12 @@ import WireMessages
         // the listener goes first
         while let other = try? await RawCaller(port: server.port) { other.close() }
         await half.send(Array(message.dropFirst(7)), isLast: true)
-        let response = try await half.respond()
+        let response = try await half.response()
         #expect(response.status == 0)
         #expect(
             try MasterPb_AssignResponse(serializedBytes: response.body[0]).count == 7
         )
-        #expect(try await slow.respond().status == 0)
+        #expect(try await slow.response().status == 0)
         await stop.value
         await until { !caller.isOpen }
         await pair.end()

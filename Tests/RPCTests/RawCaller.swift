@@ -82,14 +82,14 @@ struct RawCaller: Sendable {
     }
 
     /// The answer to a call whose body comes in these parts.
-    func respond(
+    func response(
         _ path: String = RawCaller.assign, headers: [(String, String)] = [], parts: [[UInt8]]
     ) async throws -> RawResponse {
         let call = try await call(path, headers: headers)
         for (index, part) in parts.enumerated() {
             await call.send(part, isLast: index == parts.count - 1)
         }
-        return try await call.respond()
+        return try await call.response()
     }
 
     /// Whether the connection is still there.
@@ -125,7 +125,7 @@ struct RawCall: Sendable {
         }
     }
 
-    func respond() async throws -> RawResponse {
+    func response() async throws -> RawResponse {
         for try await response in responses { return response }
         throw CancellationError()
     }

@@ -119,7 +119,7 @@ import Testing
                 sent += Array("0\r\n\r\n".utf8)
                 let connection = try await server.connect()
                 try await connection.send(sent)
-                #expect(try await connection.respond().status == 201)
+                #expect(try await connection.response().status == 201)
                 #expect(try await server.send("GET", id).body == body)
             }
         }

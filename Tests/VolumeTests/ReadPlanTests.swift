@@ -15,7 +15,7 @@ struct ReadPlanTests {
         var ask = ReadRequest()
         change(&ask)
         return try #require(
-            try ReadPlan.respond(for: needle, id: ReadFixture.id, ask, mayBlock: true))
+            try ReadPlan.response(for: needle, id: ReadFixture.id, ask, mayBlock: true))
     }
 
     @Test("a plain read")
@@ -232,7 +232,7 @@ struct ReadPlanTests {
         let packed = ReadFixture.needle(ReadFixture.gzip(large), isCompressed: true)
         let manifest = ReadFixture.needle(Array("{}".utf8), isChunkManifest: true)
         for needle in [packed, manifest] {
-            let response = try ReadPlan.respond(
+            let response = try ReadPlan.response(
                 for: needle, id: ReadFixture.id, ReadRequest(), mayBlock: false)
             #expect(response.map(\.status) == nil)
         }

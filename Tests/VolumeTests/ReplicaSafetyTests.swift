@@ -74,7 +74,7 @@ struct ReplicaSafetyTests {
             try await cluster.makeVolume(3, on: [1])
             cluster.master.set(3, cluster.servers.map(\.service.url))
             try await connection.send([UInt8](repeating: 7, count: size - 1))
-            #expect(try await connection.respond().status == 201)
+            #expect(try await connection.response().status == 201)
             #expect(try cluster.stored(1, Self.id)?.data.count == size)
         }
     }

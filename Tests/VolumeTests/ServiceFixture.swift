@@ -68,7 +68,7 @@ struct ServiceFixture {
         if let body { head += "Content-Length: \(body.count)\r\n" }
         let connection = try await connect()
         try await connection.send(Array("\(head)\r\n".utf8) + (body ?? []))
-        return try await connection.respond()
+        return try await connection.response()
     }
 
     /// Posts a file as a form does.

@@ -70,7 +70,7 @@ import ReplicaControl
                 let connection = try await TestConnection(port: port)
                 let head = "\(method) /3,01637037d6 HTTP/1.1\r\nHost: x\r\nConnection: close\r\n"
                 try await connection.send(Array("\(head)Content-Length: 0\r\n\r\n".utf8))
-                #expect(try await connection.respond().status == status, "\(method)")
+                #expect(try await connection.response().status == status, "\(method)")
             }
             #expect(try await server.send("GET", "/3,01637037d6").status == 200)
         }

@@ -62,7 +62,7 @@ final class TestConnection: Sendable {
     func close() { connection.withLock { $0?.close() } }
 
     /// What came until the server closed the connection.
-    func respond() async throws -> TestResponse { try TestResponse(try await received()) }
+    func response() async throws -> TestResponse { try TestResponse(try await received()) }
 
     /// The same as it came.
     func received() async throws -> [UInt8] {

@@ -33,7 +33,7 @@ struct UploadDirectTests {
         let connection = try await TestConnection(port: port)
         try await connection.send(
             Array("\(head)Content-Length: \(body.count)\r\n\r\n".utf8) + body)
-        return try await connection.respond()
+        return try await connection.response()
     }
 
     @Test("files and answers are those of the long way", arguments: [1, 1000, 60_000])

@@ -8,7 +8,7 @@ import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct ListenAddressTests {
     @Test func aStartWaitsForItsNameAndItsAddress() async throws {
-        let responses = Mutex<[Resolver.Response]>([
+        let responses = Mutex<[Resolver.LookupResult]>([
             .failure(.lookupFailed), .failure(.noSuchHost), .success(["192.0.2.1"]),
             .success(["127.0.0.1"]),
         ])
@@ -22,8 +22,8 @@ import Testing
         #expect(said.count == 3 && said[0].contains("Temporary failure in name resolution"))
     }
 
-    @Test(arguments: [Resolver.Response.failure(.lookupFailed), .success(["192.0.2.1"])])
-    func aFailureThatLastsEndsWithAStatusThatIsRestarted(response: Resolver.Response) async {
+    @Test(arguments: [Resolver.LookupResult.failure(.lookupFailed), .success(["192.0.2.1"])])
+    func aFailureThatLastsEndsWithAStatusThatIsRestarted(response: Resolver.LookupResult) async {
         let failure = await #expect(throws: CommandFailure.self) {
             try await ListenAddress.wait(
                 for: "store", within: .zero, resolver: Resolver { _ in response }, logger: .silent)

@@ -14,7 +14,7 @@ enum PeerTargets {
     ]
 
     /// The head of an answer, whose lines are read.
-    static func respond(_ input: ByteInput) {
+    static func response(_ input: ByteInput) {
         var input = input
         let hasBody = input.byte() % 2 == 0
         var buffer = ByteBuffer(bytes: input.all)

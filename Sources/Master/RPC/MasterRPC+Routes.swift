@@ -124,7 +124,7 @@ extension MasterRPC {
     /// The same for a method with a stream of answers.
     private static func offLoop<Request: Sendable, Response>(
         on executor: any TaskExecutor = ListingExecutor.shared,
-        _ reply:
+        _ respond:
             @escaping @Sendable (Request, RPCWriter<Response>, ServerContext) async throws ->
             Void
     ) -> @Sendable (Request, RPCWriter<Response>, ServerContext) async throws -> Void {

@@ -36,17 +36,17 @@ final class MessageRoom: Sendable {
         end: @escaping @Sendable () -> Void
     ) -> Bool {
         let victims = state.withLock { state -> [@Sendable () -> Void]? in
-            let known = state.legacyMembership[connection]?[message]
+            let known = state.holders[connection]?[message]
             let grown = bytes - (known?.bytes ?? 0)
             state.total += grown
             state.sums[connection, default: 0] += grown
-            state.legacyMembership[connection, default: [:]][message] = Holder(
+            state.holders[connection, default: [:]][message] = Holder(
                 bytes: bytes, end: known?.end ?? end)
             guard state.total > MessageRoom.limit,
                 let largest = state.sums.max(by: { $0.value < $1.value })?.key
             else { return [] }
             if largest == connection { return nil }
-            return state.legacyMembership[largest]?.values.map(\.end) ?? []
+            return state.holders[largest]?.values.map(\.end) ?? []
         }
         for end in victims ?? [] { end() }
         return victims != nil
@@ -55,14 +55,14 @@ final class MessageRoom: Sendable {
     /// The message is whole, or given up.
     func release(_ message: ObjectIdentifier, on connection: ObjectIdentifier) {
         state.withLock { state in
-            guard let holder = state.legacyMembership[connection]?.removeValue(forKey: message)
+            guard let holder = state.holders[connection]?.removeValue(forKey: message)
             else {
                 return
             }
             state.total -= holder.bytes
             state.sums[connection, default: 0] -= holder.bytes
-            if state.legacyMembership[connection]?.isEmpty != false {
-                state.legacyMembership[connection] = nil
+            if state.holders[connection]?.isEmpty != false {
+                state.holders[connection] = nil
                 state.sums[connection] = nil
             }
         }

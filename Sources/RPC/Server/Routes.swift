@@ -51,7 +51,7 @@ public struct RPCRoutes: Sendable {
     /// A method that answers one message with any number.
     public mutating func serverStreaming<Request, Response>(
         _ method: ServerStreamingMethod<Request, Response>,
-        _ response:
+        _ respond:
             @escaping @Sendable (Request, RPCWriter<Response>, ServerContext) async throws -> Void
     ) {
         handlers[method.path] = .responses { bytes, outbox, context in
@@ -64,7 +64,7 @@ public struct RPCRoutes: Sendable {
     /// A method that answers any number of messages with one.
     public mutating func clientStreaming<Request, Response>(
         _ method: ClientStreamingMethod<Request, Response>,
-        _ response:
+        _ respond:
             @escaping @Sendable (RPCAsyncSequence<Request>, ServerContext) async throws -> Response
     ) {
         handlers[method.path] = .stream { inbox, outbox, context in
@@ -77,7 +77,7 @@ public struct RPCRoutes: Sendable {
     /// A method whose both sides send any number of messages.
     public mutating func bidirectional<Request, Response>(
         _ method: BidirectionalMethod<Request, Response>, limit: FieldLimit? = nil,
-        _ response:
+        _ respond:
             @escaping @Sendable (
                 RPCAsyncSequence<Request>, RPCWriter<Response>, ServerContext
             ) async throws -> Void

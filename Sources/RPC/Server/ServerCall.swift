@@ -103,7 +103,7 @@ final class ServerCall: HTTP2Stream {
                             "deadline exceeded (grpc-timeout \(timeout)): increase the timeout"))
             }
         }
-        if case .stream(let response) = handler { begin(response) }
+        if case .stream(let respond) = handler { begin(respond) }
         if !isLast {
             connection?.unfinished.append(self)
             if inbox == nil { admitEarly() }
@@ -214,7 +214,7 @@ final class ServerCall: HTTP2Stream {
             return refuse(wrongCount("received none"))
         }
         switch handler {
-        case .unary(let response):
+        case .unary(let respond):
             if let fast = rules.fast.methods[path], request.count <= fast.requestBytes,
                 rules.admits(context.caller, to: path),
                 let bytes = fast.respond(request, context.caller)
@@ -222,7 +222,7 @@ final class ServerCall: HTTP2Stream {
                 return succeed(bytes)
             }
             run { try await respond(request, $0) }
-        case .responses(let response):
+        case .responses(let respond):
             let outbox = openOutbox()
             run {
                 try await respond(request, outbox, $0)

@@ -123,7 +123,7 @@ extension Driver {
             do throws(ProposalRefusal) {
                 guard let place = try core?.propose(proposal.command, now: time) else { return }
                 waiting.append(
-                    Waiting(index: place.index, term: place.term, response: proposal.response))
+                    Waiting(index: place.index, term: place.term, respond: proposal.respond))
                 count += 1
                 bytes += proposal.command.count
             } catch {

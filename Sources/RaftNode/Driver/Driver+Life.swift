@@ -183,7 +183,7 @@ extension Driver {
         switch event {
         case .received(let connection, _): connection.close()
         case .proposal(let proposal): proposal.respond(.failure(refusal))
-        case .admin(_, let response): respond(.refused(reason: "\(refusal)"))
+        case .admin(_, let respond): respond(.refused(reason: "\(refusal)"))
         case .end(_, let done): done()
         case .call: break
         }

@@ -16,7 +16,7 @@ extension Driver {
         }
         let ready = responses
         responses = []
-        for response in ready { respond() }
+        for respond in ready { respond() }
         for observer in observers { observer(current) }
     }
 

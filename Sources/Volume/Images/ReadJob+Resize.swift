@@ -87,7 +87,7 @@ extension ReadJob {
 
     private func respond(_ needle: StoredNeedle, _ resized: ResizedImage) {
         do {
-            let response = try ReadPlan.respond(
+            let response = try ReadPlan.response(
                 for: needle, id: fileID, ask, mayBlock: false, resized: resized)
             deliver(response ?? .failure(500))
         } catch {

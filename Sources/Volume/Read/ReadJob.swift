@@ -124,7 +124,7 @@ struct ReadJob: Sendable {
     private func plan(_ needle: StoredNeedle, mayBlock: Bool) throws -> ReadResponse? {
         var ask = ask
         if needle.isCompressed { ask.codings = AcceptedCodings(request) }
-        return try ReadPlan.respond(for: needle, id: fileID, ask, mayBlock: mayBlock)
+        return try ReadPlan.response(for: needle, id: fileID, ask, mayBlock: mayBlock)
     }
 
     /// Sends a response, first sniffing the content type if the file has none.

@@ -20,7 +20,7 @@ enum ReadPlan {
     /// `nil`: it takes blocking or much work; ask again on a read thread with `mayBlock`.
     ///
     /// - Throws: `InflateError`, `ChunkManifestError` or `NeedleError` when the file is unreadable.
-    static func respond(
+    static func response(
         for needle: StoredNeedle, id: FileID, _ ask: ReadRequest, mayBlock: Bool,
         resized: ResizedImage? = nil
     ) throws -> ReadResponse? {

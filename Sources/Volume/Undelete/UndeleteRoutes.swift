@@ -32,7 +32,7 @@ extension VolumeService {
         // Servers of 0.2 look for the latest version without saying `check=false`.
         undelete.checksWrites =
             query["check"].map { $0 == "true" } ?? (!undelete.isLocal || undelete.restoresChunks)
-        respond(request, exchange) { [undelete] json throws(Undelete.Failure) in
+        respondLater(request, exchange) { [undelete] json throws(Undelete.Failure) in
             let outcome = try await undelete.run()
             json.object {
                 $0.field("fid", id.description)
@@ -59,7 +59,7 @@ extension VolumeService {
                 exchange, to: request, 404, error: writePath.forwarder.absence(of: id).description)
         }
         let since = within == 0 ? 0 : WallClock.seconds - min(within, WallClock.seconds)
-        respond(request, exchange) { [self] json throws(Undelete.Failure) in
+        respondLater(request, exchange) { [self] json throws(Undelete.Failure) in
             let page: (files: [DeletedFile], next: NeedleKey?)
             do {
                 // The times of deletes are kept with the fingerprints.
@@ -83,7 +83,7 @@ extension VolumeService {
         }
     }
 
-    private func respond(
+    private func respondLater(
         _ request: HTTPRequest, _ exchange: Exchange,
         _ body: @escaping @Sendable (inout JSONWriter) async throws(Undelete.Failure) -> Void
     ) {
@@ -123,7 +123,7 @@ extension Undelete {
         let path =
             "/undelete?fid=\(id)&dryRun=\(isDryRun)&local=\(isLocal)&chunks=\(restoresChunks)"
             + "&check=\(checksWrites)"
-        let token = service.changeToken(id).map { [("Authorization", "Bearer \($0)")] } ?? []
+        let token = service.peers.writeToken(id).map { [("Authorization", "Bearer \($0)")] } ?? []
         // Nothing is sent back while chunks are restored.
         let timeout = Duration.seconds(restoresChunks ? 3600 : 120)
         let result = await service.peers.call { _ in
