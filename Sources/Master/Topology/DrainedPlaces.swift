@@ -3,20 +3,22 @@ import Cluster
 import Model
 import ReplicaControl
 
-/// A server, or one of its directories, that volumes leave for good.
+/// The target of a drain: a whole server, or one of its directories.
 struct DrainPlace: Sendable, Hashable {
-    /// The lasting id of the server.
+    /// The server's persistent id.
     let server: String
-    /// The number of the directory; `nil` for all of the server.
+    /// The index of the directory; `nil` for the whole server.
     let directory: Int?
-    /// What the masters agree on, at least one; any of them means that it is drained.
+    /// The ids that stand for this target in the Raft state; never empty.
+    ///
+    /// The target is being drained if the committed list of drains contains any of them.
     let marks: [DirectoryID]
 
     var mark: DirectoryID { marks[0] }
 }
 
 extension Topology {
-    /// All that a server could be drained of: itself, and each directory.
+    /// Returns the possible drain targets of a server: the server itself and each usable directory.
     func drainPlaces(_ server: ServerNode) -> [DrainPlace] {
         let marks = DrainMark.server(id: server.id, directories: server.directoryNames)
         return [DrainPlace(server: server.id, directory: nil, marks: marks)]
@@ -32,7 +34,7 @@ extension Topology {
         return drainPlaces(server).filter { $0.marks.contains(where: drains.contains) }
     }
 
-    /// From now on these places are drained, and no others.
+    /// Replaces the list of drains, and updates every server to match.
     mutating func setDrained(_ drains: [DirectoryID]) {
         legacyMembership.set(drains, of: LegacyMembership.drained)
         for (key, places) in servers.values.map({ ($0.key, activeDrains($0)) }) {
@@ -40,7 +42,7 @@ extension Topology {
         }
     }
 
-    /// Ids of the directories that a server is to put no new volumes into.
+    /// Returns the ids of a server's directories that are being drained.
     func drainedDirectories(of id: String) -> Set<String> {
         serverKey(id).flatMap(servers.index(forKey:)).map { servers.values[$0].drainedDirectories }
             ?? []
@@ -52,16 +54,17 @@ extension ServerNode {
         Set(drains.compactMap { $0.directory.map { disks[$0] } })
     }
 
-    /// Whether a drain keeps new volumes off all of it.
+    /// Whether a drain keeps new volumes off the whole server.
     ///
-    /// The server chooses the directory, so that of one directory does until it says that it knows.
+    /// The server chooses the directory for a new volume. Draining one directory therefore excludes
+    /// the whole server until it reports that directory as closed.
     var isDrained: Bool {
         guard !drains.isEmpty else { return false }
         return drains.contains { $0.directory == nil } || !drainedDirectories.isSubset(of: closed)
             || closed == directories
     }
 
-    /// The path of a directory; empty when the server does not tell.
+    /// Returns the path of a directory, or an empty string if the server did not report it.
     func path(_ directory: Int) -> String {
         paths.indices.contains(directory) ? paths[directory] : ""
     }

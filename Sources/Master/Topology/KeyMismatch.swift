@@ -4,7 +4,8 @@ import Model
 ///
 /// This needs no failed write, and also covers volumes in compatibility mode, whose servers do not check each other.
 enum KeyMismatch {
-    /// One line for each refusing server; `leaderMark` is that of the leader's signing key, or 0.
+    /// Returns one message for each such server; `leaderMark` identifies the leader's signing key,
+    /// or is 0 without a key.
     static func all(in topology: Topology, leaderMark: UInt32) -> [String] {
         let servers = topology.sortedServers.filter { !$0.keyMarks.isEmpty }
         let signers = Dictionary(grouping: servers) { $0.keyMarks[0] }

@@ -5,15 +5,15 @@ import RPC
 import ReplicaControl
 import Synchronization
 
-/// Where volumes were when a leader last told.
+/// A cache of the volume locations that a leader last announced.
 ///
-/// Lookups are answered from it while nobody leads, and on a new leader where the catalog cannot
-/// tell. It has a set of ids for each server, and is as large as what the leader knows of them.
+/// It serves lookups while there is no leader, and on a new leader if the catalog does not know the
+/// location. It holds one set of volume ids per server.
 struct LastLocations: Sendable {
-    /// How long what an earlier leader told stays when the next ones say nothing of a server.
+    /// How long a stale entry is kept at least, if later leaders do not announce its server.
     static let memory = Duration.seconds(60)
 
-    /// A server, and whether its volumes are meant or its shards of erasure-coded ones.
+    /// A server has separate entries for its volumes and its erasure-coded shards.
     private struct Key: Hashable {
         let url: String
         let areShards: Bool
@@ -22,13 +22,13 @@ struct LastLocations: Sendable {
     private struct Server {
         var location: ServerLocation
         var volumes: Set<VolumeID> = []
-        /// Since when another leader tells, who has not named it yet.
+        /// When the leader changed; `nil` if the current leader has announced this server.
         var staleSince: ContinuousClock.Instant?
     }
 
     private var servers: [Key: Server] = [:]
 
-    /// From here on another leader tells.
+    /// Handles a change of leader: drops expired entries and marks the rest as stale.
     mutating func begin(now: ContinuousClock.Instant) {
         servers = servers.filter { _, server in
             server.staleSince.map { now - $0 < LastLocations.memory } ?? true
@@ -38,7 +38,8 @@ struct LastLocations: Sendable {
         }
     }
 
-    /// What the leader tells; of a server that it names for the first time that is everything.
+    /// Applies an announcement; a new leader's first announcement of a server replaces the stale
+    /// entry.
     mutating func take(_ change: LocationChange) {
         let key = Key(url: change.server.url, areShards: change.areShards)
         if servers[key]?.staleSince != nil { servers[key] = nil }
@@ -50,7 +51,7 @@ struct LastLocations: Sendable {
         if !server.volumes.isEmpty { servers[key] = server }
     }
 
-    /// Takes all that a leader knew of the servers at these addresses.
+    /// Replaces the entries of the servers at `urls` with their entries in another cache.
     mutating func replace(_ urls: [String], with told: LastLocations) {
         for url in urls {
             for areShards in [false, true] {
@@ -60,10 +61,9 @@ struct LastLocations: Sendable {
         }
     }
 
-    /// Whether nothing is remembered.
     var isEmpty: Bool { servers.isEmpty }
 
-    /// All that is remembered, for another master.
+    /// The cache's contents, as announcements for another master.
     var changes: [LocationChange] {
         servers.map { key, server in
             LocationChange(
@@ -72,10 +72,10 @@ struct LastLocations: Sendable {
         }
     }
 
-    /// The servers that had volumes.
+    /// The addresses of all cached servers.
     var urls: Set<String> { Set(servers.keys.map(\.url)) }
 
-    /// The servers that had a volume, by address.
+    /// Returns the cached locations of a volume, or else of its shards, sorted by address.
     func locations(of id: VolumeID) -> [ServerLocation] {
         let places = servers.filter { $0.value.volumes.contains(id) }
         let whole = places.filter { !$0.key.areShards }
@@ -84,9 +84,11 @@ struct LastLocations: Sendable {
 }
 
 extension MasterShared {
-    /// Where a volume is: as its servers report or, before they have, as the catalog says or a leader last told.
+    /// Returns the locations of a volume.
     ///
-    /// `collection` "" takes any; what is remembered has none.
+    /// Without a leader and during warm-up, an unreported volume is looked up in the catalog and
+    /// then in the location cache. An empty `collection` matches any; the cache ignores
+    /// collections.
     func places(of id: VolumeID, collection: String = "") -> [ServerLocation] {
         let places = topology.places(of: id, collection: collection)
         guard places.isEmpty, retryAfter != nil, topology.catalog[id]?.stage != .deleted else {
@@ -96,11 +98,12 @@ extension MasterShared {
             ?? topology.previousLocations.locations(of: id)
     }
 
-    /// The members that may yet be reported to a new leader; `nil` where the catalog cannot tell.
+    /// Returns the members that may still be reported to a new leader; `nil` if the catalog does
+    /// not know them.
     ///
-    /// What a connected server says of a directory, or of an address, counts more than the catalog.
+    /// A connected server's report about a directory or an address overrides the catalog.
     private func awaitedMembers(of id: VolumeID, collection: String) -> [ServerLocation]? {
-        // Before that, the catalog may be one from before a recovery.
+        // Until the scheduler has started, the catalog may predate a recovery.
         guard leader?.environment != nil, let members = topology.memberDirectories(of: id) else {
             return nil
         }
@@ -120,8 +123,8 @@ extension MasterShared {
         }
     }
 
-    /// All places of a volume, for a server that changes a file in each copy: also those whose servers have
-    /// not reported yet to a new leader.
+    /// Returns the locations that a replicated write must reach, including servers that have not
+    /// yet reported to a new leader.
     func allPlaces(of id: VolumeID, collection: String = "") -> [ServerLocation] {
         let places = places(of: id, collection: collection)
         guard retryAfter != nil, let entry = topology.volumes[id],
@@ -138,15 +141,15 @@ extension MasterShared {
             }
     }
 
-    /// Seconds after which a volume that was not found may be there; `nil` when it is not.
+    /// The seconds after which a failed lookup should be retried; `nil` if "not found" is final.
     var retryAfter: Int? { leader?.term == nil ? 1 : warmUpSecondsLeft }
 }
 
 extension MasterCore {
-    /// The pause before a leader that ended the stream is followed again.
+    /// The delay before reconnecting to a leader that closed the stream.
     private static let followPause = Duration.seconds(1)
 
-    /// Hears from whoever leads where volumes are, until the task is cancelled.
+    /// Keeps the location cache updated from the current leader until the task is cancelled.
     func followLocations(_ source: any LocationSource) async {
         while !Task.isCancelled {
             guard let leader = masters.otherLeader else {

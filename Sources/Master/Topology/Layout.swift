@@ -3,18 +3,18 @@ import Model
 import Platform
 import ReplicaControl
 
-/// Where the file of an assign is to be sent.
+/// The volume server that an assign directs the upload to, with precomputed JSON.
 ///
-/// A class, so that handing it out with every assign counts one reference, not three.
+/// This is a class so that each assign retains one reference instead of one per field.
 final class AssignTarget: Sendable {
     let server: ServerKey
     let url: String
     let publicURL: String
     let dataCenter: String
     let grpcPort: Int
-    /// `","url":"…","publicUrl":"…","count":`: the middle of an assign's answer.
+    /// The middle of an assign response: `","url":"…","publicUrl":"…","count":`.
     let fragment: [UInt8]
-    /// Its element of a lookup's `locations`.
+    /// The server's element in the `locations` array of a lookup response.
     let location: [UInt8]
 
     init(
@@ -32,7 +32,7 @@ final class AssignTarget: Sendable {
             $0.field("publicUrl", publicURL)
             $0.key("count")
         }
-        // `{"url":…,"publicUrl":…,"count":}` without its braces, behind a fid that it closes.
+        // Strip the object's braces, and prepend the quote that closes the preceding file id.
         fragment = Array("\",".utf8) + json.bytes.dropFirst().dropLast()
         var list = JSONWriter()
         list.locations([
@@ -50,57 +50,58 @@ struct WritableSlot {
     var isCrowded: Bool
     /// Bytes below the size limit, less what was assigned since the last report.
     var remaining: Int64
-    /// Bytes that a file of the volume has on average; 0 while it has none.
+    /// The average file size in bytes; 0 for an empty volume.
     var averageFile: Int64
     var servers: ServerList
 }
 
-/// Files in a row that go to the same volume: those that are asked for within one tick of a coarse clock.
+/// A sequence of assigns that go to the same volume, limited to one tick of a coarse clock.
 ///
-/// Who uploads one file after the other reaches all servers so, whatever the size.
+/// The time limit spreads a client's sequential uploads over all servers, whatever the file size.
 struct AssignRun {
     let volume: VolumeID
-    /// Where it was among the writable volumes.
+    /// The volume's index in ``Layout/slots`` when the run began.
     let position: Int
-    /// The tick.
+    /// The clock tick in which the run began.
     let time: UInt64
-    /// How many more: few, so that the servers of a cluster share what comes within milliseconds.
+    /// The number of files left in the run; small, so that even a short burst reaches several
+    /// servers.
     var files: Int64 = 128
-    /// Bytes that they may have together, by the average of the volume.
+    /// The number of bytes left in the run, based on estimated file sizes.
     var bytes: Int64 = 4 << 20
 }
 
-/// The volumes of one layout: which there are, and which of them take new files.
+/// The volumes that share a ``LayoutKey``, and the writable subset from which assigns pick.
 struct Layout {
     let key: LayoutKey
-    /// The volumes that take files, in no order.
+    /// The writable volumes, unordered.
     private(set) var slots = PagedArray<WritableSlot>()
-    /// Every volume of the layout, with its place in `slots`, or -1.
+    /// Maps every volume to its index in `slots`, or to -1 if it is not writable.
     private var positions = VolumeTable<Int32>()
     /// The volume that the next files go to.
     private var run: AssignRun?
-    /// Bytes that a file had on average in the volume that was heard of last: what a new one will have.
+    /// The most recently reported average file size, used as the estimate for empty volumes.
     private var averageFile = Layout.assumedFileBytes
-    /// Writable volumes that are nearly full.
+    /// The number of writable volumes that are nearly full.
     private(set) var crowded = 0
-    /// Files were assigned since the last look at growth.
+    /// Whether files were assigned since the periodic check last requested growth.
     var isUsed = false
-    /// The most roomy volumes there ever were, up to what one growth makes.
+    /// The peak number of volumes with room, capped at the size of one growth.
     var bestRoomy = 0
-    /// More volumes were asked for a moment ago.
+    /// Whether growth was requested since the last periodic check.
     var isGrowthPaused = false
-    /// Since when it has had fewer than half of these.
+    /// When the number of volumes with room fell below half of its peak.
     var fewSince: ContinuousClock.Instant?
 
-    /// Size of an average file when no volume has any yet.
+    /// The file size to assume while all volumes are empty.
     static let assumedFileBytes: Int64 = 1024
 
     init(key: LayoutKey) { self.key = key }
 
-    /// Writable volumes with room.
+    /// The number of writable volumes that are not nearly full.
     var roomy: Int { slots.count - crowded }
 
-    /// The numbers of the writable volumes, ascending.
+    /// The ids of the writable volumes, ascending.
     var writables: [VolumeID] { slots.map(\.volume).sorted() }
 
     /// Every volume of the layout, writable or not, ascending.
@@ -112,12 +113,12 @@ struct Layout {
 
     func isWritable(_ volume: VolumeID) -> Bool { position(of: volume) != nil }
 
-    /// Where in ``slots`` a volume is.
+    /// Returns a volume's index in ``slots``; `nil` if it is not writable.
     func position(of volume: VolumeID) -> Int? {
         positions[volume].flatMap { $0 < 0 ? nil : Int($0) }
     }
 
-    /// Takes a volume that it does not have, as unwritable.
+    /// Adds a new volume, initially not writable.
     mutating func add(_ volume: VolumeID) { positions[volume] = -1 }
 
     mutating func remove(_ volume: VolumeID) {
@@ -138,7 +139,7 @@ struct Layout {
         bestRoomy = max(bestRoomy, min(roomy, GrowthRule.volumes(copies: key.replication.copies)))
     }
 
-    /// A volume was deleted, and is not to be replaced.
+    /// Lowers the growth target, so that a deleted volume is not replaced.
     mutating func wantFewer() { bestRoomy = max(0, bestRoomy - 1) }
 
     mutating func removeWritable(_ volume: VolumeID) {
@@ -151,12 +152,12 @@ struct Layout {
         positions[last.volume] = Int32(position)
     }
 
-    /// Picks a volume: of two at random the one with more room, which then serves a run of assigns.
+    /// Returns the position of the volume for the next assign; `time` comes from a coarse clock.
     ///
-    /// Two choices keep volumes within a few runs of each other however many there are, without a
-    /// sorted structure; even the fullest is picked now and then. What comes in a run arrives
-    /// together, and is one batch at the volume, written and synced at once instead of in many small
-    /// ones. `time` is that of a coarse clock.
+    /// Of two random volumes, the one with more room wins ("power of two choices"). This balances
+    /// any number of volumes without a sorted structure, and still picks the fullest occasionally.
+    /// The winner serves a whole ``AssignRun``, whose uploads arrive together and can be written
+    /// and synced as one batch.
     mutating func pick(
         random: inout some RandomNumberGenerator, time: UInt64 = CoarseClock.nanoseconds
     ) -> Int? {
@@ -178,10 +179,12 @@ struct Layout {
         slots[first].remaining >= slots[second].remaining ? first : second
     }
 
-    /// Fitting volumes that end a search: more than one growth makes, which lie side by side.
+    /// The number of matches that ends a search; more than one growth creates, since those volumes
+    /// are adjacent.
     private static let choices = 8
 
-    /// Picks like ``pick(random:time:)`` from the first two positions that `tries` calls of `candidate` give.
+    /// Calls `candidate` up to `tries` times, and returns whichever of its first two results has
+    /// more room.
     func probe(tries: Int, _ candidate: () -> Int?) -> Int? {
         var found: Int?
         for _ in 0..<(slots.isEmpty ? 0 : tries) {
@@ -195,7 +198,7 @@ struct Layout {
         return found
     }
 
-    /// Picks among the volumes with a replica on one of these servers, from the first few after a random place.
+    /// Picks a volume with a replica on one of `servers`, by scanning from a random position.
     func search(random: inout some RandomNumberGenerator, on servers: Set<ServerKey>) -> Int? {
         guard let least = servers.min(), let most = servers.max(),
             let start = slots.indices.randomElement(using: &random)
@@ -215,9 +218,10 @@ struct Layout {
         return roomier(first, second)
     }
 
-    /// Gives files of about `bytes` each to a volume; 0 takes the volume's average.
+    /// Assigns `count` files of about `bytes` each to a volume; 0 selects the volume's average
+    /// size.
     ///
-    /// In place: a layout costs as much to copy as the rest of an assign.
+    /// Call this in place: copying a layout costs as much as the rest of an assign.
     mutating func assign(
         _ position: Int, count: UInt64, bytes: UInt64
     ) -> (volume: VolumeID, wantsRoom: Bool) {
@@ -226,7 +230,8 @@ struct Layout {
         return (slots[position].volume, wantsRoom)
     }
 
-    /// Notes that files of about `bytes` each were assigned; 0 takes the volume's average.
+    /// Deducts the estimated size of assigned files from the volume's room and from the current
+    /// run.
     mutating func charge(_ position: Int, count: UInt64, bytes: UInt64) {
         let usual = slots[position].averageFile
         let each = bytes > 0 ? Int64(clamping: bytes) : usual > 0 ? usual : averageFile
@@ -241,15 +246,15 @@ struct Layout {
     }
 }
 
-/// How many volumes to make when there are none to write to.
+/// Decides how many volumes one growth creates.
 enum GrowthRule {
-    /// The usual number, but not more than a part of the `free` slots: other collections need some too, and the
-    /// more there are (`others`), the more are to come.
+    /// Returns the default count, capped at a share of the `free` slots that shrinks with the
+    /// number of other layouts.
     static func volumes(copies: Int, free: Int, others: Int = 0) -> Int {
         max(1, min(volumes(copies: copies), free / (4 + others) / copies))
     }
 
-    /// More copies mean fewer volumes at once.
+    /// Returns the default count for volumes with `copies` replicas.
     static func volumes(copies: Int) -> Int {
         switch copies {
         case 1: 7

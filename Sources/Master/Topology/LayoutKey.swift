@@ -1,11 +1,11 @@
 import Model
 
-/// What volumes have in common that can take each other's files.
+/// The settings that make volumes interchangeable for an assign.
 struct LayoutKey: Sendable, Hashable {
     var collection: String
     var replication: ReplicaPlacement
     var ttl: TimeToLive
-    /// "" is `hdd`.
+    /// The canonical disk type; empty for `hdd`.
     var diskType: String
 
     init(
@@ -24,7 +24,7 @@ struct LayoutKey: Sendable, Hashable {
             diskType: volume.diskType)
     }
 
-    /// What texts of a request mean; an empty `replication` is `defaultReplication`.
+    /// Parses request parameters; an empty `replication` selects `defaultReplication`.
     init(
         collection: String, replication: String, ttl: String, diskType: String,
         defaultReplication: ReplicaPlacement
@@ -51,15 +51,15 @@ struct LayoutKey: Sendable, Hashable {
             && left.diskType == right.diskType && left.collection.isExactly(right.collection)
     }
 
-    /// A disk type as it is compared: `hdd` and "" are the same, and so are `SSD` and `ssd`.
+    /// Normalizes a disk type for comparison: case is ignored, and `hdd` becomes the empty string.
     static func canonical(_ diskType: String) -> String {
         diskType.isEmpty ? diskType : DiskTypeName.inner(diskType)
     }
 
-    /// How a disk type is shown.
+    /// Returns the display name of a canonical disk type.
     static func shown(_ diskType: String) -> String { diskType.isEmpty ? "hdd" : diskType }
 
-    /// Whether `self` is shown before `other`.
+    /// Returns whether `self` precedes `other` in listings.
     func isBefore(_ other: LayoutKey) -> Bool {
         if !collection.isExactly(other.collection) {
             return ExactName(collection) < ExactName(other.collection)
@@ -73,14 +73,14 @@ struct LayoutKey: Sendable, Hashable {
 }
 
 extension LayoutKey: CustomStringConvertible {
-    /// As errors show it.
+    /// The form used in error messages.
     var description: String {
         "{collection:\(collection) replication:\(replication) ttl:\(ttl) "
             + "disk:\(LayoutKey.shown(diskType))}"
     }
 }
 
-/// Where a new file or volume may go; empty texts leave it open.
+/// Restricts where a new file or volume may go; an empty field matches any server.
 struct PlacementConstraint: Sendable, Hashable {
     var dataCenter = ""
     var rack = ""

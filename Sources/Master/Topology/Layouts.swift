@@ -1,23 +1,24 @@
 import Model
 
-/// The layouts by index; the index of one without volumes is used again.
+/// All layouts, addressed by index; the index of a layout is reused once it has no volumes.
 struct Layouts: RandomAccessCollection, MutableCollection {
     private var all: [Layout] = []
     private var indexes: [LayoutKey: Int] = [:]
-    /// The layout that files were last wanted for: most of them want the same.
+    /// Caches the last result of ``find(_:)``, since most assigns use the same layout.
     private var lastUsed: Int?
     private var unused: [Int] = []
 
     var startIndex: Int { 0 }
     var endIndex: Int { all.count }
 
-    // In place: a layout costs as much to copy as the rest of an assign.
+    // The accessors yield in place, because copying a layout costs as much as the rest of an
+    // assign.
     subscript(index: Int) -> Layout {
         _read { yield all[index] }
         _modify { yield &all[index] }
     }
 
-    /// The layouts that have volumes, in the order shown.
+    /// The layouts that have volumes, in display order.
     var shown: [Layout] { indexes.values.map { all[$0] }.sorted { $0.key.isBefore($1.key) } }
 
     mutating func find(_ key: LayoutKey) -> Int? {
@@ -26,7 +27,8 @@ struct Layouts: RandomAccessCollection, MutableCollection {
         return lastUsed
     }
 
-    /// Puts a volume into a layout, and returns that one's index.
+    /// Adds a volume to the layout for `key`, which is created if needed, and returns the layout's
+    /// index.
     mutating func add(_ id: VolumeID, to key: LayoutKey) -> Int {
         let index = indexes[key] ?? unused.popLast() ?? all.count
         if index == all.count {
@@ -44,7 +46,7 @@ struct Layouts: RandomAccessCollection, MutableCollection {
         guard all[index].volumeCount == 0 else { return }
         let key = all[index].key
         indexes[key] = nil
-        // Growth is not to replace the volumes that it once had.
+        // Reset the layout, so that growth does not replace its former volumes.
         all[index] = Layout(key: key)
         lastUsed = nil
         unused.append(index)

@@ -1,33 +1,33 @@
 import Model
 
-/// A volume server as those see it who look for volumes.
+/// The addresses of a volume server, as given in lookup responses.
 struct ServerLocation: Sendable, Hashable {
     var url: String
     var publicURL: String
     var dataCenter: String
     var grpcPort: Int
 
-    /// Where its gRPC service is.
+    /// The address for gRPC calls.
     var address: PeerAddress {
         let address = PeerAddress(url)
         return PeerAddress(host: address?.host ?? url, port: address?.port ?? 0, grpcPort: grpcPort)
     }
 }
 
-/// Volumes that came to and went from one server.
+/// The volumes that were added to or removed from one server.
 struct LocationChange: Sendable, Hashable {
     var server: ServerLocation
     var added: [VolumeID] = []
     var removed: [VolumeID] = []
-    /// It is about shards of erasure-coded volumes.
+    /// Whether the ids refer to shards of erasure-coded volumes.
     var areShards = false
 }
 
-/// Where volumes came and went, in order; neighbouring changes of one server are one.
+/// An ordered buffer of location changes that merges consecutive changes of the same server.
 struct LocationChanges: Sendable {
     private(set) var list: [LocationChange] = []
 
-    /// Volumes can be found at a server.
+    /// Records that volumes became available on a server.
     mutating func added(
         _ ids: [VolumeID], at server: ServerLocation, areShards: Bool = false
     ) {
@@ -41,9 +41,10 @@ struct LocationChanges: Sendable {
         }
     }
 
-    /// Volumes cannot be found at a server any more.
+    /// Records that volumes are no longer available on a server.
     ///
-    /// Whoever reads a change takes what came over what went, so both are never mixed in one.
+    /// Additions and removals are never merged, because receivers let an addition override a
+    /// removal in the same change.
     mutating func removed(
         _ ids: [VolumeID], at server: ServerLocation, areShards: Bool = false
     ) {
@@ -57,7 +58,7 @@ struct LocationChanges: Sendable {
         }
     }
 
-    /// Takes all of them out.
+    /// Removes and returns all buffered changes.
     mutating func take() -> [LocationChange] {
         if list.isEmpty { return [] }
         defer { list = [] }

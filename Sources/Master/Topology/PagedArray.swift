@@ -1,4 +1,4 @@
-/// An array in pages, so that neither its growth nor a write after a copy has to copy all of it.
+/// An array stored in pages, so that growth and copy-on-write never copy all elements.
 struct PagedArray<Element>: RandomAccessCollection, MutableCollection {
     private static var pageLength: Int { 256 }
 

@@ -1,12 +1,13 @@
 import Cluster
 
-/// Two connected servers between which changes fail; the leader cannot tell which of them is at fault.
+/// A replication failure between two connected servers; the leader cannot tell which is at fault.
 struct PeerFailure {
     let server: ConnectedServer
     let peer: ConnectedServer
     let reason: String
 
-    /// A silent server is reported as such, so failures that involve one are left out.
+    /// Returns all reported failures, except those of unresponsive servers, which are reported
+    /// separately.
     static func all(in topology: Topology) -> [PeerFailure] {
         topology.connectedServers.filter { !$0.isSilent }.flatMap { server in
             server.peerFailures.sorted { $0.key < $1.key }.compactMap { url, reason in
@@ -16,9 +17,10 @@ struct PeerFailure {
         }
     }
 
-    /// One server of each failing pair, the one that is in more of the pairs, with the failure.
+    /// Returns, for each failing pair, the server involved in more failures, with a description.
     ///
-    /// New replicated volumes go to the other servers, or growth would fill every slot with unusable ones.
+    /// New replicated volumes avoid these servers; otherwise growth would fill every slot with
+    /// unwritable volumes.
     static func serversToAvoid(in topology: Topology) -> [ServerKey: String] {
         let failures = all(in: topology)
         var counts: [ServerKey: Int] = [:]

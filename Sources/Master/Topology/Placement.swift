@@ -1,34 +1,36 @@
 import Cluster
 import Model
 
-/// A volume server as placement sees it.
+/// A volume server that may receive a new replica.
 struct PlacementCandidate: Sendable, Hashable {
     var key: ServerKey
-    /// `host:port`, for refusals.
+    /// The server's `host:port`, for error messages.
     var url: String
     var dataCenter: String
     var rack: String
-    /// Volumes it can still take.
+    /// The number of free volume slots.
     var free: Int
-    /// Whether the request's `dataNode` names it.
+    /// Whether the server matches the request's `dataNode`.
     var isNamed = false
-    /// What refusals say of it; empty for what `free` tells.
+    /// The server's status for error messages; if empty, the number of free slots is shown.
     var state = ""
-    /// Volumes that this growth has put there already.
+    /// The number of volumes that the current growth has placed on the server.
     var taken = 0
 
-    /// How likely it is chosen: a growth is for all servers, as far as they have room.
+    /// The selection weight; it drops eightfold with each volume placed, to spread a growth over
+    /// all servers.
     fileprivate var weight: Int { free > 0 ? max(1, free >> min(3 * taken, 60)) : 0 }
 
-    /// One line for a refusal.
+    /// The server's line in a ``PlacementRefusal``.
     fileprivate var line: String { state.isEmpty ? "\(url) has room for \(max(0, free))" : state }
 }
 
-/// Chooses servers for the copies of one volume.
+/// Chooses servers for the replicas of a new volume.
 ///
-/// Of `xyz`, the first copy and z more go to different servers of one rack, y to other racks of
-/// that data center, x to other data centers; racks and data centers are all different. What is
-/// chosen is random, in proportion to free slots, and seldom twice. If any choice fits, one is found.
+/// For replication `xyz`, the first replica and z more go to distinct servers of one rack, y to
+/// distinct other racks of that data center, and x to distinct other data centers. The choice is
+/// random, weighted by free slots, and favors servers not chosen before. If a valid placement
+/// exists, one is found.
 struct Placement {
     private struct Rack {
         let name: String
@@ -48,7 +50,7 @@ struct Placement {
     private let replication: ReplicaPlacement
     private let constraint: PlacementConstraint
 
-    /// A choice among servers; the order they come in does not matter.
+    /// Groups the candidates by data center and rack; their order does not matter.
     init(
         _ candidates: [PlacementCandidate], replication: ReplicaPlacement,
         constraint: PlacementConstraint = PlacementConstraint()
@@ -72,7 +74,7 @@ struct Placement {
         self.constraint = constraint
     }
 
-    /// The servers, the first copy's first.
+    /// Returns the servers for one volume, starting with the server of the first replica.
     func choose(
         random: inout some RandomNumberGenerator
     ) throws(PlacementRefusal) -> [ServerKey] {
@@ -115,10 +117,10 @@ struct Placement {
         return chosen
     }
 
-    /// Every server, in the order shown.
+    /// All servers, in display order.
     private var servers: [PlacementCandidate] { centers.flatMap(\.racks).flatMap(\.servers) }
 
-    /// Counts one slot less on servers that were chosen.
+    /// Deducts one free slot from each chosen server.
     mutating func take(_ keys: [ServerKey]) {
         for center in centers.indices {
             for rack in centers[center].racks.indices {
@@ -131,14 +133,14 @@ struct Placement {
         }
     }
 
-    /// Servers of a rack that can take the first copy.
+    /// Returns the servers of a rack that can hold the first replica.
     private func firstServers(_ rack: Rack) -> [PlacementCandidate] {
         constraint.node.isEmpty ? rack.free : rack.free.filter(\.isNamed)
     }
 
     // MARK: Refusals
 
-    /// Why a data center cannot be that of the first copy.
+    /// Returns why a data center cannot hold the first replica, or `nil` if it can.
     private func refusal(center index: Int) -> String? {
         let center = centers[index]
         if !constraint.dataCenter.isEmpty, center.name != constraint.dataCenter {
@@ -158,7 +160,7 @@ struct Placement {
         return nil
     }
 
-    /// Why a rack cannot be that of the first copy.
+    /// Returns why a rack cannot hold the first replica, or `nil` if it can.
     private func refusal(rack index: Int, in center: Int) -> String? {
         let rack = centers[center].racks[index]
         if !constraint.rack.isEmpty, rack.name != constraint.rack {
@@ -185,7 +187,8 @@ struct Placement {
         return nil
     }
 
-    /// One line for each data center or, where that would do, each rack.
+    /// Returns one line for each unsuitable data center, and for each unsuitable rack in the
+    /// others.
     private func reasons() -> [String] {
         var lines: [String] = []
         for center in centers.indices {
@@ -203,7 +206,7 @@ struct Placement {
 
     // MARK: Weighted choice
 
-    /// One element at random, in proportion to its weight; `nil` when no weight is above 0.
+    /// Picks a random element in proportion to its weight; `nil` if no weight is positive.
     static func pick<T>(
         _ elements: [T], random: inout some RandomNumberGenerator, weight: (T) -> Int
     ) -> T? {
@@ -217,7 +220,7 @@ struct Placement {
         return nil
     }
 
-    /// Up to `count` different elements of weight above 0.
+    /// Picks up to `count` distinct elements of positive weight.
     private static func pick<T>(
         _ count: Int, of elements: [T], random: inout some RandomNumberGenerator,
         weight: (T) -> Int
@@ -234,14 +237,14 @@ struct Placement {
     }
 }
 
-/// No servers fit a volume.
+/// The error thrown when no set of servers satisfies a volume's replication and constraint.
 struct PlacementRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     /// One line per data center or rack.
     var reasons: [String]
     /// One line per server.
     var servers: [String] = []
 
-    /// Lines shown at most of either kind.
+    /// The maximum number of lines shown from each list.
     static let shownLines = 50
 
     var description: String {

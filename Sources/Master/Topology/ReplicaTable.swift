@@ -1,16 +1,19 @@
 import Model
 import ReplicaControl
 
-/// The replicas of one server, in some 100 bytes each.
+/// A compact table of one server's replicas, using about 100 bytes for each.
 struct ReplicaTable {
-    /// What a replica has in common with many others: all but its numbers and its collection.
+    /// The fields that many replicas have in common, stored once and shared by their rows.
     private final class Profile: Sendable {
         let replica: ReportedReplica
 
         init(_ replica: ReportedReplica) { self.replica = replica }
     }
 
-    /// Of numbers that hardly ever exceed 32 bits it has only those; the profile has the rest.
+    /// The fields specific to one replica.
+    ///
+    /// Values that rarely exceed 32 bits keep their low half here and their high half in the
+    /// profile.
     private struct Row {
         let profile: Profile
         let collection: String
@@ -50,12 +53,12 @@ struct ReplicaTable {
         }
     }
 
-    /// Profiles that are offered to new rows; a miss only costs memory.
+    /// The maximum number of profiles cached for reuse; a miss only costs memory.
     private static let profileLimit = 16
 
     private var rows: [Row] = []
     private var positions: [VolumeID: UInt32] = [:]
-    /// The most recently used last.
+    /// The cached profiles, from least to most recently used.
     private var profiles: [Profile] = []
     /// The wrapping sum of the replicas' ``ListedReplica/digest``.
     private(set) var digest: UInt64 = 0
@@ -78,12 +81,12 @@ struct ReplicaTable {
         positions.reserveCapacity(count)
     }
 
-    /// Returns the replica that it replaces.
+    /// Inserts or replaces a replica, and returns the previous value.
     mutating func update(_ replica: ReportedReplica) -> ReportedReplica? {
         let row = Row(replica, profile(of: replica))
         digest &+= replica.listed.digest
         guard let position = positions[row.id] else {
-            // Doubling would waste more than a table that grows slowly ever fills.
+            // Tables grow slowly, so doubling the capacity would waste memory.
             if rows.count == rows.capacity { rows.reserveCapacity(rows.count * 9 / 8 + 8) }
             positions[row.id] = UInt32(rows.count)
             rows.append(row)

@@ -5,9 +5,9 @@ import ReplicaControl
 struct ReportedReplica: Equatable {
     var info: VolumeInfo
     var status: ReplicaStatus?
-    /// It appeared while its server was connected, and is no member yet.
+    /// Whether the replica appeared while its server was connected and is not yet a member.
     var isNew = false
-    /// Its server says that it is read-only only because it was marked.
+    /// Whether the server reports an explicit mark as the only reason for being read-only.
     var isMarked = false
 
     var listed: ListedReplica { ListedReplica(info: info, status: status, isMarked: isMarked) }
@@ -15,17 +15,17 @@ struct ReportedReplica: Equatable {
 
 /// The volumes that a heartbeat has changed.
 struct ReplicaChanges {
-    /// Those that the scheduler has to check.
+    /// The volumes that the scheduler must check.
     var significant: Set<VolumeID> = []
-    /// Those that only grew or shrank.
+    /// The volumes with minor changes, such as their size, which only need a refresh.
     var resized: [VolumeID] = []
 }
 
 extension ServerNode {
-    /// Takes the volumes of a heartbeat.
+    /// Applies the volumes of a heartbeat, and returns which of them changed.
     ///
-    /// The first one of a stream shows what the server has, not what happened while it was connected.
-    /// `isManaged` says whether the catalog is on.
+    /// The first heartbeat of a stream (`isFirst`) is a baseline, so its replicas count as neither
+    /// new nor removed. `isManaged` is whether the catalog is enabled.
     mutating func take(_ heartbeat: Heartbeat, isFirst: Bool, isManaged: Bool) -> ReplicaChanges {
         let isFirst = isFirst || isLoading
         switch heartbeat.part {
@@ -34,7 +34,7 @@ extension ServerNode {
         case .middle: break
         }
         var changes = ReplicaChanges()
-        // The scheduler has long seen the earlier ones.
+        // Clearing bounds the set; the scheduler has long since seen the older removals.
         if isFirst || removed.count >= Topology.serverVolumeLimit { removed = [] }
         var gone = heartbeat.removed
         func listed(_ info: VolumeInfo) -> ReportedReplica {
@@ -98,7 +98,8 @@ extension ServerNode {
         }
     }
 
-    /// Ends a complete list whose entries are stored; returns the volumes that it lacks.
+    /// Finishes a full list whose entries are already stored, and returns the known volumes missing
+    /// from it.
     private mutating func endList(_ list: VolumeListIndex, _ changes: inout ReplicaChanges)
         -> [VolumeID]
     {
@@ -134,7 +135,7 @@ extension ServerNode {
         return LegacyError.isReadOnlyMark(reason)
     }
 
-    /// A short message about a volume, with what is known of its size.
+    /// Merges a short volume message, which has no sizes, with the last reported values.
     private func merged(_ short: VolumeInfo) -> VolumeInfo {
         guard var info = volumes[short.id]?.info, info.collection.isExactly(short.collection) else {
             return short

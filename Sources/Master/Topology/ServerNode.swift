@@ -3,7 +3,7 @@ import Cluster
 import Model
 import ReplicaControl
 
-/// A connected volume server.
+/// The leader's record of a connected volume server, built from its heartbeats.
 struct ServerNode {
     let key: ServerKey
     let id: String
@@ -12,87 +12,90 @@ struct ServerNode {
     private(set) var grpcPort: Int
     private(set) var dataCenter: String
     private(set) var rack: String
-    /// Lasting ids of its data directories.
+    /// The persistent ids of the usable data directories.
     private(set) var directories: Set<String> = []
-    /// Their ids in the order of ``VolumeInfo/diskID``, empty for those that it cannot use.
+    /// The directory ids, indexed by ``VolumeInfo/diskID``; an unusable directory has an empty id.
     private(set) var disks: [String] = []
-    /// Their paths in the same order; empty when it does not tell.
+    /// The directory paths in the same order; empty if not reported.
     private(set) var paths: [String] = []
-    /// Volumes whose changes wait there for the end of a move.
+    /// The volumes whose writes are paused until a move ends.
     var held: Set<VolumeID> = []
     /// The active drains of this server and its directories.
     var drains: [DrainPlace] = []
-    /// Ids of the directories that it puts no new volumes into, as it said last.
+    /// The ids of the directories that the server reports as closed to new volumes.
     private(set) var closed: Set<String> = []
-    /// Its first list is being applied, so a volume that it lacks may yet come.
+    /// Whether the first volume list is still being applied, so that missing volumes may yet
+    /// appear.
     var isLoading = false
-    /// It is about to stop, and names no volumes whatever it has.
+    /// Whether the server is shutting down; it then reports no volumes.
     private(set) var isLeaving = false
-    /// Whether it carries out directives.
+    /// Whether the server executes directives from the leader.
     private(set) var takesDirectives = false
     /// Seconds since its last heartbeat.
     var silentSeconds = 0
-    /// A heartbeat has come and waits for its turn, so the silence is the master's.
+    /// Whether a heartbeat is queued on the master; that wait does not count as silence.
     var hasWaitingHeartbeat = false
     /// The catalog authority of the last response on its stream; `nil` before the first.
     var sentAuthority: UInt64?
-    /// What the scheduler knows of it; `nil` once it is about to stop.
+    /// The scheduler's view of the server; `nil` once the server is shutting down.
     private(set) var facts: ConnectedServer?
-    /// Whether ``facts`` is to be made anew.
+    /// Whether ``facts`` must be rebuilt.
     private var areFactsStale = true
     /// The ids of ``disks`` in the catalog.
     private var diskIDs: [DirectoryID?] = []
-    /// Why it does not list volumes that it has or had, as it says.
+    /// The server's reasons for not listing volumes that it has or had.
     private(set) var absences: [VolumeID: Absence] = [:]
     private var absenceDigest: UInt64 = 0
     /// Volumes that it stopped listing without giving a reason; see ``Absence/removed``.
     var removed: Set<VolumeID> = []
-    /// How many volumes it may hold, by disk type.
+    /// The maximum number of volumes, by disk type.
     private(set) var maxVolumes: [String: Int] = [:]
-    /// The same for each of its directories, by ``VolumeInfo/diskID``, as it said last.
+    /// The maximum number of volumes per directory, by ``VolumeInfo/diskID``.
     private(set) var directorySlots: [UInt32: DirectorySlots] = [:]
-    /// Bytes of its disks, by disk type, as it said last.
+    /// The total and free space, by disk type.
     private(set) var diskSpace: [String: DiskSpace] = [:]
-    /// Volumes being made on it, by disk type.
+    /// The number of slots reserved for volumes being created, by disk type.
     private(set) var pending: [String: Int] = [:]
-    /// Volumes on it, by disk type.
+    /// The number of volumes, by disk type.
     private(set) var used: [String: Int] = [:]
-    /// Bytes of the volumes on it, by disk type.
+    /// The total size of the volumes, by disk type.
     private(set) var usedBytes: [String: UInt64] = [:]
     private(set) var volumes = ReplicaTable()
-    /// Its shards of erasure-coded volumes.
+    /// The server's shards of erasure-coded volumes.
     var shards = HeldShards()
-    /// Volumes that it has more than once, with the numbers of their directories.
+    /// The volumes present in more than one directory, with the indexes of those directories.
     var doubles: [VolumeID: [UInt32]] = [:]
     /// Why directories take no new volumes.
     private(set) var problems: [String: String] = [:]
-    /// Why it cannot send changes to other servers, by their address.
+    /// The errors in replicating to other servers, by peer address.
     private(set) var peerFailures: [String: String] = [:]
-    /// The `TokenKeys.marks` of its write tokens; empty if it does not tell.
+    /// The `TokenKeys.marks` that identify the server's write token keys; empty if not reported.
     private(set) var keyMarks: [UInt32] = []
     /// Whether the server's last reload of its security settings failed.
     private(set) var hasFailedReload = false
-    /// It takes no new volumes for as long as its operator says.
+    /// Whether an operator has closed the server to new volumes.
     private(set) var isInMaintenance = false
-    /// It remembers this cluster, so its volumes are this cluster's.
+    /// Whether the server has reported this cluster's id, so that its volumes belong to this
+    /// cluster.
     private(set) var isKnown = false
     var link: ServerLink
-    /// Where clients send files that go to it.
+    /// The server's addresses for assign responses.
     private(set) var target: AssignTarget
-    /// Volumes are rather made elsewhere until then, because it could not make one.
+    /// The time until which placement avoids the server, because it failed to create a volume.
     var avoidedUntil: ContinuousClock.Instant?
-    /// Why it could not.
+    /// The error of that failed creation.
     var avoidedFor = ""
 
     static let defaultDataCenter = "DefaultDataCenter"
     static let defaultRack = "DefaultRack"
-    /// Volumes of one disk type that a server may claim to have room for.
+    /// The cap on the number of slots that a server reports for one disk type.
     static let slotLimit = 1 << 24
-    /// Volumes from which on it gets no more: with those on their way it must stay within what it may report.
+    /// The volume count at which placement stops; the margin keeps incoming volumes within the
+    /// heartbeat limit.
     static let placementLimit = Topology.serverVolumeLimit - 64
     /// Seconds without a heartbeat, three intervals, after which its volumes are not assigned.
     static let silenceLimit = 15
-    /// Bytes of a directory's path that the catalog keeps.
+    /// The maximum length of a directory path in the catalog, in bytes.
     private static let pathBytes = 4096
 
     init(key: ServerKey, identity: ServerIdentity, link: ServerLink) {
@@ -114,15 +117,15 @@ struct ServerNode {
     /// The names under which the catalog knows its directories.
     var directoryNames: [String] { directories.isEmpty ? [id] : directories.sorted() }
 
-    /// How those see it who look for volumes.
+    /// The server's addresses for lookup responses.
     var location: ServerLocation {
         ServerLocation(
             url: url, publicURL: publicURL, dataCenter: dataCenter, grpcPort: grpcPort)
     }
 
-    /// Takes everything from a message but its volumes.
+    /// Applies all of a heartbeat except its volumes.
     ///
-    /// Returns whether answers to clients change.
+    /// Returns whether an address, the data center or the rack changed.
     mutating func update(_ heartbeat: Heartbeat) -> Bool {
         let server = heartbeat.server
         let center = server.dataCenter.isEmpty ? ServerNode.defaultDataCenter : server.dataCenter
@@ -148,7 +151,7 @@ struct ServerNode {
         (takesDirectives, silentSeconds) = (heartbeat.takesDirectives, 0)
         directories = server.directories
         disks = server.disks
-        // any other cluster's name is refused
+        // Heartbeats with another cluster's id were already rejected.
         if !heartbeat.topologyID.isEmpty { isKnown = true }
         if let reported = heartbeat.problems { problems = reported }
         if let marks = heartbeat.keyMarks { keyMarks = marks }
@@ -173,7 +176,8 @@ struct ServerNode {
     }
 
     private mutating func setSlots(_ reported: [String: Int]) {
-        // the original's servers say 0 when they do not know yet, ours when a disk takes nothing more
+        // From SeaweedFS, 0 means "not known yet"; from weed, it means that the disk accepts no
+        // volumes.
         var slots: [String: Int] = [:]
         for (type, count) in reported {
             let type = LayoutKey.canonical(type)
@@ -186,7 +190,7 @@ struct ServerNode {
         maxVolumes = slots
     }
 
-    /// Replaces ``facts`` if something in them has changed.
+    /// Rebuilds ``facts`` if it is stale.
     mutating func updateFacts() {
         guard !isLeaving else { return facts = nil }
         guard areFactsStale || facts?.isSilent != isSilent else { return }
@@ -205,7 +209,7 @@ struct ServerNode {
 
     // MARK: Slots
 
-    /// Volumes that it can still take, those being made counted; never negative.
+    /// Returns the number of free slots after reservations; never negative.
     func free(_ diskType: String) -> Int {
         if isInMaintenance || isDrained || isLeaving || isSilent { return 0 }
         let taken = (used[diskType] ?? 0) + (pending[diskType] ?? 0) + shards.slots(diskType)
@@ -223,7 +227,7 @@ struct ServerNode {
         return capacity
     }
 
-    /// Slots of every disk type together.
+    /// The total and free slots over all disk types.
     var slots: (max: Int, free: Int) {
         var total = (max: 0, free: 0)
         for (type, count) in maxVolumes {
@@ -233,10 +237,11 @@ struct ServerNode {
         return total
     }
 
-    /// The size from which new files should go to other volumes, on a disk too small for many full ones.
+    /// Returns a soft limit on volume size, which matters on small disks; `nil` if the disk size is
+    /// unknown.
     ///
-    /// A vacuum needs as much free space as the volume has live data, so one large volume would leave
-    /// half of its disk unusable. `nil` when the server does not tell the size of its disks.
+    /// A vacuum needs as much free space as the volume has live data, so one large volume would
+    /// leave half of its disk unusable.
     func preferredVolumeSize(_ diskType: String) -> UInt64? {
         guard let total = diskSpace[diskType]?.total, total > 0 else { return nil }
         let directories = directorySlots.values.count {
@@ -252,7 +257,7 @@ struct ServerNode {
         pending[diskType] = left > 0 ? left : nil
     }
 
-    /// Why it takes no more volumes of a disk type, or how many it would take; for errors.
+    /// Describes the server's slot usage and any obstacles to new volumes, for error messages.
     func whyFull(_ diskType: String) -> String {
         let shown = LayoutKey.shown(diskType)
         guard let most = maxVolumes[diskType] else {
@@ -277,7 +282,7 @@ struct ServerNode {
 
     // MARK: Replicas
 
-    /// Its replica of a volume, as the scheduler sees it.
+    /// Returns the scheduler's view of this server's replica of a volume.
     func replica(of id: VolumeID) -> ObservedReplica? {
         guard let facts, let reported = volumes[id] else { return nil }
         let disk = Int(reported.info.diskID)
@@ -293,10 +298,11 @@ struct ServerNode {
         absences[id] ?? (isLoading ? .opening : removed.contains(id) ? .removed : nil)
     }
 
-    /// What its server's digest is if no heartbeat was missed or misread.
+    /// The digest of all replicas and absences; it equals the server's unless a heartbeat was
+    /// missed or misread.
     var digest: UInt64 { volumes.digest &+ absenceDigest }
 
-    /// Returns the absence that it replaces.
+    /// Sets or clears a volume's absence, and returns the previous value.
     @discardableResult
     mutating func setAbsence(_ absence: Absence?, of id: VolumeID) -> Absence? {
         let old = absences[id]
@@ -306,7 +312,7 @@ struct ServerNode {
         return old
     }
 
-    /// A list of so many volumes follows in parts.
+    /// Prepares for a list of `count` volumes that is applied in parts.
     mutating func beginList(of count: Int, isFirst: Bool) {
         isLoading = isFirst
         volumes.reserveCapacity(count)
@@ -336,7 +342,7 @@ struct ServerNode {
         usedBytes[type, default: 0] &-= info.size
     }
 
-    /// Checks that the parts agree; for tests.
+    /// Traps if the counters or the digest disagree with the replicas; for tests.
     func checkInvariants() {
         var counted: [String: Int] = [:]
         for held in volumes.values {

@@ -1,11 +1,11 @@
 import Cluster
 
-/// The connected servers.
+/// The connected servers, indexed by key and by address.
 ///
-/// A ``ServerNode`` has some thirty references to count when it is copied. So what runs for every replica or
-/// request reads ``values`` in place, at ``index(forKey:)``.
+/// Copying a ``ServerNode`` retains about thirty references. Code that runs per replica or per
+/// request therefore reads ``values`` in place, using ``index(forKey:)``.
 struct ServerTable {
-    /// In no order.
+    /// The servers, unordered.
     var values: [ServerNode] = []
     private var indexes: [ServerKey: Int] = [:]
     private var addresses: [String: [ServerKey]] = [:]
@@ -20,7 +20,7 @@ struct ServerTable {
     /// The keys of the servers at an address.
     func keys(at url: String) -> [ServerKey] { addresses[url] ?? [] }
 
-    /// A server in ``values`` may have got another address.
+    /// Updates the address index after a server's address may have changed.
     mutating func noteAddress(of key: ServerKey, was old: String) {
         guard let url = indexes[key].map({ values[$0].url }), url != old else { return }
         forget(key, at: old)
@@ -52,10 +52,10 @@ struct ServerTable {
     }
 }
 
-/// The servers of one volume; up to three take no memory of their own.
+/// The servers of one volume; up to three are stored inline, without an allocation.
 struct ServerList: RandomAccessCollection, Equatable, Sendable {
     private enum Storage: Equatable {
-        /// Each key plus one, then zeros.
+        /// Each field holds a key plus one, or zero if unused.
         case few(UInt32, UInt32, UInt32)
         case many([ServerKey])
     }

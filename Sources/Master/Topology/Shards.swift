@@ -5,11 +5,11 @@ import Model
 struct ShardInfo: Sendable, Hashable {
     var id: VolumeID = 0
     var collection = ""
-    /// A bit for each shard that is there.
+    /// A bitmap of the shards that are present.
     var ecIndexBits: UInt32 = 0
     var diskType = ""
     var expireAtSecond: UInt64 = 0
-    /// The directory, by its place in the server's list.
+    /// The index of the directory on its server.
     var diskID: UInt32 = 0
     /// Bytes of each shard, in the order of their numbers; empty when not known.
     var shardSizes: [Int64] = []
@@ -26,7 +26,7 @@ struct ShardInfo: Sendable, Hashable {
         Dictionary(zip(shards, shardSizes)) { first, _ in first }
     }
 
-    /// Changes which shards there are, and keeps the size of each.
+    /// Replaces the shard bitmap, keeping ``shardSizes`` aligned with it.
     fileprivate mutating func replace(_ bits: UInt32, adding other: ShardInfo? = nil) {
         let known = sizes.merging(other?.sizes ?? [:]) { $1 }
         ecIndexBits = bits
@@ -36,7 +36,7 @@ struct ShardInfo: Sendable, Hashable {
 
 /// The shards that a server holds.
 struct HeldShards: Sendable {
-    /// Data shards of a volume, as the original makes them: as many take the room of one volume.
+    /// The number of data shards per volume in SeaweedFS; this many shards occupy one volume slot.
     private static let dataShards = 10
 
     private struct Place: Hashable {
@@ -45,29 +45,28 @@ struct HeldShards: Sendable {
     }
 
     private var places: [Place: ShardInfo] = [:]
-    /// The shards of each volume as bits.
+    /// The shard bitmap of each volume, over all directories.
     private(set) var volumes: [VolumeID: UInt32] = [:]
 
-    /// Each entry, by volume and directory.
+    /// All entries, sorted by volume and directory.
     var list: [ShardInfo] {
         places.values.sorted { ($0.id, $0.diskID) < ($1.id, $1.diskID) }
     }
 
-    /// Volumes, counted once for each directory.
+    /// The number of entries: one per volume and directory.
     var entries: Int { places.count }
 
-    /// The collections that they belong to.
+    /// The distinct collections of the shards.
     var collections: [String] { ExactName.distinct(places.values.map(\.collection)) }
 
-    /// The collection of a volume.
     func collection(of id: VolumeID) -> String? {
         places.first { $0.key.volume == id }?.value.collection
     }
 
-    /// How many shards there are.
+    /// The total number of shards.
     var count: Int { volumes.values.reduce(0) { $0 + $1.nonzeroBitCount } }
 
-    /// Slots of a disk type that they take.
+    /// Returns the number of volume slots that the shards occupy on a disk type.
     func slots(_ diskType: String) -> Int {
         if places.isEmpty { return 0 }
         let shards = places.values.lazy.filter { LayoutKey.canonical($0.diskType) == diskType }
@@ -75,7 +74,7 @@ struct HeldShards: Sendable {
         return (shards + HeldShards.dataShards - 1) / HeldShards.dataShards
     }
 
-    /// Takes the shards of a message.
+    /// Applies the shard lists of a heartbeat.
     mutating func take(_ heartbeat: Heartbeat) {
         if heartbeat.shards == nil, heartbeat.addedShards.isEmpty, heartbeat.removedShards.isEmpty {
             return
@@ -111,15 +110,15 @@ struct HeldShards: Sendable {
 }
 
 extension Heartbeat {
-    /// Volumes that it names as having shards.
+    /// The ids of the volumes for which the heartbeat reports shards.
     var shardVolumes: [VolumeID] { ((shards ?? []) + addedShards).map(\.id) }
 }
 
 extension Topology {
-    /// Where shards can be found: a server, and the volumes that it has some of.
+    /// A server and the volumes of which it holds shards.
     typealias ShardPlace = (server: ServerLocation, volumes: Set<VolumeID>)
 
-    /// Notes which volumes a server has shards of now.
+    /// Updates the shard index for a server, and records the changes for watchers.
     mutating func setShards(of key: ServerKey, from old: ShardPlace, to new: ShardPlace) {
         if old.volumes.isEmpty, new.volumes.isEmpty { return }
         let gone = old.volumes.subtracting(new.volumes)
@@ -135,7 +134,8 @@ extension Topology {
         changes.added((isMoved ? new.volumes : come).sorted(), at: new.server, areShards: true)
     }
 
-    /// Refuses shards beyond what one server, and all of them, may have.
+    /// Rejects shards that exceed the per-server or cluster limit, or have an invalid collection
+    /// name.
     func checkShards(_ heartbeat: Heartbeat) throws(HeartbeatRefusal) {
         let reported = (heartbeat.shards ?? []) + heartbeat.addedShards
         if reported.isEmpty { return }
@@ -159,7 +159,7 @@ extension Topology {
         }
     }
 
-    /// The servers that have shards of a volume, by address.
+    /// Returns the servers with shards of a volume, sorted by address.
     func shardServers(_ id: VolumeID) -> [ServerNode] {
         (shardLocations[id] ?? []).compactMap { servers[$0] }.sorted { $0.url < $1.url }
     }

@@ -4,19 +4,19 @@ import Model
 import ReplicaControl
 
 extension Topology {
-    /// The layouts that have volumes, in the order shown.
+    /// The layouts that have volumes, in display order.
     var shownLayouts: [Layout] { layouts.shown }
 
-    /// What the servers report of a volume's replicas, by address.
+    /// Returns the reported state of a volume's replicas, ordered by server address.
     func infos(_ entry: VolumeEntry) -> [VolumeInfo] {
         replicaServers[entry.id]?.compactMap { key in
             servers.index(forKey: key).flatMap { servers.values[$0].volumes[entry.id]?.info }
         } ?? []
     }
 
-    /// The message for a volume that exists although no server serves it; `nil` for any other.
+    /// Returns the error for a volume that no server serves; `nil` if the volume does not exist.
     ///
-    /// Clients must not be told "not found" then: they would take its files for deleted.
+    /// Responding "not found" for an existing volume would make clients treat its files as deleted.
     func unavailability(of id: VolumeID, collection: String = "") -> String? {
         let exists: Bool
         if let set = ReplicaSet(id, in: self) {
@@ -29,8 +29,10 @@ extension Topology {
             ? "volume id \(id) is temporarily unavailable: no connected server serves it" : nil
     }
 
-    /// Whether a volume that the catalog lacks is closed on a server, or on one that only an earlier leader has
-    /// heard from while the catalog is off.
+    /// Returns whether a volume exists although it is not in the catalog.
+    ///
+    /// Either a connected server has it but has not opened it, or the catalog is off and only a
+    /// previous leader knew its servers.
     private func isAwaitingAdoption(_ id: VolumeID) -> Bool {
         let closed: [Absence?] = [.opening, .unmounted, .failed]
         if servers.values.indices.contains(where: {
@@ -44,10 +46,10 @@ extension Topology {
             && !catalog.directories.values.contains { earlier.contains($0.url) }
     }
 
-    /// The servers that have a volume; `collection` "" takes any.
+    /// Returns the locations of a volume; an empty `collection` matches any.
     func places(of id: VolumeID, collection: String = "") -> [ServerLocation] {
         guard let entry = volumes[id] else {
-            // Whoever has a shard can read the volume.
+            // Any server with a shard can serve reads of an erasure-coded volume.
             return shardServers(id)
                 .filter {
                     collection.isEmpty
@@ -60,7 +62,7 @@ extension Topology {
         return isWanted ? places(entry) : []
     }
 
-    /// The servers that look-ups of a volume name.
+    /// Returns the locations that a lookup of the volume lists.
     func places(_ entry: VolumeEntry) -> [ServerLocation] {
         entry.lookup.compactMap(location(of:))
     }
@@ -69,7 +71,8 @@ extension Topology {
         servers.index(forKey: key).map { servers.values[$0].location }
     }
 
-    /// Those of these servers that are connected, and not about to stop.
+    /// Returns the assign targets for `keys`, omitting servers that are disconnected or shutting
+    /// down.
     func targets(_ keys: ServerList) -> [AssignTarget] {
         keys.compactMap { key in
             guard let index = servers.index(forKey: key), !servers.values[index].isLeaving else {
@@ -79,20 +82,19 @@ extension Topology {
         }
     }
 
-    /// The server at an address.
     func server(at url: String) -> ServerNode? {
         if let key = serverKey(url), let server = servers[key], server.url == url { return server }
         return servers.keys(at: url).first.flatMap { servers[$0] }
     }
 
-    /// The server that an operator names, by its address, that for clients, or its id.
+    /// Finds a server by its address, public address or id.
     func server(named name: String) -> ServerNode? {
         let wanted = PlacementConstraint(node: name)
         return name.isEmpty
             ? nil : server(at: name) ?? servers.values.first { matches($0, wanted) }
     }
 
-    /// Every server with all volumes that look-ups find there.
+    /// A snapshot of all volume and shard locations, grouped by server.
     var allLocations: [LocationChange] {
         servers.values.flatMap { server in
             let shards = server.shards.volumes.keys.sorted()
@@ -107,7 +109,7 @@ extension Topology {
         }
     }
 
-    /// Whether a server is where a request wants it.
+    /// Returns whether a server satisfies a placement constraint.
     func matches(_ server: ServerNode, _ constraint: PlacementConstraint) -> Bool {
         (constraint.dataCenter.isEmpty || constraint.dataCenter == server.dataCenter)
             && (constraint.rack.isEmpty || constraint.rack == server.rack)
@@ -119,7 +121,7 @@ extension Topology {
         servers.index(forKey: key).map { matches(servers.values[$0], constraint) } ?? false
     }
 
-    /// Slots of every server together.
+    /// The total and free slots of the cluster.
     var slots: (max: Int, free: Int) {
         var total = (max: 0, free: 0)
         for server in servers.values {
@@ -135,7 +137,7 @@ extension Topology {
         servers.values.reduce(0) { $0 + $1.free(diskType) }
     }
 
-    /// Servers in the order shown.
+    /// The servers, sorted by data center, rack and address.
     var sortedServers: [ServerNode] {
         servers.values.sorted {
             ($0.dataCenter, $0.rack, $0.url) < ($1.dataCenter, $1.rack, $1.url)
@@ -148,7 +150,7 @@ extension Topology {
             .compactMap { volumes[$0] }
     }
 
-    /// Checks that the parts agree; for tests.
+    /// Traps if the derived tables disagree with the reported replicas; for tests.
     func checkInvariants() {
         precondition(outdated.isEmpty, "volumes have yet to be refreshed")
         for entry in volumes.values {
@@ -185,7 +187,7 @@ extension Topology {
 }
 
 extension JSONWriter {
-    /// Writes the list of locations in a look-up's answer.
+    /// Writes the `locations` array of a lookup response.
     mutating func locations(_ places: [ServerLocation]) {
         array {
             for place in places {

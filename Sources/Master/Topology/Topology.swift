@@ -3,29 +3,33 @@ import Cluster
 import Model
 import ReplicaControl
 
-/// What connected servers have reported, beside the leader's copy of the catalog.
+/// The leader's view of the cluster: the reports of connected servers, and a copy of the catalog.
 ///
-/// Soft state: an election forgets it, and heartbeats restore it.
+/// The reports are soft state, which an election discards and heartbeats rebuild. The lock of
+/// ``SharedState`` protects the topology.
 struct Topology {
-    /// Bytes from which on a volume takes no new files.
+    /// The size in bytes at which a volume stops accepting new files.
     let volumeSizeLimit: UInt64
-    /// Volumes above this id do not count yet; see ``MasterState/maxVolumeID``.
+    /// The largest committed volume id; volumes above it are not writable.
+    ///
+    /// See ``MasterState/maxVolumeID``.
     private(set) var acceptedVolumeID: VolumeID
-    /// What Raft has committed; while the catalog is off, only this leader has it.
+    /// The committed catalog; while the catalog is off, its rows exist only in this leader's
+    /// memory.
     var catalog = Catalog()
     /// The drains, and the replica sets that an earlier release committed.
     var legacyMembership = LegacyMembership()
 
     private(set) var servers = ServerTable()
-    /// The servers that are not about to stop, by key.
+    /// The servers that are not shutting down, sorted by key.
     private(set) var connectedServers: [ConnectedServer] = []
-    /// The servers that report each volume, by address.
+    /// The servers that report each volume, sorted by address.
     private(set) var replicaServers = VolumeTable<ServerList>()
     /// Reported volumes whose id is above ``acceptedVolumeID``.
     private var unacceptedVolumes: Set<VolumeID> = []
-    /// Replicas on all servers.
+    /// The total number of reported replicas.
     private(set) var replicaCount = 0
-    /// Which server has a data directory.
+    /// The server that holds each data directory.
     private(set) var directoryOwners: [DirectoryID: ServerKey] = [:]
     private var serverKeys: [String: ServerKey] = [:]
     private var nextServerKey: ServerKey = 0
@@ -44,9 +48,9 @@ struct Topology {
     var previousLocations = LastLocations()
     /// The locations announced in this term; they become ``previousLocations`` when it ends.
     var announcedLocations = LastLocations()
-    /// Where volumes came and went since the watchers were told.
+    /// The location changes not yet sent to watchers.
     var changes = LocationChanges()
-    /// Volumes that have changed since the scheduler was told.
+    /// The changed volumes not yet passed to the scheduler.
     var dirty: [VolumeID] = []
     /// See ``Scheduler/isAwaitingSweep``.
     var isAwaitingSweep = false
@@ -54,15 +58,15 @@ struct Topology {
     var isWarmingUp = false {
         didSet { if !isWarmingUp, oldValue { updateSoon(exchange(&withheld, with: []).sorted()) } }
     }
-    /// Volumes whose unlisted replicas are not named until the warm-up is over.
+    /// The volumes whose unlisted replicas are withheld from lookups until the warm-up ends.
     var withheld: Set<VolumeID> = []
     /// Volumes that have yet to be refreshed after a change of a whole server.
     private(set) var outdated: [VolumeID] = []
 
-    /// Volumes that are refreshed at a time.
+    /// The maximum number of volumes refreshed in one batch under the lock.
     static let refreshLimit = 128
 
-    /// Racks remembered per data center, and data centers.
+    /// The maximum number of data centers in ``racks``, and of racks in each.
     static let rememberedRacks = 10_000
 
     init(volumeSizeLimit: UInt64, acceptedVolumeID: VolumeID) {
@@ -70,9 +74,9 @@ struct Topology {
         self.acceptedVolumeID = acceptedVolumeID
     }
 
-    /// Forgets every server and volume, except where volumes were.
+    /// Discards all servers and volumes, keeping their locations in ``previousLocations``.
     ///
-    /// Keys of servers are not used again: whoever still holds one finds nothing.
+    /// Server keys are never reused, so a stale key cannot resolve to another server.
     mutating func reset(to state: MasterState) {
         var empty = Topology(volumeSizeLimit: volumeSizeLimit, acceptedVolumeID: state.maxVolumeID)
         empty.nextServerKey = nextServerKey
@@ -84,7 +88,7 @@ struct Topology {
         self = empty
     }
 
-    /// Volumes up to this id count from now on.
+    /// Raises ``acceptedVolumeID``, and refreshes the volumes that it now covers.
     mutating func accept(_ id: VolumeID) {
         guard id > acceptedVolumeID else { return }
         let waiting = unacceptedVolumes.filter { $0 <= id }
@@ -95,9 +99,9 @@ struct Topology {
 
     // MARK: Heartbeats
 
-    /// Takes a server's heartbeat; nothing changes when it is refused.
+    /// Applies a heartbeat; a rejected heartbeat changes nothing.
     ///
-    /// The parts of a long one must have been checked as a whole.
+    /// The caller must validate a long heartbeat as a whole before applying its parts.
     mutating func take(_ heartbeat: Heartbeat, from link: ServerLink) throws(HeartbeatRefusal) {
         let known = serverKey(heartbeat.server.id).flatMap(servers.index(forKey:))
         let isFirst = known.map { servers.values[$0].link.connection } != link.connection
@@ -112,7 +116,8 @@ struct Topology {
             return takeReplicas(heartbeat, at: known, isFirst: false, updatesAll: false)
         }
         for key in try checkIdentity(heartbeat.server, on: link.connection) { disconnect(key) }
-        // Until their turn came, its replicas would seem to be in other directories.
+        // If the directories changed, old replicas would map to the wrong ones until their part is
+        // applied.
         if case .first = heartbeat.part, let key = serverKey(heartbeat.server.id),
             servers[key]?.disks != heartbeat.server.disks, isFirst
         {
@@ -158,9 +163,11 @@ struct Topology {
         for id in changed.resized { refresh(id) }
     }
 
-    /// Counts a second without a heartbeat for every server; returns those that are silent from now on.
+    /// Adds a second to every server's silence, and returns the servers that just reached the
+    /// limit.
     ///
-    /// Counted, not read from a clock, so that a pause of this process makes no server silent.
+    /// Counting instead of reading a clock keeps a pause of this process from marking servers as
+    /// silent.
     mutating func countSilentSecond() -> [ServerKey] {
         connectedServers.map(\.key).filter { key in
             guard let index = servers.index(forKey: key), !servers.values[index].hasWaitingHeartbeat
@@ -177,9 +184,9 @@ struct Topology {
         return servers[key]?.url
     }
 
-    /// A stream has ended.
+    /// Removes the server whose heartbeat stream ended.
     ///
-    /// Returns the address of the server that is gone with it; `nil` when it had opened another.
+    /// Returns its address, or `nil` if the server has already opened a newer stream.
     mutating func disconnect(connection: ConnectionID) -> String? {
         guard let server = servers.key(on: connection).flatMap({ servers[$0] })
         else { return nil }
@@ -187,7 +194,7 @@ struct Topology {
         return server.url
     }
 
-    /// The server has gone, and its replicas with it.
+    /// Removes a server and its replicas.
     mutating func disconnect(_ key: ServerKey) {
         guard let server = servers.remove(key) else { return }
         serverKeys[server.id] = nil
@@ -201,7 +208,7 @@ struct Topology {
         updateSoon(ids)
     }
 
-    /// Updates the first of many volumes now, and leaves the others to ``updateOutdated()``.
+    /// Updates one batch of volumes now, and leaves the rest to ``updateOutdated()``.
     mutating func updateSoon(_ ids: [VolumeID]) {
         let first = Array(ids.prefix(Topology.refreshLimit))
         for id in first { indexReplicas(id, adding: nil) }
@@ -215,12 +222,12 @@ struct Topology {
         updateSoon(ids)
     }
 
-    /// The digest of what is known of a server's replicas.
+    /// Returns the digest of the replicas recorded for a server.
     func digest(of id: String) -> UInt64? {
         serverKey(id).flatMap(servers.index(forKey:)).map { servers.values[$0].digest }
     }
 
-    /// Changes a server in place; the caller refreshes the volumes that this concerns.
+    /// Mutates a server in place; the caller must refresh the affected volumes.
     mutating func withServer(_ key: ServerKey, _ body: (inout ServerNode) -> Void) {
         guard let index = servers.index(forKey: key) else { return }
         body(&servers.values[index])
@@ -230,7 +237,7 @@ struct Topology {
 
     func server(id: String) -> ServerNode? { serverKeys[id].flatMap { servers[$0] } }
 
-    /// The key of a reporting server, which is connected by `link` from now on.
+    /// Adds a server or updates its link, and returns its key.
     private mutating func register(_ identity: ServerIdentity, _ link: ServerLink) -> ServerKey {
         if let key = serverKeys[identity.id] {
             withServer(key) { server in
@@ -255,7 +262,7 @@ struct Topology {
         changes.added(listed, at: new)
     }
 
-    /// Returns whether a server's facts have changed.
+    /// Rebuilds the scheduler's view of a server if needed, and returns whether it changed.
     private mutating func updateFacts(of key: ServerKey) -> Bool {
         guard let index = servers.index(forKey: key) else { return false }
         let old = servers.values[index].facts
@@ -286,7 +293,8 @@ struct Topology {
         racks[server.dataCenter, default: []].insert(server.rack)
     }
 
-    /// Brings ``replicaServers`` in line with what the servers have; `key` is one that may be missing there.
+    /// Updates a volume's entry in ``replicaServers``: drops servers without a replica, and adds
+    /// `key`.
     private mutating func indexReplicas(_ id: VolumeID, adding key: ServerKey?) {
         let old = replicaServers[id] ?? ServerList()
         func hasReplica(_ key: ServerKey) -> Bool {

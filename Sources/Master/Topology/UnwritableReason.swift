@@ -5,7 +5,8 @@ import ReplicaControl
 
 /// Why a volume takes no new files.
 enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
-    // No case is larger than this one, which most volumes of a large cluster have.
+    // Larger cases are indirect to keep the enum small, since most volumes of a large cluster are
+    // full.
     case full(size: UInt64, limit: UInt64)
     indirect case readOnly(server: String, why: String)
     case missingReplicas(have: [String], want: Int)
@@ -49,7 +50,7 @@ enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
 }
 
 extension Topology {
-    /// Why a volume takes no new files.
+    /// Returns why a volume is not writable, or `nil` if it is.
     func reason(_ set: ReplicaSet) -> UnwritableReason? {
         if set.id > acceptedVolumeID { return .idNotAccepted }
         if let job = restrictions[set.id] { return job == .vacuum ? .vacuuming : .retiring }
@@ -66,7 +67,7 @@ extension Topology {
         for member in members.dropFirst() {
             let one = LayoutKey(first.info)
             var other = LayoutKey(member.info)
-            // In an epoch the activation sets it.
+            // With epochs, activation sets each member's replication, so a difference is ignored.
             if set.row.mode == .epochs { other.replication = one.replication }
             guard one != other else { continue }
             return .replicasDiffer(

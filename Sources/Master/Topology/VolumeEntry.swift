@@ -3,20 +3,21 @@ import Cluster
 import Model
 import ReplicaControl
 
-/// What clients and tools are told of a volume, kept ready so that no request has to judge its replicas.
+/// The state of a volume for clients and tools, precomputed so that requests need not evaluate its
+/// replicas.
 struct VolumeEntry {
     let id: VolumeID
-    /// It is listed with more replicas than it should have, and they may differ.
+    /// Whether the volume is listed with surplus replicas that may differ.
     var isDisputed = false
     /// See ``VolumeHealth/hasNoIssue(_:in:)``.
     var isHealthy = false
     /// Index of its layout.
     var layout: Int
-    /// The servers whose replicas listings for tools leave out.
+    /// The servers whose replicas are omitted from listings for tools.
     var hidden: [ServerKey] = []
-    /// The servers that lookups name, in their order.
+    /// The servers that a lookup returns, in order.
     var lookup = ServerList()
-    /// Why it takes no new files; `nil` when it does.
+    /// Why the volume is not writable; `nil` if it is.
     var reason: UnwritableReason?
 }
 
@@ -59,7 +60,7 @@ extension Topology {
             entry.layout = layouts.add(id, to: key)
         }
         var lookup = ServerList(set.lookup.map(\.server.key))
-        // An unlisted replica may be stale, and is named only for lack of a member.
+        // An unlisted replica may be stale, so it is withheld while a member may still report.
         if isWarmingUp, set.members.isEmpty, !lookup.isEmpty, set.hasUnreportedMember {
             withheld.insert(id)
             lookup = ServerList()
@@ -80,7 +81,7 @@ extension Topology {
         }
     }
 
-    /// A replica is new only until it is a member, or it would be admitted again after a job has dropped it.
+    /// Clears `isNew` on members; otherwise a replica that a job drops would be admitted again.
     private mutating func settleNewReplicas(of set: ReplicaSet) {
         for member in set.members
         where member.isNew && catalog[set.id]?[member.directory] == .member {
@@ -97,7 +98,7 @@ extension Topology {
         }
     }
 
-    /// A writable volume as its layout keeps it.
+    /// Builds the layout's entry for a writable volume.
     private func slot(_ set: ReplicaSet) -> WritableSlot {
         let size = set.members.map(\.info.size).max() ?? 0
         let files = set.members.map(\.info.fileCount).max() ?? 0
