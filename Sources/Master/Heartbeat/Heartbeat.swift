@@ -3,21 +3,21 @@ import Cluster
 import Model
 import ReplicaControl
 
-/// Numbers the heartbeat streams.
+/// The sequence number of a heartbeat stream.
 typealias ConnectionID = UInt64
 
-/// How a volume server is connected.
+/// The leader's connection to a volume server.
 struct ServerLink: Sendable {
-    /// Grows with every stream; of two for one server the later counts.
+    /// Increases with every stream; a server's newer stream replaces its older one.
     let connection: ConnectionID
     let peer: any VolumeServerPeer
-    /// The numeric address its heartbeats come from.
+    /// The source IP address of the heartbeats.
     var host = ""
 }
 
-/// Who a volume server is and where it stands.
+/// The id, addresses, location and directories of a volume server.
 struct ServerIdentity: Sendable, Hashable {
-    /// Stable over restarts and moves.
+    /// An id that is stable across restarts and address changes.
     var id: String
     /// `host:port` as peers reach it.
     var url: String
@@ -28,69 +28,70 @@ struct ServerIdentity: Sendable, Hashable {
     var dataCenter = ""
     /// Empty for the default.
     var rack = ""
-    /// One lasting id per data directory that it can use; empty when it does not tell.
+    /// The persistent ids of the usable data directories; empty if not reported.
     var directories: Set<String> = []
-    /// The same in the order of ``VolumeInfo/diskID``, with empty ones for directories that it cannot use.
+    /// The directory ids, indexed by ``VolumeInfo/diskID``; an unusable directory has an empty id.
     var disks: [String] = []
 }
 
-/// One message of a volume server.
+/// A volume server's decoded report to the leader, either full or a delta.
+///
+/// A `nil` field was not reported, and leaves the known value unchanged. The same holds for empty
+/// slot counts, disk space and paths.
 struct Heartbeat: Sendable {
     var server: ServerIdentity
-    /// How many volumes it may hold, by disk type; empty says nothing, and so does a 0 of the original's
-    /// servers.
+    /// The maximum number of volumes, by disk type; SeaweedFS sends 0 for "unknown".
     var maxVolumes: [String: Int] = [:]
-    /// How many volumes each directory may hold, by ``VolumeInfo/diskID``; empty says nothing.
+    /// The maximum number of volumes per directory, by ``VolumeInfo/diskID``.
     var directorySlots: [UInt32: DirectorySlots] = [:]
-    /// Bytes of its disks, by disk type; empty says nothing.
+    /// The total and free space, by disk type.
     var diskSpace: [String: DiskSpace] = [:]
-    /// The largest needle key it holds.
+    /// The largest needle key on the server.
     var largestKey: NeedleKey = 0
-    /// Every volume it has; `nil` when the message says nothing of the whole.
+    /// The full list of volumes; `nil` in a delta.
     var volumes: [VolumeInfo]?
     /// Volumes that appeared or changed; sizes are not known.
     var added: [VolumeInfo] = []
     /// Volumes that appeared or changed, with their sizes.
     var changed: [VolumeInfo] = []
-    /// Volumes that went.
+    /// Volumes that were removed.
     var removed: [VolumeID] = []
-    /// Every shard of erasure-coded volumes; `nil` when the message says nothing of the whole.
+    /// The full list of erasure-coded shards; `nil` in a delta.
     var shards: [ShardInfo]?
-    /// Shards that came.
     var addedShards: [ShardInfo] = []
-    /// Shards that went.
     var removedShards: [ShardInfo] = []
     /// Whether the server carries out directives.
     var takesDirectives = false
     /// The statuses of the volumes in ``volumes`` and ``changed``.
     var statuses: [VolumeID: ReplicaStatus] = [:]
-    /// Those of them that are read-only only because they were marked.
+    /// The reported volumes that are read-only solely because of an explicit mark.
     var markedReadOnly: Set<VolumeID> = []
-    /// Why it does not list volumes: all reasons beside ``volumes``, otherwise the new ones.
+    /// The reasons why volumes are not listed: all of them with a full list, and only new ones in a
+    /// delta.
     var absences: [VolumeID: Absence] = [:]
-    /// The server is about to stop, so its empty list is no loss.
+    /// Whether the server is shutting down, in which case an empty list does not mean lost volumes.
     var isStopping = false
-    /// Volumes whose changes wait for the end of a move; `nil` says nothing.
+    /// The volumes whose writes are paused until a move ends.
     var held: Set<VolumeID>?
-    /// Ids of the directories that it puts no new volumes into; `nil` says nothing.
+    /// The ids of the directories that are closed to new volumes.
     var closed: Set<String>?
-    /// The paths of its directories, in the order of ``ServerIdentity/disks``; empty says nothing.
+    /// The directory paths, in the order of ``ServerIdentity/disks``.
     var paths: [String] = []
-    /// It takes no new volumes; `nil` says nothing.
+    /// Whether an operator has closed the server to new volumes.
     var isInMaintenance: Bool?
-    /// Why directories take no new volumes; `nil` says nothing.
+    /// The reasons why directories accept no new volumes.
     var problems: [String: String]?
-    /// Why it cannot send changes to other servers, by their address; `nil` says nothing.
+    /// The errors in replicating to other servers, by peer address.
     var peerFailures: [String: String]?
-    /// The `TokenKeys.marks` of its write tokens; `nil` says nothing.
+    /// The `TokenKeys.marks` that identify the server's write token keys.
     var keyMarks: [UInt32]?
     /// Whether the server's last reload of its security settings failed.
     var hasFailedReload: Bool?
-    /// The cluster it remembers; empty when it does not tell.
+    /// The id of the cluster that the server belongs to; empty if not reported.
     var topologyID = ""
-    /// That cluster has no master any more, as far as the server can know.
+    /// Whether the server believes that its cluster has no masters left.
     var isOrphaned = false
-    /// The digest of all its replicas and absences once this is applied; `nil` if it sends none.
+    /// The expected digest of the server's replicas and absences after this heartbeat is applied.
     var digest: UInt64?
     var part = Part.whole
     /// The index of ``volumes``, if ``parts(of:after:)`` has already built it outside the lock.
@@ -101,20 +102,21 @@ extension Heartbeat {
     /// Every volume that the message names as present.
     var lists: [[VolumeInfo]] { [volumes ?? [], added, changed] }
 
-    /// It only shows that the server is alive, and how much room it has.
+    /// Whether the heartbeat reports only liveness and capacity.
     var isIdle: Bool {
         digest != nil && volumes == nil && added.isEmpty && changed.isEmpty && removed.isEmpty
             && absences.isEmpty && closed?.isEmpty != false
     }
 }
 
-/// Why a volume server's message is not taken.
+/// The reason why a heartbeat was rejected.
 enum HeartbeatRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     case nameless
     case tooLong(field: String, server: String, bytes: Int)
     case unprintable(field: String, server: String)
     case tooMany(what: String, server: String, found: Int, limit: Int)
-    /// `adoption` makes a master for the server's cluster.
+    /// The server belongs to another cluster; `adoption` is the command that creates a master for
+    /// it.
     case foreignTopology(server: String, theirs: String, ours: String, adoption: String)
     case duplicateServer(id: String, url: String, other: String)
     case duplicateDirectories(ids: [String], url: String, other: String)
@@ -149,18 +151,18 @@ enum HeartbeatRefusal: Error, Sendable, Hashable, CustomStringConvertible {
 }
 
 extension Topology {
-    /// Bytes of an id, address, data center, rack, collection or disk type.
+    /// The maximum length in bytes of an id, address, data center, rack, collection or disk type.
     static let nameBytes = 255
-    /// Volume servers connected.
+    /// The maximum number of connected volume servers.
     static let serverLimit = 10_000
-    /// Volumes of one server.
+    /// The maximum number of volumes per server.
     static let serverVolumeLimit = 1 << 17
-    /// Volumes of the whole cluster, copies counted.
+    /// The maximum number of replicas in the cluster.
     static let volumeLimit = Catalog.replicaLimit
-    /// Data directories, and disk types, of one server.
+    /// The maximum number of data directories, and of disk types, per server.
     static let directoryLimit = 256
 
-    /// Refuses what is absurd before anything is done with it.
+    /// Rejects a heartbeat with invalid names or oversized lists.
     static func checkBounds(_ heartbeat: Heartbeat) throws(HeartbeatRefusal) {
         let server = heartbeat.server
         guard !server.id.isEmpty, !server.url.isEmpty else { throw .nameless }
@@ -207,7 +209,7 @@ extension Topology {
         }
     }
 
-    /// Refuses volumes beyond what one server, and all of them, may have.
+    /// Rejects a heartbeat that would exceed the per-server or cluster limit on volumes.
     func checkCounts(_ heartbeat: Heartbeat) throws(HeartbeatRefusal) {
         try checkShards(heartbeat)
         let server = heartbeat.server
@@ -230,7 +232,7 @@ extension Topology {
         }
         let rest = replicaCount - held
         let wanted = rest + max(heartbeat.volumes?.count ?? held, held + added)
-        // a server that has no more than before may go on
+        // A heartbeat that does not raise the total is accepted even above the limit.
         if wanted > max(Topology.volumeLimit, replicaCount) {
             throw .tooMany(
                 what: "volumes including the rest of the cluster", server: server.url,
@@ -239,12 +241,13 @@ extension Topology {
         }
     }
 
-    /// Whether a server may join or go on, and which ones it takes the place of.
+    /// Rejects a server that conflicts with a connected one, and otherwise returns the servers that
+    /// it replaces.
     ///
-    /// A later stream of the same server replaces the earlier one: the end of the earlier may not
-    /// have been seen yet. The same id with other directories, or the same directories at another
-    /// address, is somebody else: a copy has the id of its original. A server that moved has to wait
-    /// until its earlier stream is over.
+    /// A server's newer stream replaces its older one, whose end may not have been detected yet.
+    /// The same id with other directories is a conflict. So are the same directories at another
+    /// address, because a copied directory keeps its id. A server whose address changed must
+    /// therefore wait for its old stream to end.
     func checkIdentity(
         _ server: ServerIdentity, on connection: ConnectionID
     ) throws(HeartbeatRefusal) -> [ServerKey] {
@@ -278,7 +281,8 @@ extension Topology {
         }
         for (owner, directories) in clashes {
             guard let known = servers[owner] else { continue }
-            // At one address there is one process: it got another id.
+            // Only one process can listen on an address, so the same address means that the server
+            // changed its id.
             guard known.url == server.url else {
                 throw .duplicateDirectories(
                     ids: directories.sorted(), url: server.url, other: known.url)
@@ -296,7 +300,7 @@ extension Topology {
         return replaced.sorted()
     }
 
-    /// The start of a text that may hold anything.
+    /// Truncates untrusted text and replaces its control characters.
     private static func printable(_ text: String) -> String {
         String(text.unicodeScalars.prefix(64).map { $0.value < 0x20 ? "?" : Character($0) })
     }

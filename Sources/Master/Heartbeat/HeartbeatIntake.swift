@@ -7,12 +7,15 @@ import Synchronization
 import ReplicaControl
 
 extension MasterCore {
-    /// Takes a server's message.
+    /// Validates and applies a heartbeat.
     ///
-    /// What it says about ids and keys is in the log before its volumes count. Throws
-    /// ``HeartbeatRefusal`` when it is not taken and ``ProposalError`` when this master does not lead or
-    /// the log does not work. `accepted` is called in the course of a very long one, so that its server can
-    /// be answered before it gives up. Returns false if the server's digest shows that it has to send its list.
+    /// Its largest volume id and needle key are committed to Raft before its volumes are applied.
+    /// `accepted` is called partway through a very long heartbeat, so that the caller can respond
+    /// before the server times out.
+    ///
+    /// Returns `false` if the digests differ, so that the server must send its full list. Throws
+    /// ``HeartbeatRefusal`` for a rejected heartbeat, and ``ProposalError`` if this master is not
+    /// the leader or cannot commit.
     @discardableResult
     func take(
         _ heartbeat: Heartbeat, from link: ServerLink, accepted: () async throws -> Void = {}
@@ -29,7 +32,8 @@ extension MasterCore {
             }
             throw refusal
         }
-        // Refused before it can raise ids or keys, and again below: others came meanwhile.
+        // Validate before raising ids or keys. The topology checks again, as other heartbeats may
+        // arrive in between.
         try Topology.checkBounds(heartbeat)
         let isNew = try shared.withLock { shared throws(HeartbeatRefusal) in
             try shared.topology.checkCounts(heartbeat)
@@ -47,7 +51,7 @@ extension MasterCore {
         for (number, part) in parts(of: heartbeat).enumerated() {
             if number > 0 {
                 await Task.yield()
-                // The stream has ended, and takes its server with it.
+                // Cancellation means that the stream ended, which disconnects the server anyway.
                 try Task.checkCancellation()
             }
             if number == MasterCore.acceptedParts { try await accepted() }
@@ -60,7 +64,7 @@ extension MasterCore {
             shared.foreignClusterRefusal = nil
             return shared.topology.digest(of: heartbeat.server.id)
         }
-        // The same list again would not help.
+        // A mismatch after a full list is ignored, because resending the list would not fix it.
         let isInSync =
             heartbeat.volumes != nil || heartbeat.digest == nil || heartbeat.digest == digest
         if !isInSync { counters.heartbeats.add("digestMismatch") }
@@ -76,7 +80,8 @@ extension MasterCore {
         return isInSync
     }
 
-    /// Runs `body` when it is the turn of a long message; `server` is its sender, if that is connected.
+    /// Runs `body` through the ``IntakeQueue``; `server` is the sender's id, or `nil` for a new
+    /// server.
     func withTurn<R>(of server: String?, _ body: () async throws -> R) async throws -> R {
         func note(isWaiting: Bool) {
             shared.withLock { shared in
@@ -89,7 +94,10 @@ extension MasterCore {
         return try await intake.withTurn(isNewServer: server == nil, body)
     }
 
-    /// Its copy of the server ends here: while there is one, a change would copy all the server's replicas.
+    /// Splits a heartbeat into parts.
+    ///
+    /// The copy of the server's record must not outlive this function, or the next mutation would
+    /// copy all of its replicas.
     private func parts(of heartbeat: Heartbeat) -> some Sequence<Heartbeat> {
         let known =
             heartbeat.volumes == nil
@@ -97,11 +105,11 @@ extension MasterCore {
         return heartbeat.parts(after: known)
     }
 
-    /// Parts after which a message has taken long.
+    /// The number of parts after which a long heartbeat gets an early response.
     private static let acceptedParts = 32
 
-    /// A stream has ended: if the server has no later one, its volumes are neither written to nor
-    /// found any more.
+    /// Removes the server of an ended stream from assigns and lookups, unless it has a newer
+    /// stream.
     func disconnected(connection: ConnectionID) {
         let url = change { shared in
             shared.stateVersion += 1
@@ -110,13 +118,14 @@ extension MasterCore {
         if let url { logger.warning("volume server disconnected", metadata: ["url": "\(url)"]) }
     }
 
-    /// Keys to skip behind one that this cluster did not give out: some seconds' worth of a busy cluster.
+    /// The number of keys skipped after a key that this cluster did not assign; a busy cluster uses
+    /// as many in seconds.
     static let unknownKeys: NeedleKey = 1 << 20
 
-    /// Lifts the ceiling of needle keys to what a message shows.
+    /// Raises the needle key ceiling above the largest key in a heartbeat.
     ///
-    /// A key that no master can have given out is not believed: a client may have chosen it, and
-    /// it must not use up the keys.
+    /// An implausibly large key is ignored: a client may have chosen it, and it must not exhaust
+    /// the key space.
     private func raiseKeys(_ heartbeat: Heartbeat) async throws(ProposalError) {
         var reported = heartbeat.largestKey
         guard reported < MasterState.reportedKeyLimit else {
@@ -127,8 +136,8 @@ extension MasterCore {
             }
             return
         }
-        // Other masters gave it out. They gave out more, which clients have not used yet, or which reports do not
-        // tell yet, as servers of the same cluster have not.
+        // If other masters assigned this key, they may also have assigned larger ones that are not
+        // yet written or reported, so a margin is skipped.
         let isForeign = shared.withLock {
             reported >= $0.keyCeiling || $0.leader?.keys.holds(reported) == true
         }
@@ -138,7 +147,7 @@ extension MasterCore {
         try await raiseKeys(through: reported)
     }
 
-    /// Makes sure that no key up to this one is issued any more, by any master.
+    /// Ensures that no master assigns a key up to and including `key` from now on.
     func raiseKeys(through key: NeedleKey) async throws(ProposalError) {
         if key >= shared.withLock({ $0.keyCeiling }) {
             let result = try await consensus.propose(.raiseKeyCeiling(key))
@@ -172,9 +181,8 @@ extension MasterShared {
 }
 
 extension Set {
-    /// Inserts unless there are too many already.
-    ///
-    /// Returns whether it was inserted.
+    /// Inserts `element` if the set has fewer than `limit` elements, and returns whether it was
+    /// inserted.
     mutating func insert(_ element: Element, upTo limit: Int) -> Bool {
         count < limit && insert(element).inserted
     }

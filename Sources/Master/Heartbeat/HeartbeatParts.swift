@@ -5,7 +5,7 @@ struct VolumeListIndex: Sendable {
     private(set) var ids: Set<VolumeID> = []
     /// The first entry of each volume.
     private(set) var distinct: [VolumeInfo]
-    /// Volumes that it has more than once, with the numbers of their directories.
+    /// The volumes listed more than once, with the indexes of their directories.
     private(set) var doubles: [VolumeID: [UInt32]] = [:]
 
     init(_ list: [VolumeInfo]) {
@@ -21,15 +21,15 @@ struct VolumeListIndex: Sendable {
     }
 }
 
-/// A long message is applied in parts, so that no request waits for all of it.
+/// A long heartbeat is applied in parts, so that it does not hold the master's lock for long.
 extension Heartbeat {
     enum Part: Sendable {
         case whole
-        /// All but the volumes; so many are in the complete list that follows, if one does.
+        /// Everything except the volumes; `listed` is the length of the full list, if one follows.
         case first(listed: Int?)
-        /// Some volumes that came, changed or went, and nothing else.
+        /// One batch of added, changed or removed volumes.
         case middle
-        /// The rest. The entries of ``Heartbeat/volumes`` have been applied.
+        /// The final part, which follows once all entries of ``Heartbeat/volumes`` are applied.
         case last
     }
 
@@ -39,13 +39,15 @@ extension Heartbeat {
         case unlisted(ArraySlice<VolumeID>)
     }
 
-    /// Volumes that are applied at a time, in less than a millisecond.
+    /// The maximum number of volumes per part; applying them takes under a millisecond.
     static let partLimit = 64
 
-    /// How many volumes the complete list has that this message is, or begins.
+    /// The length of the full list that this heartbeat contains or begins; `nil` otherwise.
     var listedCount: Int? { if case .first(let count) = part { count } else { volumes?.count } }
 
-    /// Messages that together have the effect of this one on `known`, which only a complete list needs.
+    /// Splits the heartbeat into an equivalent sequence of parts.
+    ///
+    /// `known` is the server's current record, which is needed only for a full list.
     func parts(of most: Int = partLimit, after known: ServerNode?) -> some Sequence<Heartbeat> {
         let index = volumes.map { VolumeListIndex($0) }
         let unlisted = unlistedVolumes(index, known)
@@ -76,7 +78,8 @@ extension Heartbeat {
             case .added(let list): part.added = Array(list)
             case .changed(let list): part.changed = Array(list)
             case .unlisted(let ids):
-                // Together: a replica that went without its reason would count as lost.
+                // A removal and its reason must be in the same part, or the replica would count as
+                // lost.
                 part.removed = ids.filter { index != nil || gone.contains($0) }
                 for id in ids { part.absences[id] = absences[id] }
             case nil: break
@@ -85,7 +88,7 @@ extension Heartbeat {
         }
     }
 
-    /// The volumes that go, or whose absence is new or over.
+    /// Returns the volumes that were removed, or whose absence changed.
     private func unlistedVolumes(_ index: VolumeListIndex?, _ known: ServerNode?) -> [VolumeID] {
         var ids = Set(removed)
         guard let index else { return ids.union(absences.keys).sorted() }

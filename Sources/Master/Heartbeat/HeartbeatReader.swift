@@ -3,19 +3,19 @@ import RPC
 import ReplicaControl
 import WireMessages
 
-/// Reads what one volume server sends over its stream.
+/// Converts the protobuf messages of one stream into ``Heartbeat`` values.
 ///
-/// The first message with an address says who it is for as long as the stream lasts; later ones
-/// may lack it.
+/// The reader remembers the server's identity from the first message with an address, since later
+/// messages may omit it.
 struct HeartbeatReader {
     private(set) var server: ServerIdentity?
 
-    /// Whether a message says everything; deltas name the address only: what they lack is not news.
+    /// Returns whether a message has all server fields; in a delta, omitted fields are unchanged.
     static func isFull(_ message: MasterPb_Heartbeat) -> Bool {
         message.grpcPort > 0 || !message.maxVolumeCounts.isEmpty
     }
 
-    /// What a message says; `nil` when it cannot be told of whom.
+    /// Decodes a message; returns `nil` if the server has not identified itself yet.
     mutating func read(_ message: MasterPb_Heartbeat) -> Heartbeat? {
         let isFull = HeartbeatReader.isFull(message)
         if !message.ip.isEmpty, server == nil || isFull { identify(message) }
@@ -36,7 +36,7 @@ struct HeartbeatReader {
         }
         heartbeat.added = message.newVolumes.map { VolumeInfo($0) }
         heartbeat.changed = message.changedVolumes.map { VolumeInfo($0) }
-        // In one message what came counts more than what went.
+        // Within one message, an addition overrides a removal of the same volume.
         let added = Set((heartbeat.added + heartbeat.changed).map(\.id))
         heartbeat.removed = message.deletedVolumes.map(\.id).filter { !added.contains($0) }
         if !message.ecShards.isEmpty || message.hasNoEcShards_p {
@@ -59,7 +59,8 @@ struct HeartbeatReader {
         heartbeat.markedReadOnly = Set(
             [message.volumes, message.changedVolumes].joined().filter(\.isMarkedReadOnly).map(\.id))
         if message.hasReplicaDigest { heartbeat.digest = message.replicaDigest }
-        // A digest covers the absences, which then name every volume that is being opened.
+        // A server that sends a digest already reports opening volumes as absences, which the
+        // digest covers.
         for id in message.openingVolumes
         where heartbeat.absences[id] == nil && heartbeat.digest == nil {
             heartbeat.absences[id] = .opening

@@ -3,7 +3,7 @@
 /// Either of the two may have the newer files, so the conflict is a fault for as long as the rejected one keeps trying.
 struct IdentityConflicts: Sendable {
     private static let limit = 64
-    /// Several of the pauses after which a rejected server tries again.
+    /// How long a rejection is remembered; this spans several retries of the rejected server.
     private static let memory = Duration.seconds(10)
 
     private var rejections: [String: (reason: String, time: ContinuousClock.Instant)] = [:]

@@ -1,27 +1,29 @@
 import Synchronization
 
-/// Lets one long heartbeat at a time be decoded and applied.
+/// Serializes the decoding and applying of long heartbeats.
 ///
-/// After an election all servers send their lists at once. Decoded together they would take gigabytes, occupy every
-/// thread, and all be answered too late. Each stream has at most one message here.
+/// After an election, all servers send their full lists at once. Decoding them concurrently would
+/// take gigabytes, occupy every thread, and make all of them time out. Each stream has at most one
+/// message in the queue.
 final class IntakeQueue: Sendable {
     /// Messages up to this size do not queue.
     static let shortBytes = 4096
-    /// From so many waiting messages on, the scheduler slows down.
+    /// The queue length at which the scheduler slows down.
     static let backlogLength = 16
 
     private struct State {
         var isTaken = false
         var lastTicket: UInt64 = 0
         var waiters: [UInt64: CheckedContinuation<Void, any Error>] = [:]
-        /// Tickets of connected servers, oldest first, and of new ones; some may have been cancelled.
+        /// The tickets of connected and of new servers, oldest first; some may have been cancelled.
         var connected: ArraySlice<UInt64> = []
         var new: [UInt64] = []
         var prefersNew = true
 
-        /// The two kinds take turns: servers that send their whole list every 5 s could keep all others out.
+        /// Dequeues the next waiter, alternating between connected and new servers.
         ///
-        /// A new server gives up after 2 s, so the one that came last has the best chance of being answered.
+        /// Otherwise, servers that send a full list every 5 s could starve new servers. New servers
+        /// are served last in, first out, because they time out after 2 s.
         mutating func next() -> CheckedContinuation<Void, any Error>? {
             prefersNew.toggle()
             while let ticket = (prefersNew ? new.popLast() : nil) ?? connected.popFirst()
@@ -36,10 +38,10 @@ final class IntakeQueue: Sendable {
 
     private let state = Mutex(State())
 
-    /// How many wait.
+    /// The number of waiting heartbeats.
     var count: Int { state.withLock { $0.waiters.count } }
 
-    /// Runs `body` when it is its turn; throws if the task is cancelled before.
+    /// Waits for exclusive access and runs `body`; throws if the task is cancelled while waiting.
     func withTurn<R>(isNewServer: Bool, _ body: () async throws -> R) async throws -> R {
         let ticket = state.withLock { state in
             state.lastTicket += 1

@@ -1,25 +1,27 @@
 import RPC
 import Synchronization
 
-/// Notices that a volume server has fallen silent.
+/// Detects that a stream has stopped delivering heartbeats.
 ///
-/// A machine that vanishes does not close its connections, and keepalive finds out only after more than a
-/// minute, in which files are assigned to it.
+/// A machine that fails does not close its connections. Keepalive takes over a minute to notice,
+/// and files would be assigned to the machine meanwhile.
 final class LifeSigns: Sendable {
-    /// Looks in a row that find nothing new: after a pause of this process the first look comes before
-    /// what has arrived meanwhile is read.
+    /// The number of consecutive idle checks that make a timeout.
+    ///
+    /// One is not enough: after a pause of this process, the first check runs before pending
+    /// messages are read.
     private static let looks = 3
 
-    /// Grows when a message comes and when it is dealt with: odd in between.
+    /// Incremented before and after each heartbeat is processed, so it is odd during processing.
     private let signs = Atomic(0)
 
-    /// A message has come.
+    /// Records the arrival of a heartbeat.
     func begin() { signs.add(1, ordering: .relaxed) }
 
-    /// The message is dealt with; until then silence is not the server's.
+    /// Records that the heartbeat was processed; processing time does not count as silence.
     func end() { signs.add(1, ordering: .relaxed) }
 
-    /// Throws when nothing has come for `limit`, or up to a third more.
+    /// Throws once no heartbeat has arrived for `limit`; detection may take a third longer.
     func waitForSilence(of limit: Duration) async throws {
         var seen = signs.load(ordering: .relaxed)
         var silent = 0

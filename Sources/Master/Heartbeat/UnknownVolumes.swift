@@ -5,18 +5,19 @@ import Platform
 import Raft
 import Synchronization
 
-/// Ids of volumes that this cluster did not make.
+/// Prevents the reuse of volume ids that this cluster did not allocate.
 ///
-/// A new cluster may take the place of another one: of masters of the original, or of some whose directories were
-/// lost. Volume servers report what they have, but one may be away, and what only it has must not be made a second
-/// time: its files and new ones would be in volumes of one number. So at the first sign of such volumes a range of
-/// ids is skipped, and no volumes are made for a while. A store without volumes begins with id 1, at once.
+/// New masters may replace SeaweedFS masters, or masters whose directories were lost. An offline
+/// server may then hold volumes that they do not know, and reusing an id would give two different
+/// volumes the same id. At the first sign of such volumes, the leader skips a range of ids and
+/// briefly pauses volume creation. An empty cluster starts at id 1 without delay.
 extension MasterCore {
-    /// Steps that one report may lift the largest volume id by.
+    /// The maximum number of steps by which one heartbeat may raise the largest volume id.
     static let volumeIDSteps = 16
 
-    /// Lifts the largest volume id to what a report shows, in steps that the state accepts, and beyond what
-    /// servers may have that are away.
+    /// Raises the largest volume id to cover a heartbeat, plus a margin for offline servers.
+    ///
+    /// Each Raft command raises it by at most ``MasterState/volumeIDJump``.
     func raiseVolumeID(_ heartbeat: Heartbeat) async throws(ProposalError) {
         let known = shared.withLock { $0.topology.acceptedVolumeID }
         let seaweedFS = known == 0 ? await findSeaweedFSState() : nil
@@ -30,11 +31,11 @@ extension MasterCore {
         let isUnknown = seaweedFS.map { $0.largest == nil } ?? false
         guard largest > known || isUnknown else { return }
         let range = configuration.unknownVolumeIDs
-        // The original writes an id down before it makes the volume.
+        // SeaweedFS persists an id before it creates the volume, so a small margin is enough.
         let isTold = seaweedFS?.largest == largest
         let skipped = isTold ? RescueMargins.lastVolumeIDs : VolumeID.random(in: range)
         let first = largest + min(skipped, .max - 1 - largest)
-        // One step, so that a crash leaves both or none.
+        // Merge the margin into the last step, so that a crash commits both or neither.
         if first - (steps.dropLast().last ?? known) <= MasterState.volumeIDJump {
             steps = steps.dropLast()
         }
@@ -46,7 +47,7 @@ extension MasterCore {
         if range.upperBound > 0 { noteUnknownVolumes(seaweedFS, heartbeat, upTo: largest, first) }
     }
 
-    /// Goes through the ids in a message, as far as one can follow from another.
+    /// Appends the steps that cover a heartbeat's volume ids, stopping at an implausibly large gap.
     private func raise(
         _ largest: inout VolumeID, by steps: inout [VolumeID], toWhatIsIn heartbeat: Heartbeat
     ) {
@@ -76,14 +77,14 @@ extension MasterCore {
         if largest > base { steps.append(largest) }
     }
 
-    /// What masters of the original left in this master's directory.
+    /// Reads any SeaweedFS master state in this master's directory.
     private func findSeaweedFSState() async -> SeaweedFSMasterState? {
         let directory = configuration.directory
         guard let lane else { return SeaweedFSMasterState.find(in: directory) }
         return (try? await lane.run { SeaweedFSMasterState.find(in: directory) }) ?? nil
     }
 
-    /// Says why ids are skipped, and waits for servers that may be on their way.
+    /// Logs why ids were skipped, and starts a warm-up so that more servers can report.
     private func noteUnknownVolumes(
         _ seaweedFS: SeaweedFSMasterState?, _ heartbeat: Heartbeat, upTo largest: VolumeID,
         _ first: VolumeID
@@ -113,10 +114,11 @@ extension MasterCore {
 }
 
 extension MasterCore {
-    /// Whether a volume server of another cluster may come, as no master of that one is left.
+    /// Returns whether to admit a volume server whose cluster has lost all of its masters.
     ///
-    /// Only to a cluster that has given out no volume id yet: a lone master whose directory was lost goes on so,
-    /// and nobody has to do anything. The other servers of that cluster may come later, too.
+    /// Only a cluster that has allocated no volume id can succeed another; it then admits all
+    /// servers of that predecessor. A single master that lost its directory thus recovers without
+    /// an operator.
     func takesIn(_ heartbeat: Heartbeat) async throws(ProposalError) -> Bool {
         try requireLeadership()
         let state = consensus.state
@@ -132,7 +134,8 @@ extension MasterCore {
         return true
     }
 
-    /// What to type for volume servers that do not come because their masters are lost.
+    /// The instructions for an operator to create a master for volume servers whose masters are
+    /// lost.
     var adoption: String {
         let directory = configuration.directory
         return
