@@ -13,7 +13,7 @@ import ReplicaControl
 extension MasterHandler {
     // MARK: Routes without parameters
 
-    /// The answer to a route that needs nothing but what the master knows.
+    /// Returns the response for a route that this master serves from its local state.
     func simpleReply(_ route: Route, _ request: HTTPRequest) -> Reply {
         let isReading = request.method == .get || request.method == .head
         switch route {

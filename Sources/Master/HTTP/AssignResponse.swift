@@ -2,7 +2,7 @@ import Bytes
 import Model
 
 extension ByteBuffer {
-    /// Writes the answer to an assign, `{"fid":"3,01637037d6","url":…}`.
+    /// Writes the JSON response to an assign: `{"fid":"3,01637037d6","url":…}`.
     mutating func write(_ assigned: Assigned) {
         writeStaticString("{\"fid\":\"")
         write(assigned.fid)
@@ -13,12 +13,12 @@ extension ByteBuffer {
 
     /// Writes a file id as `3,01637037d6`.
     mutating func write(_ fid: FileID) {
-        // a volume of up to 10 digits, a comma, a key of up to 16, a cookie of 8
+        // The longest file id has 10 volume digits, a comma, 16 key digits and 8 cookie digits.
         unsafe writeWithUnsafeMutableBytes(minimumWritableBytes: 35) { memory in
             var text = unsafe Digits(memory)
             unsafe text.write(decimal: UInt64(fid.volume))
             unsafe text.write(0x2c)
-            // whole bytes, one at least
+            // The key is written without leading zero bytes, but with at least one byte.
             let keyDigits = max(2, (71 - fid.key.leadingZeroBitCount) / 8 * 2)
             unsafe text.write(hexadecimal: fid.key, digits: keyDigits)
             unsafe text.write(hexadecimal: UInt64(fid.cookie), digits: 8)
@@ -26,7 +26,6 @@ extension ByteBuffer {
         }
     }
 
-    /// Writes a number in digits.
     mutating func write(decimal number: UInt64) {
         unsafe writeWithUnsafeMutableBytes(minimumWritableBytes: 20) { memory in
             var text = unsafe Digits(memory)
@@ -36,7 +35,7 @@ extension ByteBuffer {
     }
 }
 
-/// Writes digits into memory that has room for them.
+/// Writes ASCII digits to raw memory; the caller must reserve enough space.
 @unsafe private struct Digits {
     private let memory: UnsafeMutableRawBufferPointer
     private(set) var count = 0

@@ -6,9 +6,9 @@ import ReplicaControl
 import Synchronization
 
 extension MasterHandler {
-    /// `/cluster/report`: whether everything is all right, what is not, and what mends it, as the page says it.
+    /// Serves `/cluster/report`: the status page's health issues and remedies, as JSON.
     ///
-    /// Only the leader knows of volumes and their servers.
+    /// Only the leader's report includes volumes and volume servers.
     func clusterReport(pretty: Bool) -> Reply {
         let cluster = core.clusterView()
         let view = cluster.masters

@@ -6,7 +6,7 @@ import Synchronization
 import ReplicaControl
 
 extension MasterHandler {
-    /// `/cluster/status`: the fields of the original, then what this master knows beyond them.
+    /// Serves `/cluster/status`: SeaweedFS's fields, followed by this master's Raft status.
     func clusterStatus(pretty: Bool) -> Reply {
         let view = core.currentMasters
         let raftStatus = view.raftStatus
@@ -41,19 +41,19 @@ extension MasterHandler {
     }
 }
 
-/// One member, for people.
+/// A Raft member, as shown in status responses and on the status page.
 struct MemberRow: Sendable, Hashable {
     var id: String
     var address: String
     var role: String
     var isLeader: Bool
-    /// On the leader: entries it is behind, `nil` when it is not heard of.
+    /// The number of log entries by which the member lags, if known (leader only).
     var behind: UInt64?
-    /// On the leader: it does not answer.
+    /// Whether the member is not responding (leader only).
     var isSilent = false
-    /// On the leader: it lacks entries that it had acknowledged.
+    /// Whether the member has lost entries that it had acknowledged (leader only).
     var hasRegressed = false
-    /// On the leader: it answers, but stores no entries.
+    /// Whether the member responds but stores no new entries (leader only).
     var isStalled = false
 
     fileprivate func write(to json: inout JSONWriter) {
@@ -70,7 +70,7 @@ struct MemberRow: Sendable, Hashable {
 }
 
 extension MastersView {
-    /// Why this master could not stand in if another stopped; `nil` when it is ready.
+    /// The reason why this master could not take over from a failed one, or `nil` if it is ready.
     var whyNotReady: String? {
         if let stopped = raftStatus.stopped { return stopped }
         if raftStatus.timing.isDiskStalled {
@@ -86,10 +86,10 @@ extension MastersView {
 }
 
 extension MasterCore {
-    /// The masters at one moment, with current counters.
+    /// A snapshot of the master group, with up-to-date Raft counters.
     ///
-    /// Counters change without notice, so they are read anew. If the term or the leader has changed
-    /// too, ``masters`` is about to follow, and is given as it is until then.
+    /// Counters change without a notification, so they are read again here. If the term or leader
+    /// has also changed, the cached view is returned unchanged until ``masters`` catches up.
     var currentMasters: MastersView {
         var view = masters.view
         let raftStatus = consensus.raftStatus
@@ -103,7 +103,7 @@ extension MasterCore {
             ?? consensus.state.maxVolumeID
     }
 
-    /// The members, by address.
+    /// Returns the Raft members, sorted by address.
     func memberRows(_ view: MastersView) -> [MemberRow] {
         let raftStatus = view.raftStatus
         let rows = raftStatus.membership.members.map { member in

@@ -45,7 +45,9 @@ extension MasterHandler {
         }
     }
 
-    /// `start` is when the wait for a leader began, and `failed` is the result of the previous attempt.
+    /// Forwards a request, and retries until the wait for a leader times out.
+    ///
+    /// `start` is when that wait began, and `failed` is the result of the previous attempt.
     private func forward(
         _ route: Route, _ request: HTTPRequest, _ exchange: Exchange,
         since start: ContinuousClock.Instant, failed: (leader: String, reply: Reply)?
@@ -73,7 +75,7 @@ extension MasterHandler {
         }
         guard !isOver else { return noLeader(request, exchange, isForwarded: false) }
         Task {
-            // A leader that was just elected does not answer for a moment.
+            // A newly elected leader needs a moment before it serves requests.
             let seen = core.leader
             let pause = seen == nil ? left : min(left, MasterGroup.leaderPause)
             await core.masters.raftStatusChanged.wait(within: pause) {

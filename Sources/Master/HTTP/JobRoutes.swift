@@ -4,18 +4,20 @@ import Model
 import ReplicaControl
 import Synchronization
 
-/// Why an operator's request is not met.
+/// The HTTP error with which an operator's request is rejected.
 struct Refusal: Error {
     let status: Int
     let text: String
-    /// What a program can tell refusals apart by.
+    /// The machine-readable cause.
     var cause: CauseName?
 
     init(_ status: Int, _ text: String, cause: CauseName? = nil) {
         (self.status, self.text, self.cause) = (status, text, cause)
     }
 
-    /// Never 404, by which clients know a master without these routes.
+    /// Converts a scheduler error.
+    ///
+    /// The status is never 404, which clients take to mean that the master lacks these routes.
     init(_ obstacle: Obstacle) {
         switch obstacle.kind {
         case .invalid: (status, cause) = (400, .invalid)
@@ -42,7 +44,7 @@ struct Refusal: Error {
 }
 
 extension MasterHandler {
-    /// Answers the routes that submit, stop and list jobs.
+    /// Serves the routes that submit, stop and list jobs.
     func operate(_ route: Route, _ parameters: Parameters, _ method: HTTPMethod) async -> Reply {
         let isReading = method == .get || method == .head
         let isWriting = method == .post || method == .put
@@ -110,7 +112,7 @@ extension Parameters {
         return self["node"]
     }
 
-    /// A number that may be left out.
+    /// Parses an optional integer parameter.
     func number<Value: FixedWidthInteger>(_ name: String, as _: Value.Type) throws(Refusal)
         -> Value?
     {
@@ -123,7 +125,7 @@ extension Parameters {
 }
 
 extension LeaderView {
-    /// The connected server that an operator names.
+    /// Returns the connected volume server with this name.
     func server(named name: String) throws(Refusal) -> ConnectedServer {
         guard let server = topology.server(named: name).flatMap({ topology.server($0.key) }) else {
             throw Refusal(
@@ -133,7 +135,7 @@ extension LeaderView {
         return server
     }
 
-    /// The same for a parameter that may be left out.
+    /// Returns the connected volume server that an optional parameter names.
     func server(_ parameters: Parameters, _ name: String) throws(Refusal) -> ServerKey? {
         parameters[name].isEmpty ? nil : try server(named: parameters[name]).key
     }
@@ -172,7 +174,9 @@ extension MasterCore {
         return view
     }
 
-    /// Until every server has reported, a volume may only seem lost.
+    /// Returns the leader's view, or throws during warm-up.
+    ///
+    /// Until every server has sent a heartbeat, a healthy volume can appear to be lost.
     func requireWarmLeader() throws(Refusal) -> LeaderView {
         let view = try requireLeader()
         guard let seconds = view.secondsLeft else { return view }
@@ -214,7 +218,7 @@ extension MasterCore {
         return scheduler.jobs.filter { $0.id == id ?? $0.id && $0.volume == volume ?? $0.volume }
     }
 
-    /// Returns when the volume goes on with the replicas that it has.
+    /// Runs an `accept` job, which resumes a volume with its remaining replicas, and waits for it.
     fileprivate func accept(_ parameters: Parameters) async throws(Refusal) {
         let id = try parameters.volumeID()
         let request = JobRequest.accept(try requireWarmLeader().server(parameters, "node"))

@@ -8,21 +8,21 @@ import Bytes
 import Synchronization
 import ReplicaControl
 
-/// What looking a volume up gave.
+/// The result of a volume lookup.
 enum LookupOutcome {
-    /// Its servers, one at least.
+    /// The volume's servers; never empty.
     case found([ServerLocation])
     case missing
-    /// It exists, but no server that has it serves it now; with the message for clients.
+    /// The volume exists, but no replica is being served; carries the error message for clients.
     case unavailable(String)
-    /// Its servers may report yet, or there is no leader to ask.
+    /// The volume's servers may not have sent a heartbeat yet, or there is no leader.
     case warmingUp(seconds: Int)
 }
 
 extension MasterCore {
-    /// Finds a volume's servers; `collection` "" takes any.
+    /// Finds a volume's servers; an empty `collection` matches any collection.
     ///
-    /// `isForChange`: names also copies that a new leader has yet to hear of.
+    /// With `isForChange`, the result includes replicas not yet reported to a new leader.
     func lookUp(_ volume: VolumeID, collection: String = "", isForChange: Bool = false)
         -> LookupOutcome
     {
@@ -41,7 +41,8 @@ extension MasterCore {
         }
     }
 
-    /// Addresses of the servers on which a volume's files are changed; none if there is no such volume.
+    /// Returns the addresses to which a volume's writes and deletes go; empty for an unknown
+    /// volume.
     func locations(of volume: VolumeID) throws(PeerError) -> [String] {
         switch lookUp(volume, isForChange: true) {
         case .found(let places): return places.map(\.url)
@@ -52,7 +53,7 @@ extension MasterCore {
         }
     }
 
-    /// A volume's servers, which have their JSON ready; `nil` when the volume is to be looked up the long way.
+    /// Returns a volume's servers with their pre-encoded JSON, or `nil` if the slow path is needed.
     fileprivate func listedLocations(of volume: VolumeID) -> [AssignTarget]? {
         shared.withLock { shared in
             guard let keys = shared.topology.volumes[volume]?.lookup,
@@ -65,7 +66,7 @@ extension MasterCore {
 }
 
 extension MasterHandler {
-    /// Seconds after which clients should ask again for an unavailable volume.
+    /// The `Retry-After` value for an unavailable volume, in seconds.
     private static let unavailableRetry = 5
 
     func lookup(_ request: HTTPRequest, _ exchange: Exchange) {
@@ -92,7 +93,9 @@ extension MasterHandler {
         }
     }
 
-    /// The number in a query that is just `volumeId=<digits>`, if it is written as it is answered.
+    /// Parses a query that is exactly `volumeId=<digits>`.
+    ///
+    /// Returns `nil` for a leading zero, because the response must echo the id as it was sent.
     private static func plainVolume(_ query: Span<UInt8>) -> VolumeID? {
         guard (10...19).contains(query.count), query.extracting(..<9).is("volumeId="),
             query[9] != 0x30
@@ -119,7 +122,7 @@ extension MasterHandler {
         return reply
     }
 
-    /// `/vol/lookup`: several volumes at once, answered by number.
+    /// Serves `/vol/lookup`, which looks up several volumes and keys the results by volume id.
     func volumeLookup(_ parameters: Parameters) -> Reply {
         let asked = Set(parameters.all("volumeId").map(MasterHandler.volumePart)).sorted()
         return .json(pretty: parameters.isPretty) {
@@ -132,7 +135,7 @@ extension MasterHandler {
         }
     }
 
-    /// The volume of `3,01637037d6`, as given.
+    /// Returns the text before the comma of a file id such as `3,01637037d6`.
     private static func volumePart(_ text: String) -> String {
         String(text.prefix { $0 != "," })
     }
@@ -176,13 +179,13 @@ extension MasterHandler {
         }
     }
 
-    /// A decimal volume number, cut to 32 bits.
+    /// Parses a decimal volume id, truncating it to 32 bits.
     static func volumeID(_ text: String) -> VolumeID? {
         guard !text.isEmpty, text.utf8.allSatisfy({ $0 >= 0x30 && $0 <= 0x39 }) else { return nil }
         return UInt64(text).map { VolumeID(truncatingIfNeeded: $0) }
     }
 
-    /// `/{fid}`: sends the client to a server that has the volume.
+    /// Serves `/{fid}` by redirecting to a random server that has the volume.
     func redirect(_ request: HTTPRequest, _ exchange: Exchange) {
         let path = request.path
         let text = MasterHandler.redirectVolume(path)
@@ -222,8 +225,9 @@ extension MasterHandler {
         }
     }
 
-    /// Whether a request can be answered without a leader: the page, which then says so, and a look-up of a
-    /// volume that was there when one last told.
+    /// Returns whether a request can be served without a leader.
+    ///
+    /// That is true for the status page, and for lookups of volumes whose locations are cached.
     func isRemembered(_ route: Route, _ request: HTTPRequest) -> Bool {
         let text: String
         switch route {
@@ -238,7 +242,7 @@ extension MasterHandler {
         return core.shared.withLock { !$0.places(of: volume).isEmpty }
     }
 
-    /// The volume in `/3,01637037d6.jpg` or `/3`.
+    /// Returns the volume part of a path such as `/3,01637037d6.jpg` or `/3`.
     private static func redirectVolume(_ path: String) -> String {
         let segment = path.dropFirst()
         let bytes = Array(segment.utf8)

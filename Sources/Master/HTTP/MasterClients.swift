@@ -1,19 +1,18 @@
 import HTTPClient
 import Sockets
 
-/// Whom a master asks over HTTP, on the event loops that it is asked on.
+/// The master's outgoing HTTP clients, which share the event loops of its HTTP server.
 struct MasterClients: Sendable {
-    /// Bytes of a volume server's answer.
+    /// The maximum size of a volume server's response body.
     private static let responseBytes: UInt64 = 64 << 10
 
-    /// For what only the leader answers.
+    /// The client that forwards requests to the leader.
     let leader: HTTPClient
-    /// What is with the leader now.
+    /// The forwarded requests that await the leader's response.
     let forwarded: ForwardedRequests
-    /// For files that are submitted and deleted here.
+    /// The client that sends `/submit` and `/delete` requests on to volume servers.
     let volumes: HTTPClient
 
-    /// Clients for some event loops.
     init(loops: Loops) {
         var limits = HTTPClient.Limits()
         limits.connect = .seconds(1)
@@ -24,7 +23,7 @@ struct MasterClients: Sendable {
         volumes = HTTPClient(loops: loops, limits: limits)
     }
 
-    /// Closes every connection; requests under way fail.
+    /// Closes every connection; in-flight requests fail.
     func shutdown() {
         leader.shutdown()
         volumes.shutdown()

@@ -6,11 +6,11 @@ import Bytes
 import Sockets
 import ReplicaControl
 
-/// Answers a master's HTTP requests.
+/// Authorizes and routes a master's HTTP requests, on the event loop of their connection.
 struct MasterHandler: RequestHandler {
     let core: MasterCore
     let clients: MasterClients
-    /// The assign that has no parameters.
+    /// The precomputed request for an assign without parameters.
     let plainAssign: AssignRequest
 
     init(core: MasterCore, clients: MasterClients) {
@@ -31,11 +31,11 @@ struct MasterHandler: RequestHandler {
         guard route == .assign, MasterHandler.isSmallForm(request) else {
             return respond(route, request, exchange)
         }
-        // Whoever leads when it is read: it can go to the next leader as a query.
+        // Moving the form into the query keeps the request forwardable if the leader changes.
         readForm(request, exchange) { respond(route, request.movingToQuery(form: $0), exchange) }
     }
 
-    /// Bytes of a form that fits into the head of a request.
+    /// The maximum size in bytes of a form that is moved into the query string.
     private static let smallForm: UInt64 = 2 << 10
 
     private static func isSmallForm(_ request: HTTPRequest) -> Bool {
@@ -51,7 +51,7 @@ struct MasterHandler: RequestHandler {
         serve(route, request, exchange)
     }
 
-    /// Answers what this master answers itself.
+    /// Serves a request locally.
     func serve(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
         switch route {
         case .assign: assign(request, exchange)
@@ -90,23 +90,23 @@ struct MasterHandler: RequestHandler {
         }
     }
 
-    /// Sends a reply that goes through all volumes.
+    /// Builds a response off the event loop and sends it; for routes that scan all volumes.
     func sendListing(
         _ request: HTTPRequest, _ exchange: Exchange, _ reply: @escaping @Sendable () -> Reply
     ) {
         Task(executorPreference: ListingExecutor.shared) { reply().sendLater(request, exchange) }
     }
 
-    /// Whether a status page may show the cookies of file ids.
+    /// Returns whether a status page may show the cookies of file ids.
     ///
-    /// A follower forwards such a request for any client, so the follower's own admission does not count.
+    /// Forwarded requests never qualify, because a follower forwards them for any client.
     func showsCookies(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
         !request.hasHeader("x-weed-forwarded") && refusal(.admin, request, exchange) == nil
     }
 
-    /// Why a client may not use a route; `nil` when it may.
+    /// Returns a 401 response if the client lacks `permission`, or `nil` if it is authorized.
     ///
-    /// What another member forwards was checked there, where its client connected.
+    /// A request forwarded by another Raft member was already authorized by that member.
     private func refusal(
         _ permission: Permission, _ request: HTTPRequest, _ exchange: Exchange
     ) -> Reply? {
@@ -124,7 +124,7 @@ struct MasterHandler: RequestHandler {
 
     // MARK: Parameters
 
-    /// Calls `body` with the parameters of query and body; at once, unless a form has to arrive.
+    /// Calls `body` with the query and form parameters; synchronously unless a form must be read.
     func withParameters(
         _ request: HTTPRequest, _ exchange: Exchange, _ body: @escaping (Parameters) -> Void
     ) {
@@ -141,7 +141,7 @@ struct MasterHandler: RequestHandler {
         }
     }
 
-    /// Reads the body of a form; a client whose form does not arrive whole hears why.
+    /// Reads a form body, and responds with 400 if that fails.
     private func readForm(
         _ request: HTTPRequest, _ exchange: Exchange, _ body: @escaping (ByteBuffer) -> Void
     ) {
@@ -218,7 +218,7 @@ struct MasterHandler: RequestHandler {
         sendJSON(buffer, exchange)
     }
 
-    /// Sends JSON that is in a buffer of the event loop.
+    /// Sends JSON from a buffer that was obtained with `takeRecordBuffer`.
     func sendJSON(_ buffer: consuming ByteBuffer, _ exchange: Exchange) {
         let range = buffer.readerIndex..<buffer.writerIndex
         exchange.respond(200, record: buffer, body: range) { headers, _ in
@@ -231,7 +231,7 @@ struct MasterHandler: RequestHandler {
 
     // MARK: Paths
 
-    /// Sends the client to the path without empty segments.
+    /// Redirects to the same path without its empty segments.
     private func clean(_ request: HTTPRequest, _ exchange: Exchange) {
         var path = ""
         for segment in request.path.split(separator: "/") { path += "/\(segment)" }
@@ -242,7 +242,7 @@ struct MasterHandler: RequestHandler {
 }
 
 extension Reply {
-    /// The answer to an assign that could not be met.
+    /// Returns the response to a failed assign.
     static func refusal(_ refusal: AssignRefusal, pretty: Bool) -> Reply {
         var reply = Reply.error(503, refusal.description, pretty: pretty)
         switch refusal {

@@ -2,20 +2,20 @@ import Cluster
 import Model
 import ReplicaControl
 
-/// What has fields in an answer.
+/// A value that writes itself as the fields of a JSON object.
 protocol JSONFields {
     func write(to json: inout JSONWriter)
 }
 
 extension Reply {
-    /// One thing under its name.
+    /// Returns a response of the form `{"name":{…}}`.
     static func object(
         _ name: String, _ value: some JSONFields, _ status: Int = 200, pretty: Bool
     ) -> Reply {
         .json(status, pretty: pretty) { $0.object { $0.object(name, value.write) } }
     }
 
-    /// Things under the name of all.
+    /// Returns a response of the form `{"name":[{…},…]}`.
     static func list(_ name: String, _ values: [some JSONFields], pretty: Bool) -> Reply {
         .json(pretty: pretty) { json in
             json.object { json in
@@ -31,7 +31,7 @@ extension Reply {
 struct MoveReport: JSONFields {
     let job: Job
 
-    /// `nil` unless it is a move that was asked for, or part of a drain or of balancing.
+    /// Returns `nil` unless the job is a manual move, or part of a drain or of balancing.
     init?(_ job: Job) {
         guard [.move, .drain, .balance].contains(job.kind) else { return nil }
         self.job = job
@@ -78,7 +78,7 @@ extension Job: JSONFields {
 }
 
 extension DrainReport: JSONFields {
-    /// Volumes named that cannot be moved.
+    /// The maximum number of stuck volumes, and of problems, that a report lists.
     private static let namedVolumes = 100
 
     func write(to json: inout JSONWriter) {

@@ -3,7 +3,7 @@ import Model
 import ReplicaControl
 import Synchronization
 
-/// Moves, drains and balancing, as an operator asks for them.
+/// The handlers of the operator routes for moves, drains and balancing.
 extension MasterCore {
     func move(_ parameters: Parameters) throws(Refusal) -> MoveReport {
         let (id, view) = (try parameters.volumeID(), try requireWarmLeader())

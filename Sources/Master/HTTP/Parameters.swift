@@ -2,40 +2,42 @@ import HTTPServer
 import Model
 import Bytes
 
-/// Parameters of a request: those of the body first, then those of the query.
+/// The form and query parameters of a request; form values take precedence.
 struct Parameters: Sendable {
-    /// Bytes of a form.
+    /// The maximum size of a form body in bytes.
     static let formLimit: UInt64 = 1 << 20
-    /// Parts of a multipart form.
+    /// The maximum number of fields that are read from a multipart form.
     static let partLimit = 100
 
     private var query: Query
 
     init(query: Query) { self.query = query }
 
-    /// The first value of a name; empty when there is none.
+    /// Returns the first value of a parameter, or an empty string if it is absent.
     subscript(_ name: String) -> String { query[name] ?? "" }
 
-    /// Every value of a name.
+    /// Returns all values of a repeated parameter.
     func all(_ name: String) -> [String] { query.all(name) }
 
     /// Whether JSON is to be indented.
     var isPretty: Bool { !self["pretty"].isEmpty }
 
-    /// Puts the parameters of a body in front.
+    /// Inserts form parameters before the query parameters.
     mutating func prepend(_ form: Query) {
         query.items = form.items + query.items
         query.malformed += form.malformed
     }
 
-    /// The refusal of a collection name that is not UTF-8: decoded, it would equal other such names.
+    /// The error response if the collection name is not valid UTF-8.
+    ///
+    /// Lossy decoding would map different invalid names to the same collection.
     var encodingError: Reply? {
         guard query.malformed.contains("collection") else { return nil }
         return .error(
             400, "collection is not valid UTF-8: encode the name as UTF-8", pretty: isPretty)
     }
 
-    /// How a request's body carries parameters; `nil` when it carries none.
+    /// The encoding of a form body.
     enum Form: Sendable {
         case urlencoded
         case multipart(boundary: String)
@@ -56,7 +58,7 @@ struct Parameters: Sendable {
             }
         }
 
-        /// The parameters in a body.
+        /// Parses the parameters in a form body.
         func items(_ body: ByteBuffer) -> Query {
             let bytes = Array(body.readableBytesView)
             guard case .multipart(let boundary) = self else { return Query(bytes: bytes.span) }
@@ -71,9 +73,9 @@ struct Parameters: Sendable {
     }
 }
 
-/// Fields of a `multipart/form-data` body.
+/// A parser for the fields of a `multipart/form-data` body.
 ///
-/// Total: whatever the bytes are, it finds some fields or none.
+/// Parsing never fails: malformed parts are skipped.
 enum MultipartForm {
     /// The `boundary` of a content type.
     static func boundary(_ contentType: String) -> String? {
@@ -89,7 +91,7 @@ enum MultipartForm {
         return nil
     }
 
-    /// Parts that have a name and no file name.
+    /// Returns the named parts that are not file uploads.
     static func fields(_ body: [UInt8], boundary: String) -> [(name: String, value: [UInt8])] {
         let delimiter = Array("--\(boundary)".utf8)
         var fields: [(name: String, value: [UInt8])] = []
@@ -103,7 +105,7 @@ enum MultipartForm {
         return fields
     }
 
-    /// One part, from behind its delimiter to the next.
+    /// Parses the bytes between two boundary delimiters.
     private static func field(_ part: ArraySlice<UInt8>) -> (name: String, value: [UInt8])? {
         guard let blank = find(Array("\r\n\r\n".utf8), in: Array(part), from: 0) else { return nil }
         let head = String(decoding: part.prefix(blank), as: UTF8.self)
@@ -147,16 +149,15 @@ enum MultipartForm {
     }
 }
 
-/// A parameter that cannot be used; `description` is what the client reads.
+/// An invalid parameter; `description` is sent to the client.
 struct ParameterError: Error, Sendable, CustomStringConvertible {
     let description: String
 }
 
 extension Parameters {
-    /// Volumes that one assign may ask for.
+    /// The maximum `writableVolumeCount` of an assign.
     static let volumesLimit = 100
 
-    /// The parameters of an assign.
     func assignRequest(_ configuration: MasterConfiguration) throws(ParameterError) -> AssignRequest
     {
         var request = AssignRequest(layout: try layout(configuration))
@@ -169,7 +170,7 @@ extension Parameters {
         return request
     }
 
-    /// Which volumes are meant.
+    /// Parses the collection, replication, TTL and disk type.
     func layout(_ configuration: MasterConfiguration) throws(ParameterError) -> LayoutKey {
         try LayoutKey(
             collection: self["collection"], replication: self["replication"], ttl: self["ttl"],
@@ -181,7 +182,7 @@ extension Parameters {
             dataCenter: self["dataCenter"], rack: self["rack"], node: self["dataNode"])
     }
 
-    /// How many file ids: 1 unless a larger number is given.
+    /// Parses the number of file ids to assign; a missing, zero or non-numeric count means 1.
     private func count() throws(ParameterError) -> UInt64 {
         let text = self["count"]
         guard !text.isEmpty, text.utf8.allSatisfy({ $0 >= 0x30 && $0 <= 0x39 }) else { return 1 }

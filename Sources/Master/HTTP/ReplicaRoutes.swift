@@ -5,7 +5,7 @@ import ReplicaControl
 
 /// `/vol/replicas`: each volume's replicas with role and health, lost volumes included.
 extension LeaderView {
-    /// Volumes in one answer.
+    /// The maximum number of volumes in one response.
     private static let pageLimit = 10_000
 
     func replicas(_ parameters: Parameters) throws(Refusal) -> Reply {
@@ -129,7 +129,9 @@ extension RoleName {
 }
 
 extension VolumeHealth {
-    /// Why what it needs cannot start, or why the last try failed; `nil` while a job is at work.
+    /// The reason why the volume's next job cannot start or its last job failed.
+    ///
+    /// The value is `nil` while the volume has a job.
     var obstacle: String? {
         guard job == nil, let note else { return nil }
         if !note.obstacle.isEmpty { return note.obstacle }

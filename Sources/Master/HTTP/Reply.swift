@@ -13,13 +13,13 @@ struct Reply: Sendable {
     var retryAfter: Int?
     /// Target of a redirect.
     var location: String?
-    /// For `Allow`.
+    /// The value of the `Allow` header.
     var allow: String?
     /// Signals to a master that forwarded the request that this master is not the leader.
     var isNotLeading = false
-    /// For `Authorization`.
+    /// The bearer token for the `Authorization` header.
     var token: String?
-    /// Why access is denied, where the body is empty.
+    /// The reason for denying access, which is sent in a header because the body is empty.
     var refusal: String?
 
     /// No response may be cached: a cached assign would hand out a file id twice, and clients keep a
@@ -32,10 +32,8 @@ struct Reply: Sendable {
 
     private static let uncachedLines = Array(uncached.utf8)
 
-    /// No body.
     static func empty(_ status: Int) -> Reply { Reply(status: status) }
 
-    /// JSON that `body` writes.
     static func json(
         _ status: Int = 200, pretty: Bool = false, _ body: (inout JSONWriter) -> Void
     ) -> Reply {
@@ -47,16 +45,14 @@ struct Reply: Sendable {
         return Reply(status: status, contentType: Reply.json, body: buffer)
     }
 
-    /// `{"error":"…"}`.
+    /// Returns a response with the body `{"error":"…"}`.
     static func error(_ status: Int, _ text: String, pretty: Bool = false) -> Reply {
         json(status, pretty: pretty) { $0.object { $0.field("error", text) } }
     }
 
-    /// A path that is not served.
     static let notFound = Reply(
         status: 404, contentType: Reply.plain, body: ByteBuffer(string: "404 page not found\n"))
 
-    /// A method that a path does not take.
     static func methodNotAllowed(_ allow: String) -> Reply { Reply(status: 405, allow: allow) }
 
     /// Sends the response; must be called on the exchange's event loop.

@@ -4,12 +4,14 @@ import Model
 import Synchronization
 import ReplicaControl
 
-/// What `weed backup` and `weed restore` need of the leader.
+/// The leader's routes for `weed backup` and `weed restore`.
 extension MasterCore {
-    /// The largest volume id that can be asked for; some have to stay for new volumes.
+    /// The largest accepted `maxVolumeId`, which leaves ids free for new volumes.
     private static let restoredVolumeLimit = VolumeID.max - MasterState.volumeIDJump
 
-    /// `/vol/ids`: the largest volume id and file key that may have been issued; a write raises them first.
+    /// Serves `/vol/ids`: the largest volume id and file key that may have been issued.
+    ///
+    /// A POST or PUT first raises them to at least the given values.
     func ids(_ parameters: Parameters, isWriting: Bool) async throws(Refusal) -> Reply {
         if isWriting {
             let volume = try parameters.number("maxVolumeId", as: VolumeID.self) ?? 0

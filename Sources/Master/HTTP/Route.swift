@@ -1,11 +1,11 @@
 import Access
 import Glibc
 
-/// What a master answers on, by path.
+/// The master's HTTP endpoints.
 enum Route: Sendable, Hashable, CaseIterable {
     case assign, lookup, status
     case volumeGrow, volumeStatus, volumeVacuum, volumeLookup, volumeAccept
-    /// What this master remembers of the directories of a volume server.
+    /// The catalog's records of a volume server's directories.
     case directories
     case move, moveStop, moves, drain, drainStop, drains, balance
     case job, jobStop, jobs, replicas, forgetServer
@@ -13,20 +13,20 @@ enum Route: Sendable, Hashable, CaseIterable {
     case collectionDelete, collectionInfo
     case submit, delete
     case clusterStatus, clusterReport, clusterHealth, health, ready
-    /// The cluster's page, which the leader makes if there is one, and that of this master.
+    /// `page` is the leader's status page if there is a leader; `ownPage` is always this master's.
     case page, ownPage, favicon
     case statsCounter, statsMemory, statsTLS
-    /// One segment that is no other route: a file id.
+    /// Any other path with a single segment, which is treated as a file id.
     case file
-    /// `//` or `/./` in the path.
+    /// A path that contains `//`.
     case unclean
     case unknown
 
-    /// Who may answer a route when there are several masters.
+    /// The masters that may serve a route.
     enum Audience: Sendable {
-        /// Only the leader; others pass the request on to it.
+        /// Only the leader; followers forward the request.
         case leader
-        /// Any master from what it knows itself.
+        /// Any master, from its local state.
         case anyone
     }
 
@@ -43,7 +43,7 @@ enum Route: Sendable, Hashable, CaseIterable {
         }
     }
 
-    /// Whether a request does no harm when it is carried out twice.
+    /// Whether the request is safe to retry.
     var isRepeatable: Bool {
         switch self {
         case .assign, .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .file, .page,
@@ -53,7 +53,7 @@ enum Route: Sendable, Hashable, CaseIterable {
         }
     }
 
-    /// What a caller needs.
+    /// The permission that a caller needs.
     var permission: Permission {
         switch self {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
@@ -67,7 +67,7 @@ enum Route: Sendable, Hashable, CaseIterable {
         }
     }
 
-    /// Whether it is left when everything but status pages is switched off.
+    /// Whether the route stays available when `disableHTTP` is set.
     var isAlwaysOn: Bool {
         switch self {
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page, .ownPage,
@@ -77,9 +77,7 @@ enum Route: Sendable, Hashable, CaseIterable {
         }
     }
 
-    /// Finds the route of a path, as sent.
-    ///
-    /// Most frequent first.
+    /// Matches a raw request path, trying the most frequent routes first.
     init(_ path: Span<UInt8>) {
         if path.is("/dir/assign") {
             self = .assign
@@ -121,7 +119,7 @@ enum Route: Sendable, Hashable, CaseIterable {
 }
 
 extension Span<UInt8> {
-    /// Whether the bytes are those of a literal.
+    /// Returns whether the bytes equal a string literal.
     func `is`(_ text: StaticString) -> Bool {
         guard count == text.utf8CodeUnitCount else { return false }
         return unsafe withUnsafeBufferPointer { bytes in
@@ -132,7 +130,7 @@ extension Span<UInt8> {
 }
 
 extension String {
-    /// Decodes UTF-8, replacing what is not.
+    /// Decodes UTF-8, replacing invalid sequences.
     init(decoding bytes: Span<UInt8>) {
         self = unsafe bytes.withUnsafeBufferPointer { unsafe String(decoding: $0, as: UTF8.self) }
     }

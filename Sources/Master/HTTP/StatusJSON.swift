@@ -3,7 +3,7 @@ import Model
 import ReplicaControl
 
 extension Topology {
-    /// The `Topology` of `/dir/status`.
+    /// Writes the `Topology` object of `/dir/status`.
     func writeStatus(to json: inout JSONWriter) {
         let slots = slots
         json.object {
@@ -74,7 +74,7 @@ extension Topology {
         server.volumes.keys.filter { volumes[$0] != nil }.sorted()
     }
 
-    /// Ascending numbers as ` 1-5 7`.
+    /// Formats sorted ids as ranges, such as ` 1-5 7`.
     static func ranges(_ ids: [VolumeID]) -> String {
         var text = ""
         var position = 0
@@ -109,7 +109,7 @@ extension Topology {
         }
     }
 
-    /// Why volumes of a layout take no new files; left out when all do.
+    /// Writes a layout's unwritable volumes with their reasons; omits the field if there are none.
     private func writeUnwritable(_ layout: Layout, to json: inout JSONWriter) {
         let entries = layout.volumes.compactMap { volumes[$0] }
             .filter { $0.reason != nil }.sorted { $0.id < $1.id }
@@ -124,7 +124,7 @@ extension Topology {
         }
     }
 
-    /// The `Volumes` of `/vol/status`.
+    /// Writes the `Volumes` object of `/vol/status`.
     func writeVolumes(to json: inout JSONWriter) {
         let slots = slots
         let servers = sortedServers
@@ -159,7 +159,7 @@ extension Topology {
         }
     }
 
-    /// The fields of `/collection/info` for some layouts; `nil` when there is none.
+    /// Writes a `/collection/info` object with the totals of `layouts`.
     func writeCollection(
         _ name: String, _ layouts: [Layout], counted: Bool, version: String,
         to json: inout JSONWriter
@@ -174,7 +174,7 @@ extension Topology {
             count += 1
             files += copy.fileCount - min(copy.deleteCount, copy.fileCount)
             let live = copy.size - min(copy.deletedByteCount, copy.size)
-            // A volume without files has its header only.
+            // An empty volume has only its 8-byte header, which does not count as used.
             used += live > 8 ? live : 0
         }
         json.object {

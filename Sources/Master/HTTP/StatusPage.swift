@@ -4,12 +4,11 @@ import Model
 import Pages
 import ReplicaControl
 
-/// The page people look at in a browser: first whether their files are safe, and what to do if not.
+/// The master's HTML status page, which shows health issues and their remedies first.
 enum StatusPage {
-    /// What the parameters of its tables begin with.
+    /// The query parameter prefix of each table.
     static let tables = ["", "s-", "c-", "m-", "j-", "a-"]
 
-    /// The page of a master.
     static func html(_ core: MasterCore, _ address: TableQuery) -> HTML {
         let view = core.clusterView()
         let masters = core.memberRows(view.masters)
@@ -47,7 +46,7 @@ enum StatusPage {
         return page.html
     }
 
-    /// Says what there is in numbers.
+    /// Sets the page's headline and the cluster totals.
     private static func describe(
         _ topology: Topology, _ volumes: [ShownVolume], on page: inout Page
     ) {

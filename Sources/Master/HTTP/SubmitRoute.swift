@@ -124,7 +124,7 @@ extension MasterHandler {
         }
     }
 
-    /// The header with a write token for a file, if there is a key.
+    /// Returns the header with a file's write token, or no header if there is no signing key.
     private func authorization(_ fid: FileID) -> [(name: String, value: String)] {
         core.policy.writeTokens.sign(fid.description).map { [("Authorization", "Bearer \($0)")] }
             ?? []
@@ -188,7 +188,7 @@ extension MasterHandler {
 
     // MARK: Delete
 
-    /// `/delete`: deletes files wherever they are, one after the other.
+    /// `/delete`: deletes the given files sequentially on their volume servers.
     func deleteFiles(_ parameters: Parameters) async -> Reply {
         let fids = parameters.all("fid")
         guard !fids.isEmpty, fids.count <= MasterHandler.deleteLimit else {
@@ -246,7 +246,7 @@ extension MasterHandler {
 }
 
 extension String {
-    /// Whether a content type makes an upload multipart: empty or a form.
+    /// Whether this content type is treated as a multipart upload, as an empty one is.
     fileprivate var isMultipart: Bool {
         isEmpty || utf8.count < 1024 && lowercased().hasPrefix("multipart/form-data")
     }
