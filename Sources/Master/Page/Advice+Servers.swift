@@ -4,7 +4,7 @@ import Model
 import Pages
 import ReplicaControl
 
-/// What is said of servers, their directories and their drains.
+/// The health issues of volume servers, their directories and drains.
 extension Advice {
     var servers: [HealthIssue] {
         [
@@ -78,7 +78,7 @@ extension Advice {
         )
     }
 
-    /// The servers' own words, and the replicas' status where a server has none yet.
+    /// Reports damaged replicas, using the server's own message if it has sent one.
     private var damage: HealthIssue? {
         var lines = problems(where: ProblemPlace.isVolumes)
         let told = Set(
@@ -103,7 +103,7 @@ extension Advice {
                 + command("volume verify -all") + (unopenable ?? ""))
     }
 
-    /// What to do about a replica that cannot be opened, and so is neither repaired nor replaced in place.
+    /// The remedy for a replica that cannot be opened, and so cannot be repaired in place.
     private var unopenable: String? {
         for server in view.topology.sortedServers {
             guard let id = server.absences.filter({ $0.value == .failed }).keys.min() else {
@@ -125,7 +125,8 @@ extension Advice {
         for server in view.topology.sortedServers {
             for (path, problem) in server.problems.sorted(by: { $0.key < $1.key })
             where !ProblemPlace.isVolumes(path) && !ProblemPlace.isDuplicates(path) {
-                // The catalog knows better which volumes of a replaced disk are still missed.
+                // The catalog, not the server, knows which volumes of a replaced disk are still
+                // missing.
                 let isKnown = view.topology.remembersLostDirectory(path, at: server.url)
                 let text = isKnown ? DirectoryProblem.withoutMissingVolumes(problem) : problem
                 if !text.isEmpty { lines.append("\(server.url), \(path): \(text)") }
@@ -158,7 +159,9 @@ extension Advice {
                 + command("volume -dir=<directory>"))
     }
 
-    /// Those that no volume misses; the others are named with their volumes.
+    /// Reports disconnected servers that hold no member replica.
+    ///
+    /// Other disconnected servers appear in the issues of the affected volumes.
     private var absentServers: HealthIssue? {
         let gone = health.absentServers.filter { $0.members == 0 && !$0.isRunning }
         guard let first = gone.first, !health.isWarmingUp else { return nil }
@@ -214,6 +217,6 @@ extension Advice {
 }
 
 extension DiskSpace {
-    /// How much of it is used, 0 to 1.
+    /// The used fraction of the disk, from 0 to 1.
     var share: Double { total > 0 ? 1 - Double(min(free, total)) / Double(total) : 0 }
 }

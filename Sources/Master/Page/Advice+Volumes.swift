@@ -4,7 +4,7 @@ import Model
 import Pages
 import ReplicaControl
 
-/// What is said of volumes.
+/// The health issues of volumes.
 extension Advice {
     var volumes: [HealthIssue] {
         [
@@ -20,7 +20,7 @@ extension Advice {
         "\(Advice.count(health.count(kind), "volume", one, several)) \(rest)"
     }
 
-    /// Where the missing members of some volumes are, and the servers that could be started.
+    /// Describes where the volumes' missing replicas are, and lists the servers to restart.
     private func absences(_ volumes: [VolumeHealth]) -> (lines: [String], stopped: [String]) {
         let running = Set(view.topology.connectedServers.map(\.url))
         var (places, stopped) = ([String: [VolumeID]](), Set<String>())
@@ -134,7 +134,7 @@ extension Advice {
                 + command("volume merge -all") + ". To merge them: " + merge)
     }
 
-    /// Members that take no changes, or may lack some.
+    /// Reports member replicas that reject writes or may have missed some.
     private var unsynchronized: HealthIssue? {
         let kinds: [VolumeIssue.Kind] = [
             .hints, .unreplicatedChanges, .failing, .inactive, .unverified,
@@ -209,7 +209,7 @@ extension Advice {
     }
 
     private var unwritable: HealthIssue? {
-        // A full disk is told of once.
+        // Skip causes that are already reported for the server, such as a full disk.
         let told = Set(view.topology.servers.values.flatMap(\.problems.values))
         var reasons: [(id: VolumeID, reason: String)] = []
         for (volume, issue, url) in replicas(.readOnly) + replicas(.settingsDiffer) {
@@ -290,7 +290,7 @@ extension Advice {
     }
 
     private var stale: HealthIssue? {
-        // The leader is deleting the others.
+        // Skip volumes with a job: the leader is already deleting their stale replicas.
         let found = replicas(.stale).filter { $0.volume.job == nil }
         guard let delete = found.first.flatMap({ remedy(.stale, of: $0.volume) }) else {
             return nil

@@ -24,27 +24,27 @@ struct Advice {
 
     var remedies: Remedies<Topology> { Remedies(view.topology, view.scheduler, view.conditions) }
 
-    /// The commands that end the first issue of a kind that a volume has.
+    /// Returns the commands that resolve the volume's first issue of this kind.
     func commands(_ kind: VolumeIssue.Kind, of volume: VolumeHealth) -> [JobRequest] {
         volume.issues.first { $0.kind == kind }.map { remedies.commands(for: $0, of: volume) } ?? []
     }
 
-    /// The same as text; `nil` if there are none.
+    /// Returns the resolving commands as `weed` command lines, or `nil` if there are none.
     func remedy(_ kind: VolumeIssue.Kind, of volume: VolumeHealth) -> String? {
         RemedyText(advice: self, id: volume.set.id).text(commands(kind, of: volume))
     }
 
-    /// `1 volume is`, or `2 volumes are`.
+    /// Formats a count with its noun and verb, such as `1 volume is` or `2 volumes are`.
     static func count(_ count: Int, _ noun: String, _ one: String, _ several: String) -> String {
         "\(Quantity.count(count, noun)) \(count == 1 ? one : several)"
     }
 
-    /// The first volumes with an issue.
+    /// Returns a bounded sample of the volumes with this kind of issue.
     func examples(_ kind: VolumeIssue.Kind) -> [VolumeHealth] {
         health.findings[kind]?.examples ?? []
     }
 
-    /// The replicas of those that have it.
+    /// Returns the affected replicas of the volumes in ``examples(_:)``.
     func replicas(_ kind: VolumeIssue.Kind) -> [Found] {
         examples(kind).flatMap { volume in
             volume.issues.filter { $0.kind == kind }.map { issue in
@@ -53,12 +53,12 @@ struct Advice {
         }
     }
 
-    /// For how long the first of the volumes with an issue has lacked a member.
+    /// Returns the longest time for which a volume with this issue has been missing a replica.
     func seconds(_ kind: VolumeIssue.Kind) -> Int64? {
         health.findings[kind]?.degradedSince.map { (view.conditions.now - $0).components.seconds }
     }
 
-    /// Volumes with the same reason share a line; the most frequent one comes first.
+    /// Formats one line per reason with its volumes, the most frequent reason first.
     static func reasons(_ pairs: [(id: VolumeID, reason: String)]) -> [String] {
         Dictionary(grouping: pairs, by: \.reason)
             .sorted { ($1.value.count, $0.key) < ($0.value.count, $1.key) }

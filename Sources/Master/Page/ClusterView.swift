@@ -6,23 +6,23 @@ import Pages
 import Synchronization
 import ReplicaControl
 
-/// A copy of what the leader knows, so that it can be judged while others go on changing it.
+/// A snapshot of the leader's state, which can be evaluated without holding the lock.
 struct LeaderView {
     let topology: Topology
     let scheduler: Scheduler
     let conditions: Conditions
-    /// Why a volume server of another cluster was refused, as long as none of this one has come.
+    /// Why a volume server of another cluster was rejected; cleared once a valid server connects.
     let foreignClusterRefusal: String?
-    /// Why servers are being rejected that claim another one's id or directory.
+    /// The rejection messages for servers that claim another server's id or directory.
     let identityConflicts: [String]
-    /// The mark of the key with which this master signs write tokens; 0 for none.
+    /// The fingerprint of the key with which this master signs write tokens; 0 if there is no key.
     let keyMark: UInt32
-    /// Seconds that this leader waits for servers that were there before; `nil` when it does not.
+    /// The remaining seconds of warm-up, in which a new leader waits for known servers, or `nil`.
     let secondsLeft: Int?
-    /// The addresses of those that have not come.
+    /// The addresses of the known servers that have not reconnected.
     let awaited: [String]
 
-    /// `nil` unless this master leads.
+    /// Returns `nil` unless this master is the leader.
     init?(_ shared: MasterShared, keyMark: UInt32) {
         guard let leader = shared.leader else { return nil }
         self.keyMark = keyMark
@@ -35,12 +35,12 @@ struct LeaderView {
         awaited = leader.warmUp.awaitedURLs
     }
 
-    /// `nil` if neither the catalog nor a server knows the volume.
+    /// Returns a volume's health, or `nil` if neither the catalog nor a server knows the volume.
     func health(of id: VolumeID) -> VolumeHealth? {
         ReplicaSet(id, in: topology).map { VolumeHealth($0, topology, scheduler, conditions) }
     }
 
-    /// The address of a replica's server, also while that is disconnected.
+    /// Returns the address of a replica's server, even if the server is disconnected.
     func url(of replica: ReplicaSet.Replica) -> String {
         replica.server?.url ?? topology.catalog.directories[replica.directory]?.url ?? ""
     }
@@ -48,7 +48,7 @@ struct LeaderView {
 
 /// The cluster's health at one moment, from which the report, the page and the metrics are made.
 struct ClusterView {
-    /// What only the leader knows.
+    /// The volume health and drain progress, which only the leader can compute.
     struct Judged {
         let view: LeaderView
         let health: Health
@@ -65,7 +65,7 @@ extension MasterCore {
         return shared.withLock { LeaderView($0, keyMark: mark) }
     }
 
-    /// Judges every volume, which takes a while; `visit` sees those with an issue.
+    /// Evaluates every volume, which is slow, and calls `visit` for each volume with an issue.
     func clusterView(visit: (VolumeHealth) -> Void = { _ in }) -> ClusterView {
         let masters = currentMasters
         guard masters.isOwn, let view = leaderView else {
@@ -78,17 +78,17 @@ extension MasterCore {
 }
 
 extension ContinuousClock.Instant {
-    /// Whole seconds that have gone by since then.
+    /// The whole seconds elapsed since this instant.
     var secondsAgo: Int64 { max(0, (ContinuousClock.now - self).components.seconds) }
 }
 
-/// A volume in numbers, as its largest copy has them.
+/// A row of the volume table, with the statistics of the volume's largest replica.
 ///
-/// Without references: there may be 100,000, and what is known of each takes long to copy.
+/// The row holds no references, so that 100,000 rows are cheap to copy.
 struct ShownVolume {
     let id: VolumeID
     let size, garbage, files: UInt64
-    /// How many copies there should be.
+    /// The configured number of replicas.
     let copies: Int
 
     private init(_ info: VolumeInfo) {
@@ -96,7 +96,7 @@ struct ShownVolume {
         (files, copies) = (info.files, info.replication.copies)
     }
 
-    /// Every volume, by number.
+    /// Returns one row per volume, sorted by id.
     static func rows(_ topology: Topology) -> [ShownVolume] {
         var places: [VolumeID: Int] = [:]
         places.reserveCapacity(topology.volumes.count)
@@ -118,18 +118,18 @@ struct ShownVolume {
 }
 
 extension Topology {
-    /// Those volumes that `search` finds: a number, or a part of a collection, a server or a state.
+    /// Returns the rows whose id equals `search`, or whose collection, server or state contains it.
     func found(_ rows: [ShownVolume], by search: String) -> [ShownVolume] {
         if search.isEmpty { return rows }
         let wanted = search.lowercased()
         let number = VolumeID(search)
-        // whoever looks for volume 3 does not mean all servers with a 3 in their address
+        // A search for volume 3 must not match every server with a 3 in its address.
         let like = servers.values.filter {
             number == nil && $0.names.lowercased().contains(wanted)
         }
         let servers = Set(like.map(\.key))
         let collections = layouts.map { $0.key.collection.lowercased().contains(wanted) }
-        // many volumes have few states
+        // There are few distinct states, so the result for each is cached.
         var states: [String: Bool] = [:]
         func isWanted(_ state: String) -> Bool {
             if let known = states[state] { return known }
@@ -145,14 +145,13 @@ extension Topology {
         }
     }
 
-    /// The collection of a volume.
     func collection(of row: ShownVolume) -> String {
         volumes[row.id].map { layouts[$0.layout].key.collection } ?? ""
     }
 }
 
 extension VolumeEntry {
-    /// What it does, in a few words.
+    /// A short label for the volume's state.
     var state: String {
         switch reason {
         case nil: "writable"
@@ -169,7 +168,7 @@ extension VolumeEntry {
         }
     }
 
-    /// The same with what else there is to say.
+    /// The state label as HTML, with the detailed reason if it adds information.
     var shownState: HTML {
         switch reason {
         case nil, .full, .retiring: "\(state)"

@@ -6,7 +6,7 @@ import Pages
 import Raft
 
 extension MasterCore {
-    /// Everything that is wrong as far as this master knows.
+    /// Returns all health issues that this master knows of.
     func healthIssues(_ view: ClusterView) -> [HealthIssue] {
         peerHealthIssues + failedReloads(view) + clusterIssues(view) + accessIssues
     }
@@ -24,7 +24,7 @@ extension MasterCore {
         guard let leader = view.leader else { return [] }
         let advice = Advice(leader, master: advertised, view.masters.raftStatus.catalogBlockers)
         let told = advice.servers + leader.drains.map(advice.drain)
-        // Until every server has reported, volumes only seem to lack replicas.
+        // Until every server has sent a heartbeat, healthy volumes appear to lack replicas.
         guard !leader.health.isWarmingUp else { return [leader.view.warmUp] + told }
         let first =
             silentMasters(view.masters)
@@ -93,7 +93,7 @@ extension LeaderView {
             remedy: "Wait up to \(Quantity.time(Int64(secondsLeft ?? 0))).")
     }
 
-    /// Servers that were connected before the catalog knew of them, so their volumes are unknown.
+    /// Reports servers that have not reconnected and whose volumes the catalog does not know.
     fileprivate var unknownServers: [HealthIssue] {
         let known = Set(topology.catalog.directories.values.map(\.url))
         let unknown = awaited.filter { !known.contains($0) }.sorted()

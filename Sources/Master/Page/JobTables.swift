@@ -46,7 +46,7 @@ extension Table<AbsentServer> {
 }
 
 extension AbsentServer {
-    /// `nil` until a leader has recorded when it went.
+    /// The seconds since the server was last seen, or `nil` until a leader has recorded that time.
     var secondsAway: Int64? {
         lastSeen == 0 ? nil : max(0, Int64(clamping: WallClock.seconds) - Int64(clamping: lastSeen))
     }

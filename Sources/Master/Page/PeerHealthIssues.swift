@@ -2,7 +2,8 @@ import Pages
 import Raft
 
 extension MasterCore {
-    /// Masters that are in another cluster, or are not reached at the address they advertise.
+    /// Reports masters that belong to another cluster or are unreachable at their advertised
+    /// address.
     var peerHealthIssues: [HealthIssue] {
         let issues = peerIssues
         func reasons(_ kind: PeerIssue.Kind) -> [String] {

@@ -1,12 +1,12 @@
 import Cluster
 import Model
 
-/// Words the commands of ``Remedies`` for one volume.
+/// Formats the ``Remedies`` for one volume as `weed` command lines.
 struct RemedyText {
     let advice: Advice
     let id: VolumeID
 
-    /// `nil` for no commands.
+    /// Returns the command lines in order, or `nil` if there are none.
     func text(_ commands: [JobRequest]) -> String? {
         commands.isEmpty
             ? nil : commands.map { advice.command(words($0)) }.joined(separator: ", then ")

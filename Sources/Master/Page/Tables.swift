@@ -5,16 +5,16 @@ import Pages
 import Sockets
 import ReplicaControl
 
-/// The disks of one type on a volume server.
+/// A row of the server table, which sums up a volume server's disks of one type.
 struct DiskRow {
     let server: ServerNode
     let type: String
     let space: DiskSpace
-    /// Bytes that a compaction of its volumes would free.
+    /// The number of bytes that compaction would free.
     let garbage: UInt64
     let volumes: Int
 
-    /// Those of all servers, by address.
+    /// Returns the rows of all servers, sorted by address.
     static func rows(_ topology: Topology) -> [DiskRow] {
         topology.sortedServers.flatMap { server -> [DiskRow] in
             var (counts, garbage) = ([String: Int](), [String: UInt64]())
@@ -32,14 +32,14 @@ struct DiskRow {
         }
     }
 
-    /// Whether a text is a part of its address, data center, rack or state.
+    /// Returns whether the server's address, data center, rack or state contains `text`.
     func isFound(by text: String) -> Bool {
         text.isEmpty || "\(server.names) \(state)".lowercased().contains(text.lowercased())
     }
 
     var limit: Int { server.maxVolumes[type] ?? 0 }
 
-    /// What somebody should know who wonders why it takes no volumes.
+    /// A short status label, which explains why the server accepts no new volumes, if so.
     var state: String {
         if server.isSilent { return "not responding" }
         if server.isInMaintenance { return "in maintenance" }
@@ -51,7 +51,7 @@ struct DiskRow {
 }
 
 extension ServerNode {
-    /// What it is found by.
+    /// The text that a table search is matched against.
     var names: String { "\(url) \(publicURL) \(dataCenter) \(rack)" }
 }
 
@@ -65,7 +65,7 @@ extension Table<DiskRow> {
                 """,
             columns: [
                 Column("Server", "url", by: { $0.server.url }) { row in
-                    // a public address may lead to reads only
+                    // Link to the internal address, because the public one may serve only reads.
                     let url = PublicURL(server: row.server.url)?.url(path: "/ui/index.html")
                     return url.map { #"<a href="\#($0)">\#(row.server.url)</a>"# }
                         ?? "\(row.server.url)"
