@@ -2,14 +2,14 @@ import RPC
 import WireMessages
 
 extension MasterCore {
-    /// Bytes of the largest assign answered at once.
+    /// The maximum size of an assign request on the fast path.
     private static let assignBytes = 64 << 10
-    /// Bytes of the largest look-up answered at once: some hundred ids.
+    /// The maximum size of a lookup request on the fast path, enough for a few hundred ids.
     private static let lookupBytes = 8 << 10
 
-    /// The calls most requests of clients begin with, answered without a task for each.
+    /// The handlers that serve assigns and lookups without starting a task per call.
     ///
-    /// Only what `MasterRPC` would answer with success and without waiting is answered.
+    /// A call that would fail or have to wait falls back to `MasterRPC`.
     var fastPath: FastPath {
         var path = FastPath()
         path.add(MasterPb_Seaweed.assign, requestBytes: MasterCore.assignBytes) { request, caller in

@@ -1,12 +1,13 @@
 import Access
 import WireMessages
 
-/// Tokens in gRPC responses.
+/// Adds write tokens to gRPC responses.
 ///
-/// The master that the client is connected to signs them. The leader signs none for a forwarded call: a
-/// follower of an earlier release would hand them to anybody.
+/// The master that the client is connected to signs the tokens. The leader signs none for a
+/// forwarded call, because a follower of an earlier release would relay them to unauthorized
+/// clients.
 extension MasterCore {
-    /// An assign's response, with a write token if the caller may have one.
+    /// Returns the assign response with a write token, if the caller is authorized.
     func addingToken(
         to response: MasterPb_AssignResponse, for caller: Caller
     ) -> MasterPb_AssignResponse {
@@ -15,7 +16,7 @@ extension MasterCore {
         return response
     }
 
-    /// A lookup's response, with a write token for each file id if the caller may have them.
+    /// Returns the lookup response with a write token per file id, if the caller is authorized.
     func addingTokens(
         to response: MasterPb_LookupVolumeResponse, of request: MasterPb_LookupVolumeRequest,
         for caller: Caller

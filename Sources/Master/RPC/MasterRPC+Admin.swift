@@ -12,7 +12,7 @@ extension MasterRPC {
     ) async throws -> MasterPb_CollectionListResponse {
         try core.requireLeadership()
         let topology = core.topology
-        // Without either flag both kinds are meant.
+        // Setting neither flag selects both kinds of volume.
         let isAll = request.includeNormalVolumes == request.includeEcVolumes
         var names: [String] = []
         if isAll || request.includeNormalVolumes {

@@ -4,16 +4,15 @@ import Synchronization
 import ReplicaControl
 import WireMessages
 
-/// What a master does with calls that only the leader answers while it is not the leader.
+/// Forwards or redirects leader-only calls while this master is a follower.
 extension MasterRPC {
     /// How long a stream waits for a leader, when there is none or a leader term has just ended.
     static let successorTimeout = Duration.milliseconds(500)
 
-    /// Asks the leader in place of the caller; `nil` when this master leads by now.
+    /// Forwards a call to the leader, or returns `nil` if this master has become the leader.
     ///
-    /// A call that was passed on already is not passed on again. A leader that is gone, or does not
-    /// lead any more or yet, is followed by the next one for a moment; then the caller hears that it
-    /// may try again.
+    /// An already forwarded call is rejected. If the leader is unreachable or not serving, the call
+    /// is retried on the next leader for a short time, and then fails with a retryable error.
     func forwardToLeader<R: Sendable>(
         _ ask: @escaping @Sendable (PeerAddress) async throws -> R
     ) async throws -> R? {
@@ -39,7 +38,8 @@ extension MasterRPC {
         }
     }
 
-    /// Asks a leader until another master leads, or none: one whose machine is gone never answers.
+    /// Calls `leader`, and cancels the call if leadership changes, since a dead host never
+    /// responds.
     private func whileItLeads<R: Sendable>(
         _ leader: PeerAddress, _ ask: @escaping @Sendable (PeerAddress) async throws -> R
     ) async throws -> R {
@@ -59,10 +59,10 @@ extension MasterRPC {
         }
     }
 
-    /// Runs a stream for as long as this master leads; `other` is called when it does not, or no more,
-    /// with the leader if there is one.
+    /// Runs a stream handler for as long as this master is the leader.
     ///
-    /// A leader is known to others before it serves: whoever comes early waits for its term.
+    /// If this master is not the leader or loses leadership, `other` receives the leader's address.
+    /// A stream that arrives just after this master's election waits until its term has started.
     func whileLeading(
         _ body: @escaping @Sendable () async throws -> Void,
         otherwise other: @escaping @Sendable (PeerAddress) async throws -> Void
@@ -92,7 +92,10 @@ extension MasterRPC {
         if isOver { try await other(core.masters.shown(nextLeader())) }
     }
 
-    /// Whoever leads or is about to: that one has the stream wait, and need not be waited for here.
+    /// Returns the current or incoming leader.
+    ///
+    /// An incoming leader holds streams until it is ready, so clients can be redirected to it
+    /// early.
     private func nextLeader() async throws -> PeerAddress {
         guard
             let leader = await core.masters.leader(
@@ -105,7 +108,7 @@ extension MasterRPC {
 }
 
 extension ProposalError: RPCErrorConvertible {
-    /// The status another server sees; clients of the original try again when a server is unavailable.
+    /// The gRPC status code; SeaweedFS clients retry on `unavailable`.
     var rpcErrorCode: RPCError.Code {
         switch self {
         case .overloaded: .resourceExhausted
@@ -115,6 +118,5 @@ extension ProposalError: RPCErrorConvertible {
         }
     }
 
-    /// The text another server sees.
     var rpcErrorMessage: String { description }
 }

@@ -8,13 +8,13 @@ import ReplicaControl
 import WireMessages
 
 extension MasterRPC {
-    /// A server that was answered, and what it was told.
+    /// A volume server's id, and the first response that was sent to it.
     private typealias Greeted = (server: String, response: MasterPb_HeartbeatResponse)
 
-    /// What came of a message.
+    /// The result of applying a heartbeat message.
     private enum Applied {
         case ignored
-        /// The server comes again, as one of this cluster.
+        /// The server was adopted into this cluster, and must reconnect.
         case takenIn
         case taken(Heartbeat, isInSync: Bool)
     }
@@ -28,7 +28,8 @@ extension MasterRPC {
                 try await whileLeading {
                     try await takeHeartbeats(request, response, from: context)
                 } otherwise: { leader in
-                    // A response that names its sender is no redirect, so its authority counts.
+                    // A response that names this master is not a redirect, so the server trusts its
+                    // catalog authority. The catalog must therefore be ready.
                     if leader == core.ownAddress { try await core.awaitCatalog() }
                     try await response.write(core.greeting(leader))
                 }
@@ -41,7 +42,7 @@ extension MasterRPC {
         }
     }
 
-    /// Takes the heartbeats of a stream until it ends or its server falls silent, and keeps the server up to date.
+    /// Applies a stream's heartbeats and pushes updates, until the stream ends or times out.
     private func takeHeartbeats(
         _ request: RPCAsyncSequence<MasterPb_Heartbeat>,
         _ response: RPCWriter<MasterPb_HeartbeatResponse>, from context: ServerContext
@@ -66,7 +67,7 @@ extension MasterRPC {
         }
     }
 
-    /// Responds again whenever the masters or the catalog's authority are not what the server was told.
+    /// Sends another response whenever the list of masters or the catalog authority changes.
     private func sendChanges(
         after greeted: Greeted, on connection: ConnectionID,
         _ response: RPCWriter<MasterPb_HeartbeatResponse>
@@ -107,7 +108,8 @@ extension MasterRPC {
             try require(.join, context)
             life.begin()
             defer { life.end() }
-            // A write can wait for the server, so only the first one is made during a turn.
+            // Large messages take turns in the intake queue. A write can block on the server, so
+            // only the stream's first response is sent during a turn.
             func apply() async throws -> Applied {
                 try await self.apply(try encoded.decode(), &reader, connection, context, greet)
             }
@@ -158,7 +160,7 @@ extension MasterRPC {
         return .taken(heartbeat, isInSync: isInSync)
     }
 
-    /// Ends a stream, saying why.
+    /// Logs a rejection, and ends the stream with it as the error.
     private func refuse(
         _ refusal: HeartbeatRefusal, _ response: RPCWriter<MasterPb_HeartbeatResponse>
     ) async throws -> Never {
@@ -210,7 +212,8 @@ extension MasterRPC {
         return .init()
     }
 
-    /// A server speaks for its own replicas, from where its heartbeats come.
+    /// Requires admin permission, unless the call comes from the host that sends `url`'s
+    /// heartbeats.
     private func admit(_ context: ServerContext, orServerAt url: String) throws {
         let host = core.shared.withLock { $0.topology.server(at: url)?.link.host }
         if host != context.caller.address { try require(.admin, context) }
@@ -225,15 +228,15 @@ extension PeerAddress {
 }
 
 extension MasterCore {
-    /// What heartbeat responses say of the catalog; 0 while it is off.
+    /// The catalog authority for heartbeat responses; 0 while the catalog is off.
     ///
-    /// The stored one once a term has ended, since a stream may outlast it for a moment.
+    /// Falls back to the value in the Raft state, because a stream can briefly outlive the term.
     fileprivate var catalogAuthority: UInt64 {
         shared.withLock { $0.leader?.environment == nil ? nil : $0.topology.catalog.authority }
             ?? consensus.state.catalog.authority
     }
 
-    /// Lets directives go to a server that has been sent the catalog's authority.
+    /// Records that a server was sent the catalog authority, which must precede any directive.
     func noteSent(authority: UInt64, to server: String, on connection: ConnectionID) {
         change { shared in
             guard let key = shared.topology.serverKey(server),
@@ -244,7 +247,8 @@ extension MasterCore {
         }
     }
 
-    /// What a connected server is to know; without a leader, so that it stays where it is.
+    /// Returns an update for a connected server; `leader` is empty, so the server is not
+    /// redirected.
     fileprivate func heartbeatResponse(for server: String) -> MasterPb_HeartbeatResponse {
         var message = greeting(ownAddress)
         message.leader = ""
@@ -253,7 +257,7 @@ extension MasterCore {
         return message
     }
 
-    /// The answer to a volume server's first message, or the one that sends it to another leader.
+    /// Returns a stream's first response, which is a redirect if `leader` is another master.
     func greeting(_ leader: PeerAddress) -> MasterPb_HeartbeatResponse {
         .with {
             $0.volumeSizeLimit = configuration.volumeSizeLimit

@@ -4,7 +4,7 @@ import Raft
 import Synchronization
 import WireMessages
 
-/// The members of the cluster, as tools of the original see and change them.
+/// The SeaweedFS-compatible calls that list and change the Raft membership.
 extension MasterRPC {
     func raftListClusterServers(
         request: MasterPb_RaftListClusterServersRequest, context: ServerContext
@@ -84,8 +84,10 @@ extension MasterRPC {
         }
     }
 
-    /// Addresses a server may mean: an id is an address in the long form, an address has the gRPC
-    /// port, or the port itself.
+    /// Returns the master addresses that a request may refer to.
+    ///
+    /// `id` has the form `host:port.grpcPort`. The port in `address` may be the gRPC or the HTTP
+    /// port.
     static func candidates(id: String, address: String) -> [PeerAddress] {
         var found: [PeerAddress] = []
         if let address = PeerAddress(id) { found.append(address) }
@@ -100,7 +102,7 @@ extension MasterRPC {
         return found.reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
     }
 
-    /// The member that an id or address names: 16 digits, or an address in any form.
+    /// Finds a member by its node id (16 hexadecimal digits), or by its address in any form.
     private func member(_ id: String, _ address: String) throws -> NodeID {
         let raftStatus = core.masters.view.raftStatus
         let membership = raftStatus.membership

@@ -3,9 +3,9 @@ import RPC
 import WireMessages
 
 extension MasterRPC {
-    /// Entries of all lists of a report together: every volume of a server and as many changes.
+    /// The maximum number of list entries in a heartbeat: all volumes, plus one change for each.
     ///
-    /// More would take far more memory than bytes.
+    /// A size limit is not enough, because decoded entries are far larger than encoded ones.
     static let reportEntries = FieldLimit(
         2 * Topology.serverVolumeLimit + 4096,
         refusal: "heartbeat has more than \(2 * Topology.serverVolumeLimit + 4096) entries: the "
@@ -109,8 +109,7 @@ extension MasterRPC {
         }
     }
 
-    /// Has a method that goes through all volumes run on other threads: it would hold up other
-    /// connections of its event loop.
+    /// Moves a handler that scans all volumes off the event loop, where it would delay other calls.
     private static func offLoop<Request: Sendable, Response: Sendable>(
         _ respond: @escaping @Sendable (Request, ServerContext) async throws -> Response
     ) -> @Sendable (Request, ServerContext) async throws -> Response {
@@ -121,7 +120,7 @@ extension MasterRPC {
         }
     }
 
-    /// The same for a method with a stream of answers.
+    /// Moves a handler with a response stream off the event loop.
     private static func offLoop<Request: Sendable, Response>(
         on executor: any TaskExecutor = ListingExecutor.shared,
         _ respond:

@@ -8,7 +8,7 @@ extension MasterRPC {
         request: RPCAsyncSequence<MasterPb_KeepConnectedRequest>,
         response: RPCWriter<MasterPb_KeepConnectedResponse>, context: ServerContext
     ) async throws {
-        // it is another master that asks, which cannot learn it from a leader
+        // The caller is another master that has no leader to ask, so send it the cached locations.
         if ForwardedCall.isMarked, !core.isLeading {
             let last = core.shared.withLock { $0.topology.previousLocations }
             for change in await ListingExecutor.run({ last.changes }) {
@@ -31,14 +31,14 @@ extension MasterRPC {
     ) async throws {
         let (introductions, introduce) = AsyncThrowingStream.makeStream(
             of: MasterPb_KeepConnectedRequest.self, bufferingPolicy: .bufferingOldest(1))
-        // Whichever side ends first ends the call: the client by going, this one by giving up.
+        // The call ends as soon as the client disconnects or the sending task stops.
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask {
                 do {
                     for try await message in request { introduce.yield(message) }
                     introduce.finish()
                 } catch {
-                    // whichever side is faster, the client hears why
+                    // Both tasks throw the error, so the client receives it whichever ends first.
                     introduce.finish(throwing: error)
                     throw error
                 }
@@ -66,7 +66,7 @@ extension MasterRPC {
         }
         defer { core.unwatch(watching.number) }
         var first = watching.first.map { MasterPb_KeepConnectedResponse($0) }
-        // Clients wait for the first message, and for the leader in it.
+        // Clients wait for a first message that names the leader.
         if first.first?.hasVolumeLocation != true { first.insert(.init(), at: 0) }
         first[0].volumeLocation.leader = core.longAddress
         for message in first { try await response.write(message) }
@@ -77,7 +77,7 @@ extension MasterRPC {
                     try await response.write(MasterPb_KeepConnectedResponse(event))
                 }
             }
-            // A client that does not read would hold up the writing side for ever.
+            // This task ends the call even if the writer is blocked on a client that does not read.
             group.addTask { for await _ in watching.end {} }
             defer { group.cancelAll() }
             try await group.next()
@@ -107,7 +107,7 @@ extension MasterRPC {
 }
 
 extension ClientIdentity {
-    /// Bytes of each text that are kept.
+    /// The length in bytes at which each client-supplied string is truncated.
     private static let textBytes = 255
 
     fileprivate init(_ message: MasterPb_KeepConnectedRequest, peer: String) {

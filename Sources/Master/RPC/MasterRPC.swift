@@ -7,13 +7,13 @@ import WireMessages
 
 /// A master's gRPC service, `master_pb.Seaweed`.
 ///
-/// Methods that are not here are answered `UNIMPLEMENTED`.
+/// Unregistered methods return `UNIMPLEMENTED`.
 struct MasterRPC: RPCService {
-    /// Ids in one look-up.
+    /// The maximum number of ids in one lookup.
     static let lookupLimit = 100_000
 
     let core: MasterCore
-    /// How volume servers are reached.
+    /// The outgoing calls to other servers.
     let peers: RemoteCalls
 
     /// Runs a stream, unless too many are open.
@@ -118,7 +118,7 @@ struct MasterRPC: RPCService {
                 return response
             }
         } catch {
-            // Without a leader nobody knows better than what the last one told.
+            // Without a leader, fall back to the locations cached from the previous one.
             let response = core.locations(request)
             if response.volumeIDLocations.allSatisfy(\.locations.isEmpty) { throw error }
             return response
@@ -153,7 +153,7 @@ struct MasterRPC: RPCService {
         }
     }
 
-    // MARK: Life signs
+    // MARK: Ping
 
     func ping(
         request: MasterPb_PingRequest, context: ServerContext
@@ -172,7 +172,8 @@ struct MasterRPC: RPCService {
                 message: "unknown ping target \(request.target.prefix(300)) of type "
                     + "\(request.targetType.prefix(64))")
         }
-        // gateways and brokers answer no pings: the original says that they are connected, without a time
+        // S3 gateways and brokers cannot be pinged. Like SeaweedFS, report success with a time of
+        // 0.
         let isSilent = MasterCore.silentTypes.contains(request.targetType)
         let remote = try await isSilent ? 0 : peers.ping(address, request.targetType)
         return .with {
@@ -190,7 +191,7 @@ extension MasterCore {
     /// Whether any volume server is connected.
     var hasServers: Bool { shared.withLock { !$0.topology.servers.isEmpty } }
 
-    /// What an assign over gRPC asks for.
+    /// Validates and converts a gRPC assign request.
     func assignRequest(_ message: MasterPb_AssignRequest) throws -> AssignRequest {
         var assignRequest = AssignRequest(
             layout: try layout(
@@ -218,7 +219,7 @@ extension MasterCore {
         return assignRequest
     }
 
-    /// Which volumes a request means.
+    /// Parses a request's volume settings, and throws an `RPCError` if they are invalid.
     func layout(
         collection: String, replication: String, ttl: String, diskType: String
     ) throws -> LayoutKey {
@@ -231,7 +232,7 @@ extension MasterCore {
         }
     }
 
-    /// Where volumes are.
+    /// Looks up the requested volumes in this master's local state.
     func locations(_ request: MasterPb_LookupVolumeRequest) -> MasterPb_LookupVolumeResponse {
         .with {
             $0.volumeIDLocations = request.volumeOrFileIds.map {
@@ -240,7 +241,7 @@ extension MasterCore {
         }
     }
 
-    /// Where a volume is; `text` may be the id of one of its files.
+    /// Looks up one volume; `text` is a volume id or a file id.
     private func locations(
         of text: String, collection: String
     ) -> MasterPb_LookupVolumeResponse.VolumeIdLocation {
@@ -251,7 +252,7 @@ extension MasterCore {
                 response.error = "unknown volume id \(number)"
                 return
             }
-            // volume servers ask so before they change a file
+            // Volume servers use this call to find the replicas for a write or delete.
             switch lookUp(id, collection: collection, isForChange: true) {
             case .found(let places): response.locations = places.map { MasterPb_Location($0) }
             case .missing: response.error = "volume id \(number) not found"
@@ -261,10 +262,10 @@ extension MasterCore {
         }
     }
 
-    /// Clients that are known and answer no pings.
+    /// The client types that do not implement `Ping`.
     fileprivate static let silentTypes: Set<String> = ["s3", "broker"]
 
-    /// A server that can be pinged.
+    /// Resolves a ping target, or returns `nil` unless it is a known server or client of that type.
     fileprivate func peer(_ target: String, type: String) -> PeerAddress? {
         guard let wanted = PeerAddress(target) else { return nil }
         return shared.withLock { shared in
@@ -286,7 +287,6 @@ extension MasterCore {
 }
 
 extension MasterPb_Location {
-    /// A server that holds a volume.
     init(_ server: ServerLocation) {
         self.init()
         url = server.url
@@ -319,10 +319,10 @@ extension MasterPb_AssignResponse {
 }
 
 extension RPCError {
-    /// The status that makes a caller do what helps: try again, or give up.
+    /// Maps a failed assign to a status code that tells the caller whether to retry.
     fileprivate init(_ refusal: AssignRefusal, for assignRequest: AssignRequest, hasServers: Bool) {
         switch refusal {
-        // Filers ask again without the place, at once, when they are told that there is nothing.
+        // On this error, filers immediately retry without the placement constraint.
         case .growing(let layout, let why) where !assignRequest.constraint.isAnywhere && hasServers:
             self.init(
                 code: .unknown,

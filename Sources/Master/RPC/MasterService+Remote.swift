@@ -4,7 +4,7 @@ import RPC
 public import Sockets
 
 extension MasterService {
-    /// Opens and serves as without `remoteLoops`, and serves gRPC on those.
+    /// Starts a master that serves HTTP on `loops` and gRPC on `remoteLoops`.
     public static func start(
         _ configuration: MasterConfiguration, loops: Loops, remoteLoops: Loops, logger: Logger,
         ended: @escaping @Sendable (Int32, String) -> Void = { _, _ in }
@@ -15,7 +15,7 @@ extension MasterService {
     }
 }
 
-/// The gRPC side of a master.
+/// A master's gRPC server and its outgoing channels.
 private struct GRPCSide: RemoteSide {
     let server: RPCServer
     let channels: PeerChannels
@@ -28,7 +28,7 @@ private struct GRPCSide: RemoteSide {
         _ core: MasterCore, httpPort: Int, _ loops: Loops
     ) async throws -> GRPCSide {
         let wanted = core.configuration.grpcPort
-        // A free port for one means a free port for the other.
+        // If the HTTP port is ephemeral, the default gRPC port is too.
         let usual = core.configuration.port == 0 ? 0 : httpPort + PeerAddress.grpcOffset
         let channels = PeerChannels(
             loops: loops, connectionLimit: Topology.serverLimit + PeerChannels.usualConnectionLimit,

@@ -3,18 +3,18 @@ import RPC
 import ReplicaControl
 import WireMessages
 
-/// What a master calls other servers for.
+/// The master's outgoing calls to other servers.
 struct RemoteCalls: Sendable {
-    /// A volume server at an address.
+    /// Returns a client for the volume server at an address.
     let volumeServer: @Sendable (PeerAddress) -> any VolumeServerPeer
-    /// Asks a server of a type for its time, unix nanoseconds.
+    /// Pings a server of the given type, and returns its clock in Unix nanoseconds.
     let ping: @Sendable (PeerAddress, String) async throws -> Int64
-    /// Asks the leader for file ids.
+    /// Forwards an assign to the leader.
     var assign:
         @Sendable (PeerAddress, MasterPb_AssignRequest) async throws -> MasterPb_AssignResponse = {
             address, _ in throw PeerError(.unreachable, "\(address) cannot be reached")
         }
-    /// Asks the leader where volumes are.
+    /// Forwards a lookup to the leader.
     var lookUp:
         @Sendable (PeerAddress, MasterPb_LookupVolumeRequest) async throws ->
             MasterPb_LookupVolumeResponse = { address, _ in
@@ -23,13 +23,12 @@ struct RemoteCalls: Sendable {
 }
 
 extension RemoteCalls {
-    /// How long a ping may take.
     private static let pingTimeout = Duration.seconds(5)
 
-    /// How long a call that is passed on may take; what clients allow themselves for one try.
+    /// The timeout of a forwarded call, which matches the clients' timeout for one attempt.
     private static let passTimeout = Duration.seconds(10)
 
-    /// Over gRPC.
+    /// Implements the calls with gRPC.
     init(_ channels: PeerChannels) {
         assign = {
             try await RemoteCalls.pass(MasterPb_Seaweed.assign, $1, to: $0, channels)
@@ -50,11 +49,11 @@ extension RemoteCalls {
         }
     }
 
-    /// Its messages are those of a master.
+    /// The filer's `Ping` method, whose messages have the same format as the master's.
     private static let filerPing = UnaryMethod<MasterPb_PingRequest, MasterPb_PingResponse>(
         "/filer_pb.SeaweedFiler/Ping")
 
-    /// Makes a call, keeping the status of its answer.
+    /// Forwards a call, and rethrows any gRPC error except `unavailable` unchanged.
     private static func pass<Request, Response>(
         _ method: UnaryMethod<Request, Response>, _ request: Request, to address: PeerAddress,
         _ channels: PeerChannels
@@ -70,7 +69,7 @@ extension RemoteCalls {
     }
 }
 
-/// Other masters, over gRPC.
+/// Streams volume locations from other masters with the `KeepConnected` call.
 struct RemoteLocations: LocationSource {
     let channels: PeerChannels
 
@@ -88,7 +87,7 @@ struct RemoteLocations: LocationSource {
                         $0.clientType = own == nil ? "client" : "master"
                         $0.clientAddress = own ?? ""
                     })
-                // The leader takes the end of the requests for that of the client.
+                // Keep the request stream open: the leader treats its end as a disconnect.
                 for await _ in isOpen {}
             } responses: { messages in
                 defer { close.finish() }
@@ -107,7 +106,7 @@ struct RemoteLocations: LocationSource {
 }
 
 extension LocationChange {
-    /// What a leader tells of a volume server.
+    /// Splits a location message into its volume and shard changes, omitting empty ones.
     fileprivate static func each(_ message: MasterPb_VolumeLocation) -> [LocationChange] {
         let server = ServerLocation(
             url: message.url, publicURL: message.publicURL, dataCenter: message.dataCenter,

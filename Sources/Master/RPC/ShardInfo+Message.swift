@@ -1,7 +1,7 @@
 import WireMessages
 
 extension ShardInfo {
-    /// What a server says of its shards.
+    /// Converts a volume server's report of its erasure-coded shards.
     init(_ message: MasterPb_VolumeEcShardInformationMessage) {
         self.init(
             id: message.id, collection: message.collection, ecIndexBits: message.ecIndexBits,
@@ -10,7 +10,7 @@ extension ShardInfo {
             deleteCount: message.deleteCount, encodedAt: message.encodeTsNs)
     }
 
-    /// The shards in a list.
+    /// The protobuf representation for volume listings.
     var message: MasterPb_VolumeEcShardInformationMessage {
         .with {
             $0.id = id

@@ -4,17 +4,17 @@ import RPC
 import ReplicaControl
 import WireMessages
 
-/// Which volumes a listing names; what it counts does not depend on it.
+/// Selects the volumes that a listing includes; the listing's totals are not filtered.
 struct VolumeFilter: Sendable {
-    /// Volumes in one message of a stream.
+    /// The maximum number of volumes in one message of a streamed listing.
     static let batch = 10_000
 
     var collection = ""
     var isDefaultCollectionOnly = false
-    /// Empty for all.
+    /// The volumes to include; an empty set includes all.
     var volumes: Set<VolumeID> = []
     var isTopologyOnly = false
-    /// A tier; there are none here, so naming one lists nothing.
+    /// The remote storage tier; tiers are not supported, so a non-empty name matches nothing.
     var tier = ""
 
     init(_ request: MasterPb_VolumeListRequest) {
@@ -32,21 +32,21 @@ struct VolumeFilter: Sendable {
     }
 }
 
-/// What the volumes of a collection use.
+/// The storage usage of a collection.
 struct CollectionUsage: Sendable, Hashable {
     var volumes: UInt64 = 0
-    /// Living files, one copy.
+    /// The number of live files, counting one replica per volume.
     var files: UInt64 = 0
     var deletes: UInt64 = 0
     var deletedBytes: UInt64 = 0
-    /// Bytes of one copy.
+    /// The size in bytes, counting one replica per volume.
     var size: UInt64 = 0
-    /// Bytes of all copies.
+    /// The size in bytes of all replicas.
     var physicalSize: UInt64 = 0
 }
 
 extension Topology {
-    /// What a collection uses; "" means all of them unless `isExact`.
+    /// Returns a collection's usage; an empty name means all collections unless `isExact` is set.
     func usage(ofCollection name: String, isExact: Bool = false) -> CollectionUsage {
         var usage = CollectionUsage()
         for entry in name.isEmpty && !isExact ? Array(volumes.values) : volumes(ofCollection: name)
@@ -65,10 +65,11 @@ extension Topology {
         return usage
     }
 
-    /// A replica as tools are told of it; `nil` if they are not.
+    /// Returns a replica as it is listed to admin tools, or `nil` if it is hidden from them.
     ///
-    /// `volume.fix.replication` deletes the smallest of too many replicas, whatever they hold. So replicas that
-    /// may differ are listed with a replication that asks for exactly as many, or not at all if there is none.
+    /// SeaweedFS's `volume.fix.replication` deletes the smallest surplus replica regardless of its
+    /// content. Replicas that may differ are therefore listed with a replication setting that
+    /// requires all of them, or are hidden if no such setting exists.
     fileprivate func listed(_ info: VolumeInfo, on key: ServerKey) -> VolumeInfo? {
         guard let entry = volumes[info.id], !entry.hidden.contains(key) else { return nil }
         guard entry.isDisputed else { return info }
@@ -81,12 +82,12 @@ extension Topology {
         return info
     }
 
-    /// Collections of which there are erasure-coded volumes.
+    /// The collections that have erasure-coded volumes.
     var shardCollections: [String] {
         ExactName.distinct(servers.values.flatMap(\.shards.collections))
     }
 
-    /// Everything as `VolumeList` answers it.
+    /// Builds the `VolumeList` response.
     func listing(_ filter: VolumeFilter) -> MasterPb_VolumeListResponse {
         let servers = sortedServers
         var whole = MasterPb_TopologyInfo.with { $0.id = "topo" }
@@ -148,7 +149,7 @@ extension ServerNode {
             for (type, list) in shards { disks[type]?.ecShardInfos = list.map(\.message) }
         }
         return .with {
-            // Tools take the id for the address.
+            // Admin tools use the id as the server's address.
             $0.id = url
             $0.diskInfos = disks
             $0.grpcPort = UInt32(clamping: grpcPort)
@@ -156,13 +157,13 @@ extension ServerNode {
         }
     }
 
-    /// The shards that a filter takes, ascending, by disk type.
+    /// Returns the matching shards, grouped by disk type and sorted by id.
     func shardsByDisk(_ filter: VolumeFilter) -> [String: [ShardInfo]] {
         let taken = shards.list.filter { filter.takes($0.id, of: $0.collection) }
         return Dictionary(grouping: taken) { LayoutKey.canonical($0.diskType) }
     }
 
-    /// The volumes that a filter takes, ascending, by disk type.
+    /// Returns the matching volumes, grouped by disk type and sorted by id.
     func volumesByDisk(
         _ filter: VolumeFilter, in topology: Topology
     ) -> [(type: String, volumes: [VolumeInfo])] {
@@ -177,7 +178,7 @@ extension ServerNode {
 }
 
 extension [String: MasterPb_DiskInfo] {
-    /// Adds the counts of others; volumes are listed with their servers only.
+    /// Adds the totals of `others`, but not their volume lists, which appear only under servers.
     fileprivate mutating func add(_ others: [String: MasterPb_DiskInfo]) {
         for (type, other) in others {
             var sum = self[type] ?? .with { $0.type = type }
@@ -193,7 +194,7 @@ extension [String: MasterPb_DiskInfo] {
 }
 
 extension ReplicaPlacement {
-    /// The replication that wants replicas in exactly these places; `nil` when there is none.
+    /// Derives the replication setting that exactly matches these locations, if one exists.
     init?(of places: [Location]) {
         func largest(_ names: [String]) -> (name: String, count: Int) {
             let counts = Dictionary(names.map { ($0, 1) }, uniquingKeysWith: +)
@@ -214,13 +215,13 @@ extension ReplicaPlacement {
 }
 
 extension UInt64 {
-    /// The sum, or the largest number when it is more.
+    /// Returns the sum, saturating at `UInt64.max`.
     func addingOrMost(_ other: UInt64) -> UInt64 {
         let (sum, overflow) = addingReportingOverflow(other)
         return overflow ? .max : sum
     }
 
-    /// The product, or the largest number when it is more.
+    /// Returns the product, saturating at `UInt64.max`.
     func multipliedOrMost(_ other: UInt64) -> UInt64 {
         let (product, overflow) = multipliedReportingOverflow(by: other)
         return overflow ? .max : product
@@ -228,7 +229,7 @@ extension UInt64 {
 }
 
 extension MasterPb_VolumeListStreamResponse {
-    /// What one disk type of a server has, or a part of it.
+    /// Returns a stream message for one server and disk type; `fill` adds the volumes or shards.
     static func batch(
         of server: ServerNode, _ disk: String, _ fill: (inout Self) -> Void
     ) -> Self {
