@@ -4,9 +4,10 @@ import Platform
 import Synchronization
 
 extension MasterCore {
-    /// What the directories of the server at an address hold, by the catalog.
+    /// Returns the catalog's record of the volumes in each directory of a server.
     ///
-    /// A server whose directories are all missing or empty has no other way to tell that from a first start.
+    /// A server whose directories are all missing or empty needs this to tell data loss from a
+    /// first start.
     func directoryRecords(of url: String) -> [DirectoryRecord] {
         let stored = consensus.state.catalog
         let catalog = stored.isEnabled ? stored : shared.withLock { $0.topology.catalog }

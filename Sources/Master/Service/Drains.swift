@@ -4,9 +4,9 @@ import Model
 import ReplicaControl
 import Synchronization
 
-/// What a drained place had when this leader first saw it, or got since.
+/// The baseline for a drain's progress: the most volumes and bytes that this leader saw to move.
 struct DrainProgress: Sendable {
-    /// Unix seconds, and the same moment on the leader's clock.
+    /// The start time in Unix seconds; `start` is the same instant on the leader's clock.
     let since: UInt64
     let start: Duration
     var volumes = 0
@@ -15,17 +15,17 @@ struct DrainProgress: Sendable {
     init(_ conditions: Conditions) { (since, start) = (conditions.wallSeconds, conditions.now) }
 }
 
-/// How far a drain is, as an operator is told.
+/// The status of a drain, as reported to operators.
 struct DrainReport: Sendable {
     var drain: DrainHealth
     var progress: DrainProgress
     var state = DrainState.running
-    /// Bytes a second.
+    /// The average transfer rate in bytes per second.
     var rate: UInt64 = 0
-    /// What its moves have to say, such as that they leave their data center.
+    /// Notes from the drain's move jobs, for example that a replica leaves its data center.
     var remarks: [String] = []
 
-    /// How long it goes on at that rate.
+    /// The estimated remaining time at the average rate.
     var secondsLeft: UInt64? {
         state == .running && rate > 0 && !drain.volumes.isEmpty ? drain.bytes / rate : nil
     }
@@ -55,10 +55,10 @@ struct DrainReport: Sendable {
 }
 
 extension DrainHealth {
-    /// That of its directory; empty for a whole server.
+    /// The path of the drained directory; empty if the whole server is drained.
     var path: String { directory?.path ?? "" }
 
-    /// Whether it is the one that an operator means.
+    /// Returns whether this drain matches a server's address or id, and a directory path.
     func isNamed(_ node: String, _ directory: String) -> Bool {
         (url == node || serverID == node) && path.withoutLastSlash == directory.withoutLastSlash
     }
@@ -71,7 +71,8 @@ extension String {
 }
 
 extension Topology {
-    /// What a drained place has besides open replicas and members.
+    /// Describes data that a drain does not move, such as unopened volumes and erasure-coded
+    /// shards.
     fileprivate func unlistedContent(of drain: DrainHealth, on server: ServerNode) -> [String] {
         var problems: [String] = []
         let counted = Set(drain.volumes.map(\.id))
@@ -94,7 +95,7 @@ extension Topology {
         }
         for (path, problem) in server.problems.sorted(by: { $0.key < $1.key })
         where names?.contains(path) ?? true {
-            // Only what hides content counts: a full or read-only disk can still be emptied.
+            // Only problems that hide data block a drain: a full or read-only disk can be emptied.
             if DirectoryProblem.hidesContent(problem, at: path) {
                 problems.append("\(path): \(problem)")
             }
@@ -102,7 +103,7 @@ extension Topology {
         return problems
     }
 
-    /// Whether the catalog knows what a directory held that a running server no longer has.
+    /// Returns whether the catalog records a directory at this path that no connected server has.
     func remembersLostDirectory(_ path: String, at url: String) -> Bool {
         catalog.directories.values.contains {
             $0.url == url && $0.path == path && server(holding: $0.id) == nil
@@ -111,7 +112,7 @@ extension Topology {
 }
 
 extension MasterCore {
-    /// Every drain, but for places that were emptied and then taken away.
+    /// Returns all drains, except those whose server or directory was emptied and then removed.
     func drainReports(_ view: LeaderView) -> [DrainReport] {
         let drains = DrainHealth.all(view.topology, view.scheduler, view.conditions)
             .filter { $0.server != nil || !$0.volumes.isEmpty }
@@ -131,7 +132,7 @@ extension MasterCore {
     /// Begins to drain a server, or one of its directories.
     func startDrain(_ node: String, _ path: String) async throws(Refusal) -> DrainReport {
         let view = try requireLeader()
-        // One that is away can only go on.
+        // Check for an existing drain first, because its server may be disconnected.
         if let known = drainReports(view).first(where: { $0.drain.isNamed(node, path) }) {
             return known
         }
@@ -148,7 +149,7 @@ extension MasterCore {
             }
             marks = [DrainMark.directory(directory.name)]
         }
-        // Counted first, since small volumes leave at once.
+        // Record the baseline before the drain starts, because small volumes move immediately.
         var progress = DrainProgress(view.conditions)
         for id in view.topology.volumes(on: server.key) {
             guard let set = ReplicaSet(id, in: view.topology),
@@ -169,7 +170,7 @@ extension MasterCore {
         return report
     }
 
-    /// Lets a drained place take volumes again, also one that is away.
+    /// Cancels the drain of a server or directory, even if the server is disconnected.
     func stopDrain(_ node: String, _ path: String) async throws(Refusal) -> DrainReport {
         let view = try requireLeader()
         let url = view.topology.server(named: node)?.url ?? node

@@ -1,13 +1,13 @@
 import Platform
 
-/// The threads for work that goes through all volumes: listings, reports, pages and metrics.
+/// The executor for work that scans all volumes: listings, reports, pages and metrics.
 ///
-/// On an event loop it would hold up assigns, and on the threads for tasks heartbeats and jobs. It reads a copy of
-/// the topology, which it takes when its turn has come.
+/// Such work would delay assigns on an event loop, and heartbeats and jobs on the global executor.
+/// Each task takes its topology snapshot only once it runs.
 final class ListingExecutor: TaskExecutor {
     static let shared = ListingExecutor()
 
-    /// Two, so that one long listing does not delay a health check.
+    /// Two threads, so that one long listing does not delay a health check.
     private let pool = WorkerPool(name: "master-list", count: 2)
 
     func enqueue(_ job: consuming ExecutorJob) {

@@ -2,93 +2,99 @@ public import Access
 public import Model
 public import Raft
 
-/// How a master runs.
+/// The settings of a master server.
 public struct MasterConfiguration: Sendable {
     /// Address to listen on.
     public var host = "0.0.0.0"
     /// Port to listen on; 0 picks a free one.
     public var port = 9333
-    /// `host` that others reach this master at, without a port.
+    /// The host name or IP address that this master advertises, without a port.
     public var advertisedHost = "127.0.0.1"
-    /// Whether somebody said so; otherwise what the directory has recorded goes before it.
+    /// Whether the operator set ``advertisedHost``; if not, the stored address takes precedence.
     public var isAdvertisedExplicitly = false
-    /// The other masters to look for.
+    /// The other masters of the cluster.
     public var peers = PeerList.absent
-    /// The election timeout and heartbeat interval to start from.
+    /// The initial election timeout and Raft heartbeat interval.
     public var raft = RaftSettings()
     /// Keeps the catalog off, so that an earlier release can be installed again; no effect once it is on.
     public var holdsUpgrade: Bool {
         get { raft.holdsUpgrade }
         set { raft.holdsUpgrade = newValue }
     }
-    /// Port of its gRPC service, shown to clients; 0 is `port` + 10000.
+    /// The gRPC port; 0 means `port` + 10000.
     public var grpcPort = 0
     /// Masters whose gRPC port is not their port + 10000.
     public var unusualMasters: [PeerAddress] = []
-    /// Directory of the master's state; made when missing.
+    /// The directory for the master's state, which is created if it is missing.
     public var directory: String
-    /// Size from which on a volume takes no new files, in MiB.
+    /// The size in MiB at which a volume stops accepting new files.
     public var volumeSizeLimitMB: UInt64 = 30 << 10
-    /// Where copies go when a request does not say.
+    /// The replication setting for requests that specify none.
     public var defaultReplication = ReplicaPlacement.single
-    /// Share of garbage from which on a volume is vacuumed, 0 to 1.
+    /// The garbage ratio, from 0 to 1, at which a volume is vacuumed.
     public var garbageThreshold = 0.3
-    /// Seconds between two looks for garbage; 0 switches them off.
+    /// Seconds between garbage checks; 0 disables them.
     public var vacuumIntervalSeconds = 15 * 60
-    /// Seconds that a volume may lack a copy before another server gets one; 0 switches that off.
+    /// Seconds that a volume may be under-replicated before it is repaired; 0 disables automatic
+    /// repair.
     ///
-    /// Volume servers write to a holder for half a minute after the master has lost sight of it.
+    /// Volume servers keep writing to a replica for 30 seconds after the master loses contact with
+    /// it.
     public var repairAfterSeconds = 15 * 60
-    /// Seconds between two looks whether servers use clearly different shares of their disks, whose volumes are then
-    /// spread evenly; 0 switches that off.
+    /// Seconds between checks for uneven disk usage, which trigger balancing; 0 disables them.
     public var balanceIntervalSeconds = 10 * 60
     /// Seconds between comparisons of the members of each volume; 0 disables them.
     public var auditIntervalSeconds = 6 * 3600
-    /// Where the cluster's servers send their metrics; volume servers are told.
+    /// The push gateway for metrics, which is also announced to volume servers.
     public var metricsGateway: MetricsGateway?
-    /// Seconds after a start in which volume servers may still be missing.
+    /// The maximum length of warm-up, in which a new leader waits for volume servers to reconnect.
     ///
-    /// In this time a look-up miss is answered 503 and no volumes are made for layouts without one.
-    /// It ends as soon as every server that was connected before has reported.
+    /// During warm-up, a lookup miss returns 503, and no volumes are created for empty layouts.
+    /// Warm-up ends as soon as every previously connected server has sent a heartbeat.
     public var warmUpSeconds = 15
-    /// How long an assign waits in that time for a server with a volume that fits.
+    /// How long an assign waits during warm-up for a server with a suitable volume.
     public var warmUpTimeout = Duration.seconds(3)
-    /// How long a volume server may say nothing before it counts as gone: six of its reports, which come
-    /// every 5 seconds from the original's servers too.
+    /// The time without a heartbeat after which a volume server is disconnected.
+    ///
+    /// The default is six heartbeat intervals of 5 seconds, the interval that SeaweedFS also uses.
     public var reportTimeout = Duration.seconds(30)
     /// How long a request waits for new volumes.
     var growthTimeout = Duration.seconds(10)
-    /// How long servers get to make a volume before others are asked, try by try; the last one
-    /// waits for a slow disk.
-    var allocationTimeouts: [Duration] = [.seconds(5), .seconds(5), .seconds(60)]
-    /// Who may do what.
-    public var access = AccessControl()
-    /// Answers only status pages and health checks.
-    public var disableHTTP = false
-    /// Bytes of the largest file that `/submit` passes on; `nil` leaves it to the volume servers.
-    public var fileSizeLimit: UInt64?
-    /// What `Version` fields say.
-    public var version = "4.48"
-    /// Whether a volume server runs in the same process: as far as a new cluster can know it is the only one.
-    public var hasVolumeServer = false
-    /// Volume ids to skip when volume servers have volumes that this cluster did not make; 0 trusts that there
-    /// are no others.
-    var unknownVolumeIDs = RescueMargins.unknownVolumeIDs
-    /// Seed of the choice among volumes and servers; `nil` takes one from the system.
+    /// The timeout of each attempt to create a volume, after which other servers are tried.
     ///
-    /// Cookies never depend on it.
+    /// The last timeout is long enough for a slow disk.
+    var allocationTimeouts: [Duration] = [.seconds(5), .seconds(5), .seconds(60)]
+    /// The access control settings.
+    public var access = AccessControl()
+    /// Whether HTTP serves only status pages and health checks.
+    public var disableHTTP = false
+    /// The maximum file size in bytes for `/submit`; `nil` leaves the limit to the volume servers.
+    public var fileSizeLimit: UInt64?
+    /// The value of the `Version` field in responses.
+    public var version = "4.48"
+    /// Whether a volume server runs in this process; a new cluster then assumes there are no
+    /// others.
+    public var hasVolumeServer = false
+    /// The number of volume ids to skip when servers report volumes that this cluster did not
+    /// create.
+    ///
+    /// A value of 0 assumes that all such volumes have been reported.
+    var unknownVolumeIDs = RescueMargins.unknownVolumeIDs
+    /// The seed for choosing volumes and servers; `nil` uses a random seed.
+    ///
+    /// Cookies never depend on this seed.
     public var seed: UInt64?
 
-    /// The defaults, with the state in `directory`.
+    /// Creates the default configuration, with the state in `directory`.
     public init(directory: String) { self.directory = directory }
 
-    /// The master at an address, with the gRPC port that it has.
+    /// Parses a master's address, applying its non-default gRPC port if one is configured.
     func master(_ address: String) -> PeerAddress? {
         let found = PeerAddress(address)
         return unusualMasters.first { $0 == found } ?? found
     }
 
-    /// Bytes from which on a volume takes no new files.
+    /// The size in bytes at which a volume stops accepting new files.
     public var volumeSizeLimit: UInt64 {
         volumeSizeLimitMB.multipliedReportingOverflow(by: 1 << 20).overflow
             ? .max : volumeSizeLimitMB << 20

@@ -9,7 +9,7 @@ extension MasterCore {
     /// The policy in effect.
     var policy: AccessPolicy { configuration.access.policy }
 
-    /// Why a gRPC call is refused; `nil` if it is served.
+    /// Returns the error for an unauthorized gRPC call, or `nil` if the call may proceed.
     func refusal(_ permission: Permission, _ caller: Caller) -> RPCError? {
         let policy = policy
         if policy.grants(permission, to: caller, isMaster: { masters.isMemberHost(caller.address) })
@@ -26,10 +26,12 @@ extension MasterCore {
         return isEnforced ? refused(.permissionDenied) : nil
     }
 
-    /// Whether unlisted callers are refused; `nil` while that depends on a cluster that is not known yet.
+    /// Returns whether unlisted callers are refused, or `nil` if that depends on an unknown cluster
+    /// id.
     ///
-    /// The default depends only on the masters' own directories. Only release 0.2 committed an unmarked
-    /// predecessor, and such a cluster may rely on unlisted callers.
+    /// By default, only clusters whose stored id carries the enforcement mark refuse them. The id
+    /// of a predecessor cluster must carry it too: only release 0.2 recorded unmarked predecessors,
+    /// and such a cluster may rely on unlisted callers.
     private func isEnforced(_ policy: AccessPolicy) -> Bool? {
         let ifNew = policy.isEnforced(inNewCluster: true)
         guard ifNew != policy.isEnforced(inNewCluster: false) else { return ifNew }
@@ -37,7 +39,7 @@ extension MasterCore {
         return id.isEmpty ? nil : Self.isNew(id) && Self.isNew(consensus.state.predecessor ?? id)
     }
 
-    /// Whether a cluster with this topology id was founded by a release that enforces.
+    /// Returns whether the topology id marks a cluster that refuses unlisted callers by default.
     private static func isNew(_ id: String) -> Bool { ClusterID(id)?.isMarked == true }
 
     /// The note about unlisted callers, if there were any.

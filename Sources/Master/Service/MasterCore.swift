@@ -34,7 +34,7 @@ final class MasterCore: Sendable {
     let unlistedCallers = UnlistedCallers()
     let followerReloads = FollowerReloads()
 
-    /// A master that follows `consensus` from ``start()`` on.
+    /// Creates a master, which begins to observe `consensus` when ``start()`` is called.
     init(
         configuration: MasterConfiguration, consensus: any Consensus,
         lane: WorkerPool? = nil,
@@ -111,7 +111,7 @@ final class MasterCore: Sendable {
             window = .failure(error)
         }
         shared.withLock { shared in
-            // A window belongs to the term it was reserved in.
+            // A key range may be used only in the term in which it was reserved.
             guard shared.leader?.term == term else { return }
             shared.leader?.keys.finishRefill(try? window.get())
         }

@@ -1,8 +1,8 @@
 import Metrics
 
-/// Events that a master counts from its start on, whether it leads or not.
+/// The master's event counters, which are not reset when leadership changes.
 struct MasterCounters: Sendable {
-    /// By the address of the new leader.
+    /// Leader changes, labelled with the new leader's address.
     let leaderChanges = EventCounter("type")
     let heartbeats = EventCounter("type", starting: ["total"], ["error"])
     let volumeCreations = EventCounter("result", starting: ["success"], ["failure"])

@@ -4,15 +4,14 @@ public import RaftLog
 
 /// Why a master cannot start.
 public enum MasterError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// The directory of the state cannot be made.
+    /// The state directory cannot be created.
     case directory(path: String, reason: String)
-    /// The log cannot be opened: in use, damaged, lost.
+    /// The Raft log cannot be opened, because it is in use, damaged or missing.
     case log(RaftLogError)
-    /// It may not start as it is told to, or with what the directory holds; the process is to end with
-    /// this code.
+    /// The configuration or the stored state forbids starting; the process should exit with `code`.
     case stop(code: Int32, message: String)
 
-    /// What, where, expected, found, and what to do next.
+    /// The error message for the operator.
     public var description: String {
         switch self {
         case .directory(let path, let reason):
@@ -25,7 +24,7 @@ public enum MasterError: Error, Sendable, Equatable, CustomStringConvertible {
 
 /// The directory of a master's state.
 enum MasterDirectory {
-    /// Makes it, and those above it, when missing.
+    /// Creates the directory and any missing parents.
     static func make(_ path: String) throws(MasterError) {
         do throws(DiskError) {
             try PosixDisk().makeDirectories(path)

@@ -8,9 +8,10 @@ import Raft
 import Synchronization
 
 extension MasterService {
-    /// Writes what a dashboard asks of a master, by the names that the original's know.
+    /// Writes the master's metrics, under the names that SeaweedFS dashboards expect.
     ///
-    /// What servers report is the leader's to tell: sums over all masters count it once.
+    /// Only the leader exports volume and server metrics, so a sum over all masters counts them
+    /// once.
     public func write(to text: inout MetricsText) async {
         text = await ListingExecutor.run { [core, text] in
             var text = text

@@ -1,16 +1,17 @@
 public import Raft
 
 extension MasterService {
-    /// Has `body` called when this master has stopped in order to join another cluster; it must not block.
+    /// Registers a non-blocking callback for when this master has stopped to join another cluster.
     ///
-    /// The master was alone in its cluster and had allocated nothing. The owner shuts it down, resets its
-    /// Raft directory and starts a new one. Without `body` such a master stays where it is.
+    /// Only a master that is alone in its cluster and has allocated nothing does so. The caller
+    /// must then shut it down, reset its Raft directory and start a new master. Without a callback,
+    /// the master stays in its own cluster.
     public func onDeparture(_ body: @escaping @Sendable (Departure) -> Void) {
         core.consensus.onDeparture(body)
     }
 }
 
 extension MasterCore {
-    /// What is wrong between this master and others.
+    /// The problems detected between this master and its peers.
     var peerIssues: [PeerIssue] { consensus.peerIssues }
 }

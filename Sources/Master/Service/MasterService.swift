@@ -14,11 +14,11 @@ import ReplicaControl
 
 /// A running master server.
 public final class MasterService: Sendable {
-    /// How long calls under way may take once a stop was asked for.
+    /// The grace period for in-flight gRPC calls at shutdown.
     private static let streamGrace = Duration.seconds(2)
-    /// How long handing over may take.
+    /// The base timeout for a leadership transfer.
     private static let handOverTime = Duration.seconds(1)
-    /// How much longer it may take on slow disks and networks.
+    /// The maximum extra time for a leadership transfer on slow disks and networks.
     private static let slowHandOverTime = Duration.seconds(8)
 
     let core: MasterCore
@@ -39,11 +39,12 @@ public final class MasterService: Sendable {
         self.lane = lane
     }
 
-    /// Opens the state in the configuration's directory, and serves; does not wait for a leader.
+    /// Opens the state directory and starts serving HTTP, without waiting for a leader.
     ///
-    /// `ended` is called, at most once, when this master must not go on: with the exit code of the process and
-    /// the reason. Throws ``MasterError`` when the directory is in use by another process, cannot be made, or
-    /// holds what cannot be read, and what binding the port throws.
+    /// If the master must stop, `ended` is called once with the process exit code and the reason.
+    ///
+    /// - Throws: ``MasterError`` if the directory is in use or cannot be created or read, or the
+    ///   error from binding the port.
     public static func start(
         _ configuration: MasterConfiguration, loops: Loops, logger: Logger,
         ended: @escaping @Sendable (Int32, String) -> Void = { _, _ in }
@@ -51,7 +52,7 @@ public final class MasterService: Sendable {
         try await start(configuration, loops: loops, logger: logger, ended: ended) { _, _ in nil }
     }
 
-    /// The same with another side beside HTTP, which is given the HTTP port.
+    /// Starts a master; `startRemote` receives the bound HTTP port and may start a gRPC server.
     static func start(
         _ configuration: MasterConfiguration, loops: Loops, logger: Logger,
         ended: @escaping @Sendable (Int32, String) -> Void,
@@ -107,7 +108,8 @@ public final class MasterService: Sendable {
             advertiseIsExplicit: configuration.isAdvertisedExplicitly, peers: configuration.peers
         ) { peers.admits($0) }
         settings.settings = configuration.raft
-        // The mark says that nothing relies on unlisted callers yet; SeaweedFS's cluster may.
+        // A marked cluster refuses unlisted callers by default. A cluster taken over from SeaweedFS
+        // may rely on such callers, so it is not marked.
         settings.marksCluster = !SeaweedFSMasterState.isThere(in: configuration.directory)
         settings.isUntouched = { $0.maxVolumeID == 0 }
         do {
@@ -121,24 +123,24 @@ public final class MasterService: Sendable {
         }
     }
 
-    /// The port bound.
+    /// The bound HTTP port.
     public var port: Int { server.port }
 
     /// The port bound for gRPC; `nil` when it is not served.
     public var grpcPort: Int? { remote?.port }
 
-    /// The host that others are told, without a port.
+    /// The host that this master advertises, without a port.
     public var advertisedHost: String { core.ownAddress.host }
 
-    /// The cluster's identity; empty before there is one.
+    /// The cluster id; empty until this master belongs to a cluster.
     public var topologyID: String { core.topologyID }
 
-    /// Waits until a leader is known, at most so long.
+    /// Waits up to `limit` for a leader, and returns whether one is known.
     public func hasLeader(within limit: Duration) async -> Bool {
         await core.masters.leader(within: limit) != nil
     }
 
-    /// Where this master stands, one line each: its cluster, who leads or why nobody, its state.
+    /// Status lines for the operator: the cluster, and its leader or the reason why there is none.
     public var report: [String] {
         let view = core.masters.view
         let raftStatus = view.raftStatus
@@ -160,17 +162,16 @@ public final class MasterService: Sendable {
         return lines
     }
 
-    /// Hands leadership over if it is here, then ends this master's part in the agreement; what only the
-    /// leader answers is passed on from then on, as long as this master serves.
+    /// Transfers leadership if this master is the leader, and then stops its Raft node.
     ///
-    /// Calling it twice does no harm.
+    /// Leader-only requests are forwarded from then on, until shutdown. This method is idempotent.
     public func handOver() async {
         await core.consensus.shutdown(
             grace: MasterService.handOverTime + min(core.extraWait, MasterService.slowHandOverTime))
     }
 
-    /// Hands over, stops accepting, lets answers under way finish for at most `grace`, then closes the
-    /// state.
+    /// Transfers leadership and stops the master, giving in-flight requests up to `grace` to
+    /// finish.
     public func shutdown(grace: Duration) async {
         let running = tasks.withLock { tasks in
             defer { tasks = [] }
@@ -179,7 +180,7 @@ public final class MasterService: Sendable {
         for task in running { task.cancel() }
         await handOver()
         core.shared.withLock { $0.watchers.leaveAll() }
-        // Streams of volume servers do not end by themselves.
+        // Heartbeat streams never end by themselves, so gRPC gets a shorter grace period.
         await remote?.shutdown(grace: min(grace, MasterService.streamGrace))
         await server.shutdown(grace: grace)
         clients.shutdown()
@@ -199,11 +200,13 @@ public final class MasterService: Sendable {
 }
 
 extension MasterCore {
-    /// Seconds between two looks for an address that others reach, while there is none.
+    /// The polling interval of ``watchOwnAddress()``.
     private static let addressSeconds = 2
 
-    /// Looks for an address of this machine as long as a guess, made before its network was up, says that
-    /// it has none; `nil` when that cannot be.
+    /// Starts a task that polls for a non-loopback address to advertise, or returns `nil` if
+    /// unneeded.
+    ///
+    /// Address detection yields loopback if the master starts before the network is up.
     fileprivate func watchOwnAddress() -> Task<Void, Never>? {
         guard !configuration.isAdvertisedExplicitly, HostPort.isUnspecified(configuration.host),
             HostPort.isLoopback(configuration.advertisedHost)

@@ -24,9 +24,10 @@ final class RaftGate: Sendable {
     /// Starts admitting the members of this master's cluster.
     func follow(_ core: MasterCore) { self.core.withLock { $0.core = core } }
 
-    /// Whether a host may connect; other masters of this machine always may.
+    /// Returns whether a host may connect; connections from this machine are always allowed.
     ///
-    /// A certificate does not admit here, since clients have one too; the TLS layer demands it in addition.
+    /// A certificate is not sufficient, since clients have one too. The TLS layer checks it
+    /// separately.
     func admits(_ address: String) -> Bool {
         let policy = access.policy
         return policy.grants(.peer, to: Caller(address)) {

@@ -1,23 +1,24 @@
 import Model
 
-/// The side of a master that other servers call, beside HTTP.
+/// A master's gRPC server and outgoing connections, as seen by ``MasterService``.
 protocol RemoteSide: Sendable {
-    /// The port bound.
+    /// The bound gRPC port.
     var port: Int { get }
-    /// The way to other masters.
+    /// The client that streams volume locations from other masters.
     var locations: any LocationSource { get }
-    /// Takes no more calls, lets those under way finish for at most `grace`.
+    /// Stops accepting calls, and gives in-flight calls up to `grace` to finish.
     func shutdown(grace: Duration) async
-    /// Closes the way to others.
+    /// Closes the outgoing connections.
     func close() async
 }
 
-/// Where other masters say that volumes are.
+/// A source of the volume locations that other masters know.
 protocol LocationSource: Sendable {
-    /// Hears from a master where volumes come and go; returns when the stream ends.
+    /// Streams location changes from `master` to `receive`, and returns when the stream ends.
     ///
-    /// `nil` comes first: from there on it is this master that tells. A caller that gives no address of its own is
-    /// not taken for a master, so it is not sent to the leader, and hears what that master remembers.
+    /// `receive` gets `nil` before the first change, to mark the start of this master's data. `own`
+    /// is the caller's address. If it is `nil`, a follower sends its cached locations instead of a
+    /// redirect.
     func watch(
         _ master: PeerAddress, as own: String?,
         _ receive: @escaping @Sendable (LocationChange?) -> Void

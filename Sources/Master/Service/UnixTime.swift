@@ -1,7 +1,7 @@
 import Platform
 
-/// The time of day.
+/// The wall clock.
 enum UnixTime {
-    /// Now, unix nanoseconds.
+    /// The current time in nanoseconds since the Unix epoch.
     static var nanoseconds: Int64 { Int64(clamping: WallClock.nanoseconds) }
 }

@@ -2,7 +2,7 @@ import Access
 import Log
 import Pages
 
-/// The callers that joined, assigned or took the admin lock without being admitted, or tried to.
+/// Tracks callers that the access policy does not list, but that try to join, assign or lock.
 struct UnlistedCallers: Sendable {
     private let recent = RecentCallers()
 
