@@ -5,60 +5,61 @@ import Model
 import Platform
 import Synchronization
 
-/// What a client wants file ids for.
+/// A client's request for new file ids.
 struct AssignRequest: Sendable {
-    /// File ids in a row.
+    /// The number of consecutive file ids.
     var count: UInt64 = 1
     var layout: LayoutKey
     var constraint = PlacementConstraint()
-    /// Volumes to make if there are none; 0 leaves it to the number of copies.
+    /// The number of volumes to create if none is writable; 0 selects the default.
     var volumes = 0
-    /// Bytes of one file as the client expects them; 0 is unknown.
+    /// The expected size of each file in bytes; 0 if unknown.
     var fileBytes: UInt64 = 0
     /// Bytes to reserve on disk for a new volume.
     var preallocate: UInt64 = 0
 
-    /// File ids given out at once.
+    /// The maximum number of file ids per request.
     static let countLimit: UInt64 = 1_000_000
 }
 
-/// File ids for a client.
+/// The result of an assign: `count` file ids starting at `fid`, and the server to upload to.
 struct Assigned: Sendable {
     let fid: FileID
     let count: UInt64
     let target: AssignTarget
-    /// The replicas that the client is told of, besides `target` or including it.
+    /// The replicas to list in the response, including `target`; empty if the request gave a file
+    /// size.
     let copies: [AssignTarget]
-    /// Needle keys should be fetched.
+    /// Whether the caller should reserve more needle keys.
     var needsKeys = false
-    /// Volumes should be made ahead of time.
+    /// Whether the caller should create volumes ahead of demand.
     var needsVolumes = false
 }
 
-/// What one look at the topology gave.
+/// The result of one attempt to assign without waiting.
 enum AssignAttempt {
     case assigned(Assigned)
     /// No writable volume fits.
     case noVolume
-    /// Not enough keys are at hand.
+    /// Too few needle keys are reserved.
     case noKeys
     /// This master does not lead.
     case notLeading
 }
 
-/// Why no file id was given out.
+/// The reason why an assign failed.
 enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     /// The cluster has no slot left for another volume.
     case noFreeSlots(LayoutKey, why: String)
-    /// Volumes are being made, or could not be.
+    /// Volume creation is in progress, or has failed.
     case growing(LayoutKey, why: String?)
     /// Volume servers known from before have not reported yet.
     case warmingUp(seconds: Int)
     /// Too many requests wait for volumes.
     case overloaded(limit: Int)
-    /// Another master leads, or none.
+    /// This master is not the leader.
     case notLeader(cause: String)
-    /// The master's log does not work.
+    /// A Raft proposal failed.
     case log(ProposalError)
 
     var description: String {
@@ -78,7 +79,7 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
         }
     }
 
-    /// Why keys could not be had.
+    /// Converts a failure to reserve needle keys.
     init(_ error: ProposalError) {
         switch error {
         case .notLeader(let cause): self = .notLeader(cause: cause)
@@ -100,8 +101,8 @@ extension MasterShared {
         let (volume, wantsRoom) = topology.layouts[layout].assign(
             position, count: request.count, bytes: request.fileBytes)
         assigned &+= 1
-        // SeaweedFS filers and S3 gateways, which state a size, write to every replica they are told of by
-        // themselves. Such a write has no epoch, and would keep the volume in compatibility mode.
+        // SeaweedFS filers and S3 gateways, which send a file size, write directly to every listed
+        // replica. Such a write has no epoch, and would keep the volume in compatibility mode.
         let named = request.fileBytes > 0 ? [] : copies
         return .assigned(
             Assigned(
@@ -111,7 +112,8 @@ extension MasterShared {
                 needsVolumes: wantsRoom))
     }
 
-    /// A writable volume of a layout, its servers, and which of them to name.
+    /// Picks a writable volume whose servers are all connected; `choice` is the index of the upload
+    /// target.
     private mutating func pickConnected(
         _ layout: Int, _ constraint: PlacementConstraint
     ) -> (position: Int, targets: [AssignTarget], choice: Int)? {
@@ -120,7 +122,7 @@ extension MasterShared {
             let slot = topology.layouts[layout].slots[position]
             let targets = topology.targets(slot.servers)
             guard targets.count == slot.servers.count else {
-                // A large server has just gone, and not all its volumes have been refreshed.
+                // A server has just disconnected, and this volume has not been refreshed yet.
                 topology.refresh(slot.volume)
                 continue
             }
@@ -141,9 +143,10 @@ extension MasterShared {
 }
 
 extension Topology {
-    /// A writable volume with a replica in a place.
+    /// Picks a writable volume with a replica that satisfies a placement constraint.
     ///
-    /// Where neither many of the layout's volumes nor many of those in the place fit, it has to search.
+    /// It samples the layout's volumes first, then the volumes of the matching servers, and scans
+    /// the layout only if both fail.
     fileprivate func pick(
         in index: Int, on place: PlacementConstraint, random: inout SeededGenerator
     ) -> Int? {
@@ -171,10 +174,11 @@ extension Topology {
 }
 
 extension MasterCore {
-    /// Times that one request may wait for volumes to be made.
+    /// The maximum number of times that one request waits for volume creation.
     static let growthsAwaited = 3
 
-    /// Assigns at once if a writable volume and keys are at hand; what most requests meet.
+    /// The fast path: assigns without waiting, or returns `nil` if no writable volume or key is
+    /// available.
     func assignNow(_ request: AssignRequest) -> Assigned? {
         let attempt = shared.withLock { $0.assign(request) }
         guard case .assigned(let assigned) = attempt else { return nil }
@@ -182,7 +186,7 @@ extension MasterCore {
         return assigned
     }
 
-    /// Assigns, making volumes and fetching keys as needed.
+    /// Assigns file ids, creating volumes and reserving keys as needed.
     func assign(_ request: AssignRequest) async throws(AssignRefusal) -> Assigned {
         var keys: (window: Range<NeedleKey>, term: LeaderTerm?)?
         var why: String?
@@ -190,7 +194,8 @@ extension MasterCore {
         let warmDeadline = ContinuousClock.now + configuration.warmUpTimeout
         while true {
             let (attempt, term, stateVersion) = shared.withLock { shared in
-                // Neither keys of an earlier term are given out nor those a volume has shown since.
+                // Discard the reserved keys if the term has changed or a heartbeat has since shown
+                // them in use.
                 if let known = keys,
                     known.term != shared.leader?.term
                         || shared.leader?.keys.isUsable(known.window) != true
@@ -206,7 +211,8 @@ extension MasterCore {
                 return assigned
             case .notLeading: throw .notLeader(cause: whyNotLeader)
             case .noKeys:
-                // A window of its own: a large request would empty the shared one for all others.
+                // Reserve a separate range, so that a large request does not exhaust the shared
+                // one.
                 do {
                     keys = (try await reserveKeys(request.count), term)
                 } catch {
@@ -230,9 +236,9 @@ extension MasterCore {
         }
     }
 
-    /// During warm-up, waits until another server has reported: it may have a volume that fits.
+    /// During warm-up, waits for another heartbeat, which may report a suitable volume.
     ///
-    /// Returns whether it waited; not when there is no warm-up, or too little time is left.
+    /// Returns `false` without waiting if there is no warm-up or the deadline has passed.
     private func awaitHeartbeat(
         after stateVersion: UInt64, until deadline: ContinuousClock.Instant
     ) async throws(AssignRefusal) -> Bool {
@@ -249,7 +255,7 @@ extension MasterCore {
         return true
     }
 
-    /// Starts what an assign found to be running low.
+    /// Replenishes keys and volumes in the background if the assign found them running low.
     private func follow(_ assigned: Assigned, _ layout: LayoutKey) {
         if assigned.needsKeys { refillKeys() }
         if assigned.needsVolumes { growth.growAhead(layout, count: 0) }

@@ -1,10 +1,12 @@
 import Glibc
 import Model
 
-/// Cookies that cannot be guessed, from the system in blocks: one call for each would cost more
-/// than the rest of an assign.
+/// Generates unpredictable cookies for file ids.
+///
+/// Random bytes are read in blocks, because a system call per cookie would cost more than the rest
+/// of an assign.
 struct CookieSource: Sendable {
-    /// Cookies fetched at once.
+    /// The number of cookies read at once.
     static let blockSize = 1024
 
     private var block = [UInt32](repeating: 0, count: CookieSource.blockSize)
