@@ -2,9 +2,10 @@ import Allocation
 import ReplicaControl
 import Synchronization
 
-/// Puts the changes that come while a Raft entry is under way into the next one.
+/// Group commit for the catalog: changes that arrive while a Raft entry is in flight are batched
+/// into the next one.
 ///
-/// A job waits for its change, so the scheduler's limits bound the queue.
+/// Each job waits for its change, so the scheduler's job limits bound the queue.
 final class CommitQueue: Sendable {
     typealias Proposal = @Sendable ([CatalogChange]) async -> Result<[CatalogOutcome], StepError>
 
@@ -15,7 +16,8 @@ final class CommitQueue: Sendable {
 
     private let state = Mutex((pending: [Pending](), isWriting: false))
 
-    /// Waits for the outcome even if the task is cancelled, so that a job leaves no commit behind when it ends.
+    /// Commits a change, and waits even if the task is cancelled, so that no commit outlives its
+    /// job.
     func commit(
         _ change: CatalogChange, through propose: @escaping Proposal
     ) async throws(StepError) -> CatalogOutcome {

@@ -2,11 +2,12 @@ import Cluster
 import ReplicaControl
 import Synchronization
 
-/// Sends short directives that are due at the same time in one message for each server.
+/// Batches concurrent short directives (the leader's commands to replicas) into one message per
+/// server.
 ///
-/// No message waits for an earlier one, and each result is handed over as soon as it comes.
+/// Messages do not wait for earlier ones, and each result is delivered as soon as it arrives.
 final class DirectiveQueue: Sendable {
-    /// How long directives are collected for a server that is working on others.
+    /// The batching delay for a server that already has a message in flight.
     private static let collectionTime = Duration.milliseconds(1)
 
     /// Directives share a message only if they share its timeout.
@@ -17,7 +18,7 @@ final class DirectiveQueue: Sendable {
 
     private struct State {
         var pending: [Destination: [(directive: Directive, slot: ResultSlot)]] = [:]
-        /// Messages under way.
+        /// The number of batches in flight to each server.
         var sent: [ServerKey: Int] = [:]
     }
 
@@ -29,7 +30,8 @@ final class DirectiveQueue: Sendable {
     ) async throws(StepError) -> DirectiveReply {
         let slot = ResultSlot()
         if directive.action.isLong {
-            // In the caller's task, so that stopping a job stops the server's work.
+            // A long directive runs in the caller's task, so that stopping the job cancels the
+            // server's work.
             await DirectiveQueue.send([(directive, slot)], to: peer, timeout: timeout)
         } else {
             let destination = Destination(server: server, timeout: timeout)
@@ -81,7 +83,8 @@ final class DirectiveQueue: Sendable {
     }
 }
 
-/// Holds the first result that a directive gets; cancelling the task that waits is one.
+/// A one-shot promise for a directive's result; cancelling the waiting task completes it with a
+/// failure.
 private final class ResultSlot: Sendable {
     private struct State {
         var result: DirectiveResult?

@@ -5,7 +5,7 @@ import Model
 import ReplicaControl
 import Synchronization
 
-/// What the jobs of one scheduler run in: the master's state, Raft, and the volume servers' gRPC services.
+/// Connects the jobs of one scheduler to the master's state, Raft, and the volume servers.
 final class LeaderEnvironment: ClusterEnvironment {
     static let ended = StepError(.cancelled, "this master lost leadership")
     static let stopped = StepError(.cancelled, "stopped")
@@ -38,7 +38,7 @@ final class LeaderEnvironment: ClusterEnvironment {
         return try change { shared in
             var conditions = shared.conditions
             conditions.hasHeartbeatBacklog = hasBacklog
-            // Taken out, so that the scheduler changes in place.
+            // Move the leader state out, so that mutating the scheduler does not copy it.
             guard var leader = shared.leader.take() else { preconditionFailure("no leader") }
             let result = body(&leader.scheduler, shared.topology, conditions)
             shared.leader = consume leader
@@ -84,7 +84,8 @@ final class LeaderEnvironment: ClusterEnvironment {
         } catch {
             result = .failure(StepError(.failed, "cannot commit to the catalog: \(error)"))
         }
-        // Also after a failure, and in a later term: the entry may be in the log all the same.
+        // Reload the catalog even after a failure or a change of term, since the entry may still
+        // have been committed.
         var isCurrent = true
         for start in stride(from: 0, to: changes.count, by: Topology.refreshLimit) {
             if start > 0 { await Task.yield() }
@@ -105,7 +106,8 @@ final class LeaderEnvironment: ClusterEnvironment {
         return try await directives.perform(directive, on: server.key, peer, timeout: timeout)
     }
 
-    /// The way to a server, once it has been told the catalog's authority; it would refuse directives before.
+    /// Returns the link to a server once it was sent the catalog's authority, without which it
+    /// rejects directives.
     func link(to server: ConnectedServer, within timeout: Duration) async throws(StepError)
         -> ServerLink
     {
@@ -138,7 +140,7 @@ final class LeaderEnvironment: ClusterEnvironment {
 }
 
 extension MasterShared {
-    /// The catalog shows these changes now.
+    /// Refreshes the volumes affected by committed catalog changes, and wakes waiting jobs.
     fileprivate mutating func noteCommitted(_ changes: [CatalogChange]) {
         let ids = changes.compactMap { change -> VolumeID? in
             switch change {
@@ -156,7 +158,7 @@ extension MasterShared {
 }
 
 extension StepError {
-    /// A failure of a call, which a cancelled task causes itself.
+    /// Converts the error of a call; in a cancelled task, every error counts as a cancellation.
     init(_ error: PeerError) {
         let kind: Kind =
             switch error.kind {

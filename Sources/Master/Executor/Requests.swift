@@ -5,11 +5,11 @@ import Model
 import ReplicaControl
 import Synchronization
 
-/// The requests of SeaweedFS's API and of volume servers that become jobs.
+/// Runs API requests for vacuums, collection deletions and replica changes as jobs.
 extension MasterCore {
-    /// Volumes of a collection that are deleted at the same time.
+    /// The maximum number of a collection's volumes that are deleted concurrently.
     private static let deletionWindow = 64
-    /// How long a server may take to report a replica that it wants to join.
+    /// How long a join request waits for the server to report the new replica.
     private static let joinTimeout = Duration.seconds(15)
 
     private func requireExecutor() async throws(PeerError) -> Executor {
@@ -19,9 +19,10 @@ extension MasterCore {
         return executor
     }
 
-    /// Compacts the volumes with more than `threshold` of garbage, or one of them, or those of a collection.
+    /// Compacts the volumes whose garbage ratio exceeds `threshold`, optionally only one volume or
+    /// collection.
     ///
-    /// Returns why some were not looked at.
+    /// Returns an error message if any volumes were skipped.
     func vacuum(threshold: Double, volume: VolumeID? = nil, collection: String? = nil) async
         -> String?
     {
@@ -50,13 +51,13 @@ extension MasterCore {
 
     // MARK: Collections
 
-    /// Deletes every volume of a collection; on servers that are away, when they return.
+    /// Deletes every volume of a collection, and returns whether the collection existed.
     ///
-    /// Returns whether there was one.
+    /// Replicas on disconnected servers are deleted when those servers reconnect.
     func deleteCollection(_ name: String) async throws(PeerError) -> Bool {
         await growth.awaitGrowths(of: name)
         let executor = try await requireExecutor()
-        // What is made from here on belongs to a new collection of that name.
+        // Volumes created after this point belong to a new collection of the same name.
         let (ids, servers) = await ListingExecutor.run { self.contents(ofCollection: name) }
         if ids.isEmpty, servers.isEmpty { return false }
         var failures: [String] = []
@@ -89,7 +90,8 @@ extension MasterCore {
         return true
     }
 
-    /// The volumes of a collection, and the servers with parts of it that the catalog does not cover.
+    /// Returns the volumes of a collection, and the servers that hold its shards or other volumes
+    /// outside the catalog.
     private func contents(ofCollection name: String) -> (
         ids: [VolumeID], servers: [(url: String, peer: any VolumeServerPeer)]
     ) {
@@ -98,7 +100,8 @@ extension MasterCore {
         var ids = Set(open.filter { $0 <= topology.acceptedVolumeID })
         topology.catalog.forEachRow { row in
             guard row.collection.isExactly(name) else { return }
-            // An earlier deletion has failed for one that a server still has.
+            // If a server still reports a deleted volume, the earlier deletion failed and is
+            // retried.
             if row.stage != .deleted || topology.replicaServers[row.id] != nil {
                 ids.insert(row.id)
             }
@@ -142,7 +145,7 @@ extension MasterCore {
 }
 
 extension Executor {
-    /// Carries out a request; returns why it failed.
+    /// Runs a job to completion; returns its error, or `nil` on success.
     fileprivate func failure(of request: JobRequest, for id: VolumeID) async -> PeerError? {
         let job: Job
         do {
