@@ -2,45 +2,48 @@ import Allocation
 import Metrics
 import Raft
 
-/// Takes commands to the cluster's log and answers with what they did once that is committed.
+/// Submits commands to the replicated log.
 protocol Proposer: Sendable {
-    /// Proposes a command.
+    /// Proposes a command, and returns its result once it is committed.
     ///
-    /// Throws when it is not known to be committed; it may still take effect.
+    /// After an error, the command may still be committed.
     func propose(_ command: MasterCommand) async throws(ProposalError) -> MasterResult
 }
 
-/// What a master needs of the masters' agreement.
+/// The master's interface to Raft.
 ///
-/// The real one is a Raft node; tests have one that does as they say.
+/// ``RaftConsensus`` is the production implementation; tests substitute a scripted one.
 protocol Consensus: Proposer {
-    /// Where this master stands; cheap, may be asked for anywhere.
+    /// The current Raft status; cheap to read from any thread.
     var raftStatus: ConsensusStatus { get }
     /// The state as of the last applied command.
     var state: MasterState { get }
-    /// Calls `body` after each change of ``raftStatus``, on any thread; `body` does not block.
+    /// Calls `body` after each change of ``raftStatus``, on any thread; `body` must not block.
     func onChange(_ body: @escaping @Sendable () -> Void)
-    /// Has every term that this master leads begin with `command`.
+    /// Makes `command` the first command of every term that this master leads.
     ///
-    /// `done` hears the term and what the command did, on any thread, before ``onChange(_:)`` tells that this
-    /// master serves; it does not block. When it hears nothing, the command was not carried out in that term.
+    /// `done` receives the term and the result before ``onChange(_:)`` reports that this master is
+    /// serving. It runs on any thread and must not block. It is not called if the command was not
+    /// applied in that term.
     func openTerms(
         with command: MasterCommand, _ done: @escaping @Sendable (Term, MasterResult) -> Void)
-    /// Adds the master at `address` (`host:port`), which must answer there.
+    /// Adds the master at `address` (`host:port`), which must be reachable.
     func add(_ address: String) async throws(ProposalError)
     /// Removes a member.
     func remove(_ id: NodeID) async throws(ProposalError)
-    /// Hands leadership to a member, `nil` to any; returns when another leads.
+    /// Transfers leadership to `id`, or to any member if `nil`; returns once there is another
+    /// leader.
     func transfer(to id: NodeID?) async throws(ProposalError)
-    /// This machine is reached at a host that it did not have when its address was guessed.
+    /// Reports a host address that this machine acquired after its advertised address was detected.
     func found(host: String)
-    /// Calls `body` when this master has stopped in order to join another cluster; `body` does not block.
+    /// Calls `body` when this master has stopped in order to join another cluster; `body` must not
+    /// block.
     func onDeparture(_ body: @escaping @Sendable (Departure) -> Void)
-    /// What is wrong between this master and others.
+    /// The current problems in communicating with other masters.
     var peerIssues: [PeerIssue] { get }
-    /// How long it took until commands of this master were committed, or given up.
+    /// The latencies of this master's proposals, including failed ones.
     var commitTimes: Durations { get }
-    /// Hands leadership over, if it is here, and ends.
+    /// Transfers leadership if this master is the leader, and then stops.
     func shutdown(grace: Duration) async
 }
 
@@ -51,61 +54,62 @@ extension Consensus {
     var commitTimes: Durations { Durations() }
 }
 
-/// Where a master stands among the masters.
+/// A snapshot of this master's Raft status.
 struct ConsensusStatus: Sendable, Hashable {
-    /// Who this master is.
+    /// This master's node id.
     var node: NodeID = 0
     var term: Term = 0
-    /// The term began because a leader gave up: another is about to lead.
+    /// Whether the term began with a leadership transfer, so that a new leader is imminent.
     var isHandover = false
-    /// It leads, as far as it knows.
+    /// Whether this master believes that it is the leader.
     var isLeading = false
-    /// It leads, has committed an entry of its own term, and is not handing over.
+    /// Whether this master leads, has committed an entry in its term, and is not transferring
+    /// leadership.
     var isServing = false
-    /// Whoever leads, if known, with the address that others are told.
+    /// The leader with its advertised address, if known.
     var leader: Member?
-    /// Where that one is reached from here; `nil` for the same address.
+    /// The address at which this master reaches the leader; `nil` if it is the advertised one.
     var leaderRoute: String?
-    /// In a handover, before anybody leads: whoever is expected to.
+    /// The expected leader during a transfer, until one is elected.
     var successor: Member?
     /// The cluster's identity; empty before there is one.
     var topologyID = ""
     /// How often the cluster was recovered with fewer masters.
     var epoch: UInt64 = 0
     var membership = Membership()
-    /// Entries known to be committed, and entries in the log.
+    /// The index of the last entry known to be committed.
     var commit: LogIndex = 0
     var lastIndex: LogIndex = 0
-    /// On a leader: how far the other members are.
+    /// The replication progress of the other members; set only on the leader.
     var progress: [RaftStatus.Progress] = []
     /// Measured delays and the timeouts in effect.
     var timing = RaftTiming()
-    /// It lacks entries that the leader has committed, or takes seconds to store them.
+    /// Whether this master lacks committed entries, or takes seconds to persist them.
     var isCatchingUp = false
-    /// Why there is no cluster yet, one line each.
+    /// The reasons why no cluster has formed yet.
     var waiting: [String] = []
-    /// Why this master serves no more.
+    /// The reason why this master has stopped serving, if it has.
     var stopped: String?
-    /// `host:port` this master gives to others; empty before its port is bound.
+    /// This master's advertised `host:port`; empty until its port is bound.
     var advertise = ""
-    /// It leads, and the catalog is on or may be turned on: no member is among ``catalogBlockers``.
+    /// Whether this master is the leader and has no ``catalogBlockers``.
     var supportsCatalog = false
-    /// On a leader, while the catalog is off: which masters keep it off, and why.
+    /// The masters that prevent enabling the catalog, with reasons; set only on the leader.
     var catalogBlockers: [String] = []
 
-    /// Stands for the cluster's id and epoch in the catalog; never 0.
+    /// A nonzero value that identifies the cluster and its recovery epoch in the catalog.
     var authority: UInt64 { Catalog.authority(cluster: topologyID, epoch: epoch) }
 
-    /// What to add to a wait for an election or a few commits; zero on fast disks and networks.
+    /// The time to add to a wait for an election or a few commits; zero on fast disks and networks.
     var extraWait: Duration { .milliseconds(timing.extraWait) }
 
-    /// Whether another standing has the same term, leader and members.
+    /// Returns whether `other` has the same term, leader, members and stop reason.
     func hasSameRoles(as other: ConsensusStatus) -> Bool {
         term == other.term && isLeading == other.isLeading && leader == other.leader
             && membership == other.membership && stopped == other.stopped
     }
 
-    /// Why nobody leads as far as this master knows.
+    /// A message that explains why this master knows of no leader.
     var whyNoLeader: String {
         if let stopped { return stopped }
         if !waiting.isEmpty { return waiting.joined(separator: "; ") }
@@ -114,17 +118,17 @@ struct ConsensusStatus: Sendable, Hashable {
     }
 }
 
-/// Why a command was not carried out.
+/// The reason why a proposal failed.
 enum ProposalError: Error, Sendable, Hashable, CustomStringConvertible {
-    /// Too many commands wait.
+    /// Too many proposals are pending.
     case overloaded
-    /// This master does not lead; `cause` says who does, or why nobody.
+    /// This master is not the leader; `cause` names the leader or explains why there is none.
     case notLeader(cause: String)
     /// Leadership was lost before the command was known to be committed.
     case leadershipLost
-    /// The change was refused: it makes no sense, or the other side does not answer.
+    /// The change is invalid, or the master that it concerns is unreachable.
     case refused(String)
-    /// The log does not work; nothing more is accepted until the master starts again.
+    /// The log cannot be written; proposals fail until the master restarts.
     case storage(String)
 
     var description: String {

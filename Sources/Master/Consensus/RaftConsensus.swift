@@ -3,7 +3,7 @@ import Metrics
 import Raft
 import RaftNode
 
-/// The masters' agreement through Raft.
+/// Implements ``Consensus`` with a Raft node.
 final class RaftConsensus: Consensus {
     let node: RaftNode<MasterState>
     private let commits = SharedDurations()

@@ -1,19 +1,22 @@
 import Allocation
 import Model
 
-/// Commands that put a distance between what a rescued log knows to be taken and what is given out next:
-/// what the lost masters gave out last may be on a volume server that is away.
+/// Raft commands that skip volume ids and needle keys after masters were lost.
+///
+/// A recovered log may lack the latest allocations, which may be in use on an offline volume
+/// server. The margins keep them from being allocated twice.
 public enum RescueMargins {
-    /// Volume ids for what a log may lack that was written almost to the end.
+    /// The number of volume ids to skip if the log lacks at most its last entries.
     static let lastVolumeIDs: VolumeID = 1 << 10
 
-    /// Volume ids for all that nobody knows of beside what volume servers report.
+    /// The range for the number of volume ids to skip if heartbeats are the only record of used
+    /// ids.
     ///
-    /// By chance: of two masters that begin so, one after the other, the second may not hear of what the first
-    /// one gave out. Less than the largest step that is believed of a report.
+    /// The number is random, because a second replacement master may not learn which ids the first
+    /// one allocated. It stays below the largest jump accepted from a heartbeat.
     static let unknownVolumeIDs: ClosedRange<VolumeID> = 1 << 16...1 << 18
 
-    /// For a log that may lack the last allocations, and which copies of volumes were replaced last.
+    /// The commands for a log that may lack the latest allocations and changes of replica sets.
     public static var recovery: [[UInt8]] {
         [
             volumeIDs(lastVolumeIDs),
@@ -22,9 +25,10 @@ public enum RescueMargins {
         ]
     }
 
-    /// For a log that knows of no allocation, in this epoch of its cluster.
+    /// Returns the commands for an empty log that takes over a cluster in the recovery epoch
+    /// `epoch`.
     ///
-    /// Each epoch begins above what the one before it can have given out.
+    /// Each epoch starts above the ids and keys that the previous one can have allocated.
     public static func adoption(epoch: UInt64) -> [[UInt8]] {
         let steps = min(max(epoch >> 32, 2) - 1, 4000)
         return (0..<steps).map { _ in volumeIDs(MasterState.volumeIDBatch) }

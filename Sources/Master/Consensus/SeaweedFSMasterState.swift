@@ -1,33 +1,34 @@
 import Model
 import Platform
 
-/// What masters of the original left in a directory: the volume ids that they gave out.
+/// The largest volume id recorded in the files of a SeaweedFS master.
 ///
-/// Both of its logs, and the snapshots of both, hold the largest id as text, again and again; one of the
-/// snapshots in Base64. So it is looked for in the bytes: files that are damaged or cut tell what is left.
+/// Both Raft implementations of SeaweedFS store the id as JSON text in their logs and snapshots;
+/// one snapshot format wraps it in Base64. The files are scanned instead of parsed, which also
+/// works if they are damaged or truncated.
 struct SeaweedFSMasterState: Sendable, Hashable {
-    /// Where it was found.
+    /// The directory in which the state was found.
     var directory: String
-    /// The largest id; `nil` when no file tells.
+    /// The largest volume id; `nil` if no file contains one.
     var largest: VolumeID?
-    /// Files that could not be read.
+    /// The errors for files that could not be read.
     var problems: [String] = []
 
-    /// Whether a master of the original had this directory; quick.
+    /// Returns whether a SeaweedFS master has used `directory`, without reading any file.
     static func isThere(in directory: String) -> Bool {
         foldersOfPorts(in: directory).contains {
             (try? PosixDisk().list($0))?.isEmpty == false
         }
     }
 
-    /// The directories that its masters make for themselves, `m9333` for port 9333.
+    /// Returns the subdirectories that SeaweedFS creates per port, such as `m9333`.
     private static func foldersOfPorts(in directory: String) -> [String] {
         ((try? PosixDisk().list(directory, prefix: "m")) ?? [])
             .filter { UInt16($0.dropFirst()) != nil }.map { "\(directory)/\($0)" }
     }
 
-    /// Looks in a directory and in those that the original makes in it for each port; `nil` when none of its
-    /// masters was there.
+    /// Scans `directory` and its per-port subdirectories; returns `nil` if they hold no SeaweedFS
+    /// state.
     static func find(in directory: String) -> SeaweedFSMasterState? {
         let found =
             [look(in: directory, isOwn: false)]
@@ -41,7 +42,10 @@ struct SeaweedFSMasterState: Sendable, Hashable {
         }
     }
 
-    /// Looks in one directory; in one that is not the original's own others may have files of these names.
+    /// Scans one directory.
+    ///
+    /// Unless SeaweedFS created the directory (`isOwn`), its files may be unrelated, and count only
+    /// if they contain an id.
     private static func look(in directory: String, isOwn: Bool) -> SeaweedFSMasterState? {
         let disk = PosixDisk()
         func files(in folder: String) -> [String] {
@@ -66,11 +70,12 @@ struct SeaweedFSMasterState: Sendable, Hashable {
     }
 
     private static let mark = Array(#""maxVolumeId":"#.utf8)
-    /// A brace and ``mark`` in Base64: fifteen bytes, so that the number begins with a new group.
+    /// The Base64 form of `{"maxVolumeId":`; that is 15 bytes, so the number starts a new Base64
+    /// group.
     private static let packedMark = Array("eyJtYXhWb2x1bWVJZCI6".utf8)
-    /// Bytes read at once.
+    /// The number of bytes per read.
     private static let portion = 1 << 20
-    /// A mark and the longest number, packed.
+    /// The overlap between reads, enough for the marker and the longest id in Base64.
     private static let overlap = 40
 
     private static func largest(in file: any DiskFile) throws(DiskError) -> VolumeID? {
@@ -89,7 +94,7 @@ struct SeaweedFSMasterState: Sendable, Hashable {
         }
     }
 
-    /// The largest id in some bytes.
+    /// Returns the largest volume id found in `bytes`.
     static func largest(in bytes: ArraySlice<UInt8>) -> VolumeID? {
         var found: VolumeID?
         for start in bytes.indices where bytes[start] == mark[0] || bytes[start] == packedMark[0] {
@@ -113,7 +118,7 @@ struct SeaweedFSMasterState: Sendable, Hashable {
         return VolumeID(String(decoding: digits, as: UTF8.self)).flatMap { $0 < .max ? $0 : nil }
     }
 
-    /// Reads Base64 up to the first byte that is none.
+    /// Decodes Base64 up to the first byte outside its alphabet.
     private static func unpacked(_ text: ArraySlice<UInt8>) -> [UInt8] {
         let alphabet = Array(
             "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)

@@ -2,7 +2,7 @@ import Allocation
 import Model
 public import Raft
 
-/// The state that a stopped master's log leads to, uncommitted entries included.
+/// The state obtained by replaying a stopped master's log, including uncommitted entries.
 public struct StoredState: Sendable {
     let state: MasterState
 
