@@ -2,10 +2,12 @@ package import Allocation
 package import Model
 package import ReplicaControl
 
-/// What the jobs of one leader term need: its state, Raft, volume servers and time.
+/// The interface through which the jobs of one leader term access state, Raft, volume servers and
+/// time.
 ///
-/// Once the term has ended, everything that can throw throws ``StepError/Kind/cancelled``. Every wait ends early
-/// when its task is cancelled. The simulator supplies its own, so this module reads no clock and starts no thread.
+/// Once the term has ended, every throwing method throws ``StepError/Kind/cancelled``. Every wait
+/// ends early when its task is cancelled. The simulator has its own implementation, so this module
+/// must not read a clock or start a thread.
 package protocol ClusterEnvironment: Sendable {
     /// Runs `body` with exclusive access to the scheduler, and a map that does not change meanwhile.
     ///
@@ -21,17 +23,20 @@ package protocol ClusterEnvironment: Sendable {
     /// Increments ``Conditions/stateVersion``, which wakes waiting jobs.
     func notifyStateChanged()
 
-    /// Commits a change. On return the map shows it, and its volume is dirty.
+    /// Commits a catalog change, applies it to the map, and marks its volume for the scheduler to
+    /// check.
     ///
-    /// While the catalog is off, only the leader's memory changes. Calls made at the same time share an entry.
+    /// While the catalog is off, only the leader's memory changes. Concurrent calls share a Raft
+    /// entry.
     func commit(_ change: CatalogChange) async throws(StepError) -> CatalogOutcome
 
-    /// Sends a directive. Short ones to one server that are sent at the same time share a message.
+    /// Sends a directive; concurrent short directives to one server share a message.
     func perform(
         _ directive: Directive, on server: ConnectedServer, timeout: Duration
     ) async throws(StepError) -> DirectiveReply
 
-    /// Calls a method that SeaweedFS has too. `progress` hears how many bytes a copy has.
+    /// Performs an operation on a server; during a copy, `progress` receives the number of bytes
+    /// copied.
     @discardableResult
     func call(
         _ call: ServerOperation, on server: ConnectedServer,
@@ -43,15 +48,15 @@ package protocol ClusterEnvironment: Sendable {
 
 package enum ClusterLogLevel: Sendable { case debug, info, warning, error }
 
-/// What the leader asks of any volume server.
+/// An operation that the leader can request even from servers that do not execute directives.
 package enum ServerOperation: Sendable, Hashable {
     case create(VolumeInfo, preallocate: UInt64, timeout: Duration)
     /// Copies a volume from another server. A joining copy opens inactive, and may lack the latest changes.
     case copy(VolumeID, from: PeerAddress, isJoining: Bool)
-    /// A volume that is not there is ``StepError/Kind/notFound``.
+    /// Deletes a volume; fails with ``StepError/Kind/notFound`` if the server does not have it.
     case delete(VolumeID, DeletionScope)
     case configure(VolumeID, ReplicaPlacement)
-    /// Ends the hold of an earlier release's move.
+    /// Resumes the writes that were paused for a move by an earlier release.
     case resume(VolumeID)
     case countUniqueFiles(LegacyComparison)
     case measureGarbage(VolumeID)
@@ -60,29 +65,30 @@ package enum ServerOperation: Sendable, Hashable {
     case discardCompaction(VolumeID)
 }
 
-/// What a server deletes of a volume that it may have in more than one directory.
+/// Selects which replicas to delete, since a server may have a volume in several directories.
 package enum DeletionScope: Sendable, Hashable {
     /// The open replica, if it has no files.
     case emptyReplica
-    /// The open replica; the server then opens a second copy, if it has one.
+    /// The open replica; the server then opens a duplicate from another directory, if there is one.
     case replica
     case allCopies
 }
 
-/// Counts the files and deletes of a replica that none of the others has, without fingerprints.
+/// A request to count the files and deletes that only one replica has, without using fingerprints.
 package struct LegacyComparison: Sendable, Hashable {
     package let volume: VolumeName
     package let others: [PeerAddress]
-    /// A member should equal the others; any other replica is expected to have older versions.
+    /// Whether the replica is a member and should equal the others; a non-member may have older
+    /// versions.
     package let isMember: Bool
     /// Whether checksums are compared; otherwise files of the same size count as equal.
     package let isThorough: Bool
 }
 
 package struct CallResult: Sendable, Hashable {
-    /// What ``ServerOperation/countUniqueFiles(_:)`` found.
+    /// The result of ``ServerOperation/countUniqueFiles(_:)``.
     package var files: UInt64
-    /// What ``ServerOperation/measureGarbage(_:)`` found, 0 to 1.
+    /// The garbage ratio from ``ServerOperation/measureGarbage(_:)``, between 0 and 1.
     package var garbage: Double
     /// The volume's size in bytes after ``ServerOperation/commitCompaction(_:)``.
     package var size: UInt64 = 0
@@ -98,7 +104,7 @@ extension ClusterEnvironment {
         _ = try await wait(within: duration) { _, _, _ in Bool?.none }
     }
 
-    /// Waits until `body` finds something, for at most `limit`.
+    /// Waits until `body` returns a value; returns `nil` after `limit`.
     func wait<R: Sendable>(
         within limit: Duration, for body: (inout Scheduler, any ClusterMap, Conditions) -> R?
     ) async throws(StepError) -> R? {
@@ -118,7 +124,7 @@ extension ClusterEnvironment {
 }
 
 extension Sequence where Element: Sendable {
-    /// Runs `body` for all elements at the same time; the results are in their order.
+    /// Runs `body` concurrently for all elements, and returns the results in element order.
     func inParallel<R: Sendable>(
         _ body: @escaping @Sendable (Element) async throws(StepError) -> R
     ) async -> [Result<R, StepError>] {
