@@ -1,11 +1,11 @@
-/// Locks that tools hold while they change the cluster, by name.
+/// Named leases that admin tools hold while they change the cluster.
 ///
-/// Times are nanoseconds of ``now``.
+/// All times are in nanoseconds, on the clock of ``now``.
 struct AdminLocks: Sendable {
     private static let origin = (unix: UnixTime.nanoseconds, instant: ContinuousClock.now)
 
-    /// Close to unix time, which clients expect, but monotonic: setting the clock neither ends nor
-    /// extends a lease.
+    /// A monotonic approximation of Unix time, which clients expect; setting the system clock
+    /// neither ends nor extends a lease.
     static var now: Int64 {
         let origin = origin
         let (seconds, attoseconds) = (ContinuousClock.now - origin.instant).components
@@ -14,12 +14,12 @@ struct AdminLocks: Sendable {
 
     /// How long a lock is held without being renewed.
     static let lease: Int64 = 10_000_000_000
-    /// Names remembered.
+    /// The maximum number of locks.
     static let limit = 1000
-    /// Bytes of a name, a client, a message that are kept.
+    /// The maximum stored length of a name, client or message, in bytes.
     static let textBytes = 1024
 
-    /// The start of a text that is too long.
+    /// Truncates `text` to ``textBytes``.
     private static func cut(_ text: String) -> String {
         text.utf8.count <= textBytes
             ? text : String(decoding: text.utf8.prefix(textBytes), as: UTF8.self)
@@ -34,9 +34,9 @@ struct AdminLocks: Sendable {
 
     private var locks: [String: Lock] = [:]
 
-    /// Takes or renews a lock.
+    /// Acquires or renews a lock, and returns a new token and time.
     ///
-    /// Token and time both change; whoever renews must give the last ones.
+    /// A renewal must present the token and time from the previous call.
     mutating func lease(
         _ name: String, token: Int64, time: Int64, client: String, message: String, now: Int64,
         random: inout some RandomNumberGenerator
@@ -57,19 +57,19 @@ struct AdminLocks: Sendable {
         return (renewed.token, renewed.time)
     }
 
-    /// Gives a lock back; a lock that is held by somebody else stays.
+    /// Releases a lock if `token` and `time` match its current lease.
     mutating func release(_ name: String, token: Int64, time: Int64) {
         let name = AdminLocks.cut(name)
         guard let held = locks[name], held.token == token, held.time == time else { return }
         locks[name] = nil
     }
 
-    /// Who holds any lock, each once.
+    /// Returns the distinct clients that hold a lock.
     func clients(now: Int64) -> [String] {
         Set(locks.keys.compactMap { holder($0, now: now)?.client }).sorted()
     }
 
-    /// Who holds a lock, and what for; `nil` when it is free.
+    /// Returns the client that holds a lock and its message; `nil` if the lock is free.
     func status(_ name: String, now: Int64) -> (client: String, message: String)? {
         holder(AdminLocks.cut(name), now: now).map { ($0.client, $0.message) }
     }
@@ -79,7 +79,7 @@ struct AdminLocks: Sendable {
     }
 }
 
-/// Why a lock is not given.
+/// The reason why a lock was not granted.
 enum AdminLockRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     case held(client: String, message: String)
     case tooMany

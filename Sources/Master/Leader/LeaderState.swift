@@ -4,21 +4,21 @@ import Model
 import Platform
 import Raft
 
-/// A time in which this master leads: from its first committed entry in a Raft term to the moment it
-/// hears that it leads no more.
+/// A period in which this master serves as leader: from its first committed entry in a Raft term
+/// until it learns that it lost leadership.
 struct LeaderTerm: Sendable, Hashable {
     /// Counts the leader terms of this process.
     let number: UInt64
     let term: Term
 }
 
-/// Everything that belongs to one leader term, and ends with it.
+/// The state that is created for a leader term and discarded at its end.
 struct LeaderState {
     let term: LeaderTerm
     let start = ContinuousClock.now
     var scheduler: Scheduler
     var warmUp: WarmUp
-    /// What jobs run in; `nil` until it is settled whether the catalog is on.
+    /// The environment for jobs; `nil` until the leader has determined whether the catalog is on.
     var environment: LeaderEnvironment?
     /// Runs the executor and the periodic work.
     var task: Task<Void, Never>?
@@ -26,16 +26,16 @@ struct LeaderState {
     var adminLocks = AdminLocks()
     /// What each drain has moved, for its report.
     var drainProgress: [DirectoryID: DrainProgress] = [:]
-    /// Whether it has allocated volume ids.
+    /// Whether volume ids were allocated in this term.
     var hasAllocatedIDs = false
     /// Whether a change of the drains is being committed.
     var isChangingDrains = false
-    /// Volumes with a row and a replica set that an earlier release committed.
+    /// The volumes whose release 0.1 replica set must be checked against their catalog row.
     var pendingLegacyUpdates: Set<VolumeID> = []
 }
 
 extension MasterShared {
-    /// The circumstances of the scheduler's decisions.
+    /// The scheduler's inputs other than the topology.
     var conditions: Conditions {
         let now = ContinuousClock.now
         var conditions = Conditions(
@@ -49,9 +49,10 @@ extension MasterShared {
     /// Seconds until the warm-up ends; `nil` when there is none.
     var warmUpSecondsLeft: Int? { leader?.warmUp.secondsLeft(now: .now) }
 
-    /// Begins to lead, with an empty topology: servers have to report anew.
+    /// Starts a leader term with an empty topology, which heartbeats then rebuild.
     ///
-    /// `isSuccessor` says that SeaweedFS's masters may have had volumes, on servers that nobody knows.
+    /// `isSuccessor` is whether this master replaces SeaweedFS masters, so that unknown servers may
+    /// hold volumes.
     mutating func beginTerm(
         _ raftTerm: Term, _ state: MasterState, _ configuration: MasterConfiguration,
         isSuccessor: Bool
@@ -70,7 +71,8 @@ extension MasterShared {
             warmUp: WarmUp(
                 seconds: mayHaveVolumes ? configuration.warmUpSeconds : 0, awaited: awaited,
                 now: .now))
-        // A leader that returns in the same Raft term fetches others.
+        // The initial keys are used once; a leader that resumes in the same Raft term reserves new
+        // ones.
         if let window = firstKeys, window.term == raftTerm { leader.keys.finishRefill(window.keys) }
         (firstKeys, keyCeiling) = (nil, state.keyCeiling)
         self.leader = leader
@@ -86,7 +88,8 @@ extension MasterShared {
         return leader.take()
     }
 
-    /// Tells the topology, the scheduler and the watchers what the others have changed.
+    /// Propagates pending changes between the scheduler and the topology, and notifies the
+    /// watchers.
     mutating func publish() {
         topology.isWarmingUp = warmUpSecondsLeft != nil
         for id in leader?.scheduler.takeRestrictionChanges() ?? [] {

@@ -5,19 +5,19 @@ import Model
 import Platform
 import Synchronization
 
-/// What a leader does by itself, for as long as its term lasts.
+/// The background tasks that run for the duration of a leader term.
 extension MasterCore {
     /// How long a new leader waits to hear whether all masters support the catalog.
     private static let supportTimeout = Duration.milliseconds(250)
     /// The pause after a failure to turn the catalog on.
     private static let enablingPause = Duration.milliseconds(100)
-    /// Seconds between two looks at growth.
+    /// The interval between checks for layouts that need more volumes, in seconds.
     private static let growthSeconds = 5
 
-    /// Takes requests for jobs; `nil` unless this master leads.
+    /// The executor that accepts job requests; `nil` unless this master is the leader.
     var executor: Executor? { shared.executor }
 
-    /// Runs until the task is cancelled, which the end of the term does.
+    /// Runs the background tasks until the end of the term cancels them.
     func lead(_ term: LeaderTerm) async {
         await withDiscardingTaskGroup { group in
             group.addTask { await self.schedule(term) }
@@ -25,10 +25,11 @@ extension MasterCore {
             group.addTask { await self.updateOutdatedVolumes() }
             group.addTask { await self.trimMemory() }
             var seconds = 0
-            // A second by default: a server is silent after half the time after which it is given up.
+            // The step, 1 s by default, makes a server count as silent after half of the heartbeat
+            // timeout.
             let step = configuration.reportTimeout / (2 * ServerNode.silenceLimit)
             while (try? await Task.sleep(for: step)) != nil {
-                // One at a time: a partition silences many at once.
+                // Release the lock between servers, because a partition silences many at once.
                 for key in change({ $0.topology.countSilentSecond() }) {
                     guard let url = change({ $0.topology.noteSilence(of: key) }) else { continue }
                     logger.warning("volume server is not responding", metadata: ["url": "\(url)"])
@@ -52,7 +53,8 @@ extension MasterCore {
         }
     }
 
-    /// Returns the memory of the lists that waited during the warm-up, and later that of adoptions and listings.
+    /// Returns free heap memory to the system after the warm-up's burst of heartbeats, and then
+    /// periodically.
     private func trimMemory() async {
         repeat {
             guard (try? await Task.sleep(for: .seconds(1))) != nil else { return }
@@ -74,9 +76,9 @@ extension MasterCore {
         for (layout, count) in wanting { growth.growAhead(layout, count: count) }
     }
 
-    /// Waits until it is settled whether the catalog is on.
+    /// Waits until the leader has determined whether the catalog is on.
     ///
-    /// A server that was told "off" before that would stop its epochs.
+    /// A premature response of "off" would make a volume server stop using epochs.
     func awaitCatalog() async throws(ProposalError) {
         func state() -> Bool? {
             shared.withLock { $0.leader?.term == nil ? nil : $0.leader?.environment != nil }

@@ -6,10 +6,10 @@ import ReplicaControl
 
 /// Maintains the table of drains and replica sets that release 0.1 also reads from the Raft state.
 extension MasterCore {
-    /// Replica sets that are committed at a time.
+    /// The maximum number of replica sets committed per round.
     private static let legacyUpdateLimit = 256
 
-    /// Begins to drain a server or directory, or goes back to using it; every master knows it on return.
+    /// Starts or stops draining a server or directory, and returns once the change is committed.
     func setDrained(_ marks: [DirectoryID], _ isDrained: Bool) async throws(PeerError) {
         let lost = PeerError(.failed, "this master lost leadership: try again")
         guard let (term, before) = await beginChangeOfDrains() else { throw lost }
@@ -47,9 +47,11 @@ extension MasterCore {
         return nil
     }
 
-    /// Keeps the replica sets of earlier releases from misleading a later adoption.
+    /// Updates the replica sets of release 0.1, so that a stale set is never used to adopt a volume
+    /// into the catalog.
     ///
-    /// A stored row replaces a set. While the catalog is off, the set follows the row instead.
+    /// A set is deleted once its volume has a committed catalog row. While the catalog is off, the
+    /// set mirrors the row in memory instead.
     func syncLegacyMembership(_ term: LeaderTerm) async {
         while (try? await Task.sleep(for: .seconds(1))) != nil {
             let stale = shared.withLock {
@@ -77,12 +79,13 @@ extension MasterCore {
 }
 
 extension MasterShared {
-    /// Volumes whose replica set is out of date, with the one to commit.
+    /// Dequeues up to `limit` volumes with a stale replica set, each with the set to commit.
     fileprivate mutating func takeLegacyUpdates(limit: Int) -> [(VolumeID, [DirectoryID])] {
         var stale: [(VolumeID, [DirectoryID])] = []
         while stale.count < limit, let id = leader?.pendingLegacyUpdates.popFirst() {
             let row = topology.catalog[id]
-            // The adoption still needs the set; its end is a commit, which names the volume again.
+            // An adoption in progress still needs the set; its final commit queues the volume
+            // again.
             guard row?.stage != .adopting, topology.legacyMembership.know(id) else { continue }
             let members = topology.catalog.isEnabled ? [] : row?.members.sorted() ?? []
             if members != topology.legacyMembership.members[id] { stale.append((id, members)) }

@@ -2,16 +2,17 @@ import Model
 import Raft
 import Synchronization
 
-/// Where volumes were, as other masters remember it.
+/// Fills the location cache from other masters.
 ///
-/// Volume servers of the original take up to ten seconds to find new masters, which would know of no volume
-/// meanwhile. So a master that waits for others to form a cluster listens to those of the original that are
-/// left, and a new leader that remembers nothing asks the others of its cluster.
+/// SeaweedFS volume servers take up to ten seconds to find new masters, and lookups would fail
+/// meanwhile. A master that is waiting to form a cluster therefore subscribes to the remaining
+/// SeaweedFS masters, and a new leader with an empty cache subscribes to its followers.
 extension MasterCore {
-    /// The pause before masters that tell nothing are asked again.
+    /// The delay before subscribing again, and the interval between checks of pending removals.
     private static let recallPause = Duration.seconds(1)
 
-    /// Asks other masters where volumes are, whenever that helps, until the task is cancelled.
+    /// Subscribes to other masters whenever one of these cases applies, until the task is
+    /// cancelled.
     func recallLocations(_ source: any LocationSource) async {
         while !Task.isCancelled {
             let isAlone = topologyID.isEmpty
@@ -70,29 +71,30 @@ extension MasterCore {
     }
 }
 
-/// Volumes that are said to have gone.
+/// Delays the volume removals that another master announces.
 ///
-/// A master of the original that ends says so of all of them, as their servers leave it, and then no more.
+/// A SeaweedFS master that shuts down announces the removal of every volume as its servers
+/// disconnect. A removal is therefore trusted only if the stream stays open afterwards.
 final class UnconfirmedChanges: Sendable {
-    /// After so long it did not end.
+    /// How long the stream must stay open to confirm a removal.
     static let doubt = Duration.seconds(3)
 
     private let changes = Mutex<[(at: ContinuousClock.Instant, change: LocationChange)]>([])
 
-    /// The part of a change that is certain.
+    /// Queues the removals of a change, and returns its additions, which apply immediately.
     func take(_ change: LocationChange, now: ContinuousClock.Instant) -> LocationChange {
         var (came, went) = (change, change)
         came.removed = []
         went.added = []
         changes.withLock { changes in
-            // a server that came back has them still
+            // A server that has reconnected still has its volumes.
             if !came.added.isEmpty { changes.removeAll { $0.change.server == change.server } }
             if !went.removed.isEmpty { changes.append((now, went)) }
         }
         return came
     }
 
-    /// What has become certain since it was asked for last.
+    /// Dequeues the removals that are confirmed by `now`.
     func settle(now: ContinuousClock.Instant) -> [LocationChange] {
         changes.withLock { changes in
             let count = changes.prefix { now - $0.at >= UnconfirmedChanges.doubt }.count
@@ -103,7 +105,8 @@ final class UnconfirmedChanges: Sendable {
 }
 
 extension MasterShared {
-    /// Remembers what another master tells; a leader that took nobody's place until then waits for reports.
+    /// Caches another master's announcement, and starts a warm-up if no server has reported to this
+    /// leader.
     fileprivate mutating func recall(
         _ change: LocationChange, _ configuration: MasterConfiguration
     ) {

@@ -1,11 +1,13 @@
 import Allocation
 
-/// The time after an election in which known volume servers may still be missing.
+/// The period after an election in which the leader waits for known volume servers to reconnect.
 struct WarmUp {
-    /// Servers that disconnected this many seconds before the last one stopped with it.
+    /// Servers that disconnected within this many seconds of the last one count as part of the same
+    /// shutdown.
     private static let shutdownSeconds: UInt64 = 60
 
-    /// How long it goes on after an awaited server has reported: many of them take longer than any fixed time.
+    /// How long the warm-up continues after an awaited server reports, since no fixed time suits a
+    /// large cluster.
     private static let extensionTime = Duration.seconds(3)
 
     private var until: ContinuousClock.Instant?
@@ -22,9 +24,11 @@ struct WarmUp {
         self.awaited = awaited
     }
 
-    /// The servers that the last leader had; after a stop of all of them, those that stopped last.
+    /// Returns the servers to wait for: those connected to the previous leader, or those that
+    /// stopped last in a full shutdown.
     ///
-    /// `remembered` stands in for a catalog that knows none. `nil` when that is empty too.
+    /// Falls back to `remembered` if the catalog has no servers, and returns `nil` if that is empty
+    /// too.
     static func servers(in catalog: Catalog, remembered: Set<String>) -> [String: Set<DirectoryID>]?
     {
         let all = catalog.directories.values
@@ -41,23 +45,23 @@ struct WarmUp {
     /// The servers that are known to be missing.
     var awaitedURLs: [String] { awaited?.keys.sorted() ?? [] }
 
-    /// Whether the server at an address may be on its way.
+    /// Returns whether the server at `url` may still be expected to report.
     func isAwaiting(_ url: String) -> Bool { awaited.map { $0[url] != nil } ?? true }
 
-    /// Seconds until it ends, rounded up; `nil` when it is over.
+    /// Returns the remaining seconds, rounded up; `nil` once the warm-up is over.
     func secondsLeft(now: ContinuousClock.Instant) -> Int? {
         guard let until, until > now else { return nil }
         return Int((until - now) / .seconds(1)) + 1
     }
 
-    /// A server has reported, at its old address or with its old directories; returns whether it was awaited.
+    /// Records a server's heartbeat, and returns whether the server was awaited.
     mutating func reported(_ server: ServerIdentity, now: ContinuousClock.Instant) -> Bool {
         guard let end = until, let count = awaited?.count, !arrived.contains(server.id) else {
             return false
         }
         _ = arrived.insert(server.id, upTo: Topology.serverLimit)
         let directories = server.directories.map { DirectoryID($0) }
-        // Directories count first: its address may have been another server's, as among containers.
+        // Match by directory first, because servers can swap addresses, as containers do.
         if awaited?[server.url]?.isDisjoint(with: directories) != false {
             awaited = awaited?.filter { $0.value.isDisjoint(with: directories) }
         }
@@ -68,7 +72,7 @@ struct WarmUp {
         return true
     }
 
-    /// Ends it when its time is over; returns whether servers were missing then.
+    /// Ends the warm-up if it has timed out, and returns whether it ended with servers missing.
     mutating func expire(now: ContinuousClock.Instant) -> Bool {
         guard let until, until <= now else { return false }
         self.until = nil

@@ -2,21 +2,21 @@ import Metrics
 import Model
 import Synchronization
 
-/// Whoever keeps a stream open to hear where volumes are: filers, gateways, tools.
+/// The identity of a watcher: a filer, gateway or tool that subscribes to volume locations.
 struct ClientIdentity: Sendable, Hashable {
     /// `filer`, `s3`, `client`, `adminShell`, ….
     var type: String
-    /// As the client gave it, or one made up for it.
+    /// The address that the client reported, or a generated one.
     var address: String
-    /// Filers of one group share what they store.
+    /// The filer group; filers in the same group share their data.
     var group = ""
     var version = ""
     var dataCenter = ""
     var rack = ""
 
-    /// Clients that others are told of.
+    /// The client types whose arrival and departure are announced to watchers.
     static let announcedTypes: Set<String> = ["filer", "s3", "broker", "master"]
-    /// Clients that may be listed.
+    /// The client types that can be listed.
     static let listedTypes: Set<String> = ["filer", "s3", "broker"]
 
     /// Whether `self` and `other` are one client that has connected twice.
@@ -25,7 +25,7 @@ struct ClientIdentity: Sendable, Hashable {
     }
 }
 
-/// A client that came or went.
+/// A notification that a client connected or disconnected.
 struct NodeUpdate: Sendable, Hashable {
     var client: ClientIdentity
     var isAdded: Bool
@@ -41,40 +41,40 @@ struct LockRing: Sendable, Hashable {
     var version: Int64
 }
 
-/// What a watcher is told.
+/// An event sent to a watcher.
 enum WatcherEvent: Sendable, Hashable {
     case locations(LocationChange)
     case node(NodeUpdate)
     case ring(LockRing)
 }
 
-/// What a watcher gets first, and what comes after.
+/// A watcher's subscription: an initial snapshot, followed by a stream of events.
 struct Watching: Sendable {
     let number: UInt64
-    /// Every server with all its volumes, filers of the group, the group's ring.
+    /// The snapshot: all volume locations, and the filers and lock ring of the client's group.
     var first: [WatcherEvent]
     let rest: AsyncStream<WatcherEvent>
-    /// What of `rest` waits to be taken.
+    /// The size of the undelivered events in `rest`.
     let backlog: Backlog
-    /// Ends when the watcher is too slow, or is to go for another reason.
+    /// Finishes when the watcher must disconnect, for example because it is too slow.
     let end: AsyncStream<Void>
 }
 
-/// How much waits for one client: volume ids, and one for each event.
+/// The total weight of one client's undelivered events.
 final class Backlog: Sendable {
     private let waiting = Atomic(0)
 
-    /// More waits; returns how much by now.
+    /// Counts a queued event, and returns the new total.
     func add(_ event: WatcherEvent) -> Int {
         waiting.add(event.weight, ordering: .relaxed).newValue
     }
 
-    /// The client has got it.
+    /// Subtracts a delivered event.
     func remove(_ event: WatcherEvent) { waiting.subtract(event.weight, ordering: .relaxed) }
 }
 
 extension WatcherEvent {
-    /// What it takes of a queue's room.
+    /// The event's share of the queue limit: one, plus one per volume id.
     fileprivate var weight: Int {
         if case .locations(let change) = self {
             return 1 + change.added.count + change.removed.count
@@ -83,15 +83,15 @@ extension WatcherEvent {
     }
 }
 
-/// The clients that are told of changes; none of them can hold up the others.
+/// The subscribed clients; each has its own bounded queue, so a slow client cannot delay the
+/// others.
 struct Watchers: Sendable {
-    /// Clients at most.
+    /// The maximum number of clients.
     static let limit = 10_000
     /// The maximum number of queued events per client; a client that lags further must reconnect.
     static let queueLimit = 10_000
 
-    /// Volume ids in them: one that is further behind has to connect anew, unless it is the only
-    /// change that waits.
+    /// The maximum weight of a client's backlog; a single event may exceed it.
     static let queueWeight = 1 << 20
 
     private struct Watcher {
@@ -101,7 +101,7 @@ struct Watchers: Sendable {
         let end: AsyncStream<Void>.Continuation
         let backlog = Backlog()
 
-        /// Whether there was room for it.
+        /// Queues an event; returns `false` if the queue is full.
         func notify(_ event: WatcherEvent) -> Bool {
             let weight = backlog.add(event)
             if weight > Watchers.queueWeight, weight > event.weight { return false }
@@ -118,15 +118,15 @@ struct Watchers: Sendable {
     private var watchers: [UInt64: Watcher] = [:]
     private var next: UInt64 = 0
     private var rings: [String: LockRing] = [:]
-    /// Groups whose filers have changed since their ring was told.
+    /// The groups whose filers changed since their lock ring was last announced.
     private var changedGroups: Set<String> = []
 
-    /// Updates that a client's queue had no room for.
+    /// Counts the events dropped because a client's queue was full.
     let overflows = EventCounter(starting: [])
 
     var count: Int { watchers.count }
 
-    /// A client has connected; `nil` when there are too many.
+    /// Subscribes a client; returns `nil` if the client limit is reached.
     mutating func join(_ client: ClientIdentity, now: Int64) -> Watching? {
         guard watchers.count < Watchers.limit else { return nil }
         next += 1
@@ -150,7 +150,7 @@ struct Watchers: Sendable {
             number: number, first: first, rest: stream, backlog: watcher.backlog, end: end)
     }
 
-    /// A client's stream is over.
+    /// Ends a subscription, and announces the client's departure if it has no other.
     mutating func leave(_ number: UInt64) {
         guard let gone = watchers.removeValue(forKey: number) else { return }
         gone.finish()
@@ -171,12 +171,12 @@ struct Watchers: Sendable {
         watchers = [:]
     }
 
-    /// Tells everybody where volumes came and went.
+    /// Sends location changes to all watchers.
     func notify(_ changes: [LocationChange]) {
         for change in changes { notify(.locations(change)) }
     }
 
-    /// Clients of a type and group, each once, oldest first.
+    /// Returns the distinct clients of a type and group, oldest first.
     func nodes(_ type: String, group: String) -> [NodeUpdate] {
         var seen: Set<String> = []
         return watchers.values.filter { $0.client.type == type && $0.client.group == group }
@@ -185,15 +185,15 @@ struct Watchers: Sendable {
             .map { NodeUpdate(client: $0.client, isAdded: true, createdAt: $0.createdAt) }
     }
 
-    /// Where clients of a type are, whatever their group.
+    /// Returns the addresses of the clients of a type, in all groups.
     func addresses(ofType type: String) -> Set<String> {
         Set(watchers.values.lazy.map(\.client).filter { $0.type == type }.map(\.address))
     }
 
-    /// Whether a group's filers have changed since its ring was told.
+    /// Whether any lock ring must be rebuilt.
     var hasChangedRings: Bool { !changedGroups.isEmpty }
 
-    /// Makes new rings for groups whose filers have changed, and tells who needs them.
+    /// Rebuilds the changed lock rings, and sends each to the filers and S3 gateways of its group.
     mutating func renewRings(now: Int64) {
         for group in changedGroups {
             let servers = nodes("filer", group: group).map(\.client.address).sorted()
@@ -211,7 +211,7 @@ struct Watchers: Sendable {
     private func notify(_ event: WatcherEvent, to isMeant: (ClientIdentity) -> Bool = { _ in true })
     {
         for watcher in watchers.values where isMeant(watcher.client) {
-            // What one misses cannot be told again: it connects anew and gets everything.
+            // A dropped event cannot be resent, so the client must reconnect for a new snapshot.
             guard !watcher.notify(event) else { continue }
             watcher.finish()
             overflows.add()

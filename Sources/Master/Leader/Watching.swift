@@ -1,12 +1,13 @@
 import Synchronization
 
 extension MasterCore {
-    /// How long filers may come and go before their ring is made anew.
+    /// The delay before lock rings are rebuilt, which batches the arrivals and departures of
+    /// filers.
     static let ringDelay = Duration.seconds(1)
 
-    /// A client hears of changes from now on; `nil` when there are too many.
+    /// Subscribes a client to changes; returns `nil` if the client limit is reached.
     ///
-    /// It goes through all volumes, outside the lock.
+    /// The initial snapshot visits every volume, so it is built outside the lock.
     func watch(_ client: ClientIdentity) -> Watching? {
         let (joined, topology) = change { shared in
             (shared.watchers.join(client, now: UnixTime.nanoseconds), shared.topology)
@@ -17,7 +18,7 @@ extension MasterCore {
         return watching
     }
 
-    /// A client has gone.
+    /// Ends a client's subscription.
     func unwatch(_ number: UInt64) {
         shared.withLock { $0.watchers.leave(number) }
         renewRingsLater()
