@@ -2,28 +2,32 @@ import HTTPClient
 import HTTPServer
 import Platform
 
-/// Which change of a file came last, so that all replicas keep the same one: a request that timed out may
-/// arrive after a newer one, and concurrent changes may reach a third replica in either order.
+/// The newest version of each recently changed file, so that all replicas keep the same change.
 ///
-/// Each change is told with a version above all that the server that leads it has seen. A replica refuses
-/// what is older than the newest it has, and the change is begun anew.
+/// A request that timed out may arrive after a newer one, and concurrent changes may reach a third
+/// replica in either order. So a coordinator gives each change a version above any it has seen for
+/// the file. A replica refuses a version older than its newest, and the coordinator retries.
+/// Guarded by the lock of ``HintLog``.
 struct ChangeVersions {
-    /// The header with the version of a change, and in a refusal with that of the newest one; in lower
-    /// case, as it is looked for.
+    /// The header that carries the version of a change or, in a refusal, the replica's newest
+    /// version.
+    ///
+    /// It is lower case for lookups.
     static let header: StaticString = "x-change-version"
-    /// How long a version is remembered at least: as long as an older change can be on its way.
+    /// How long a version is remembered; this covers the time that an older change can be in
+    /// flight.
     static let keepTime = CopyMessage.largeTimeout
-    /// Files in each of the two tables; beyond it those are forgotten that changed first.
+    /// The maximum number of files in `recent`; when it fills up, it replaces `earlier`.
     static let limit = 1 << 17
 
     private var recent: [NeedleRef: UInt64] = [:]
     private var earlier: [NeedleRef: UInt64] = [:]
     private var turned = ContinuousClock.now
 
-    /// The newest version known; 0 when the file did not change for a while.
+    /// Returns the newest known version, or 0 if the file has not changed recently.
     func newest(_ file: NeedleRef) -> UInt64 { recent[file] ?? earlier[file] ?? 0 }
 
-    /// Notes a version that is no older than the newest one.
+    /// Records a version, which must not be older than the file's newest.
     mutating func note(_ file: NeedleRef, _ version: UInt64) {
         let now = ContinuousClock.now
         if recent.count >= ChangeVersions.limit || now - turned > ChangeVersions.keepTime {
@@ -34,12 +38,12 @@ struct ChangeVersions {
         recent[file] = version
     }
 
-    /// The version that a request tells.
+    /// Returns the version in a request's header.
     static func version(of request: HTTPRequest) -> UInt64? {
         request.header(header).flatMap { UInt64($0) }
     }
 
-    /// The newer version for which a replica refused a change.
+    /// Returns the newer version that made a replica refuse a change.
     static func newest(in response: ClientResponse) -> UInt64? {
         response.head.header(header).flatMap { UInt64($0) }
     }

@@ -13,7 +13,7 @@ struct ConflictBackoff {
     /// The delay before the next attempt.
     private(set) var pause = Duration.milliseconds(20)
 
-    /// The longest pause between two tries.
+    /// The maximum delay between attempts.
     static let longestPause = Duration.milliseconds(320)
 
     /// Returns whether a round lost a conflict and there is still time to retry.

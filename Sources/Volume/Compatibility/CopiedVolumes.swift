@@ -1,27 +1,28 @@
 import Model
 
-/// What changed in volumes that other servers copy from here.
+/// Tracks the files that change while other servers copy a volume from this one.
 ///
-/// Who copies a volume is told of changes when the master names it as a replica, and the other replicas may
-/// go on with an older answer for a while. What is changed until then may pass it by, so it is
-/// remembered, and made a hint when the new replica is known.
+/// The target of a copy receives changes only once the master lists it as a replica, and other
+/// replicas may use a stale lookup for longer. Changes in that window are remembered, and become
+/// hints when the target is listed. Guarded by the lock of ``HintLog``.
 struct CopiedVolumes {
-    /// Files remembered for a copy; with more it has to be made anew.
+    /// The maximum number of files tracked per copy; beyond it, the copy must be repeated.
     static let fileLimit = 1 << 17
-    /// How long after its data was sent a new replica is waited for: it reads all of it for its index.
+    /// How long to wait after a transfer for the target to index the data and be listed.
     static let waitTime = Duration.seconds(1800)
-    /// How long after a new replica is known others may not know it: as long as they use an answer of the
-    /// master, and a change takes.
+    /// How long tracking continues after the target is listed: the lifetime of a cached lookup,
+    /// plus the timeout of a change.
     static let settleTime = LocationCache.usableTime + CopyMessage.timeout
 
     private struct Copy {
-        /// Requests for its data under way.
+        /// The number of transfers in progress.
         var sending = 0
-        /// When it is not waited for any more; `nil` before its data was sent.
+        /// When tracking ends; `nil` until a transfer has ended.
         var until: ContinuousClock.Instant?
-        /// This server tells it of the changes that it leads.
+        /// Whether the master lists the target, so that it receives the changes that this server
+        /// coordinates.
         var isKnown = false
-        /// Files that changed, and are no hints yet.
+        /// The changed files that have no hint yet.
         var changed: Set<FileID> = []
         var hasTooMany = false
 
@@ -32,40 +33,42 @@ struct CopiedVolumes {
         }
     }
 
-    /// What new replicas may lack.
+    /// The changes that new replicas may have missed.
     struct Finding: Equatable {
         var files: Set<FileID> = []
-        /// Those that may lack more than that.
+        /// The addresses of replicas for which too many files changed to track.
         var incomplete: [String] = []
     }
 
-    /// By volume, and by the address of who copies it.
+    /// The tracked copies, by volume and target address.
     private var copies: [VolumeID: [String: Copy]] = [:]
 
-    /// The volumes that are copied, or were a short time ago.
+    /// The volumes that are being copied, or were copied recently.
     var volumes: [VolumeID] { Array(copies.keys) }
 
-    /// A server asks for data of a volume.
+    /// Records the start of a transfer to `address`.
     mutating func begin(_ volume: VolumeID, to address: String) {
         copies[volume, default: [:]][address, default: Copy()].sending += 1
     }
 
-    /// It has the data, or gave up.
+    /// Records that a transfer has finished or failed.
     mutating func end(_ volume: VolumeID, to address: String, now: ContinuousClock.Instant) {
         copies[volume]?[address]?.sending -= 1
         copies[volume]?[address]?.until = now + CopiedVolumes.waitTime
     }
 
-    /// A file is being changed; `isLeader`: this server tells the other replicas.
+    /// Records a change of a file; `isLeader` is whether this server coordinates the change.
     mutating func change(_ id: FileID, isLeader: Bool) {
-        // an array: with a view of the keys alive each change would copy all that is remembered
+        // A live view of the keys would trigger copy-on-write of all tracked files, so use an
+        // array.
         guard let addresses = copies[id.volume].map({ Array($0.keys) }) else { return }
         for address in addresses {
             copies[id.volume]?[address]?.change(id, isLeader: isLeader)
         }
     }
 
-    /// The master says who holds a volume now.
+    /// Returns the changes missed by targets that the master lists in `locations`, and stops
+    /// tracking expired copies.
     mutating func meet(_ locations: [String], of volume: VolumeID, now: ContinuousClock.Instant)
         -> Finding
     {

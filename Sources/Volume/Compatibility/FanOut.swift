@@ -5,16 +5,17 @@ import Platform
 import Replication
 import Sockets
 
-/// A client's change of a volume in compatibility mode: lock the key, send the change to the replicas
-/// that the master names, record a hint if they may differ, unlock.
+/// Replicates one client change in compatibility mode.
 ///
-/// Its methods are called on the change's event loop.
+/// It locks the key, sends the change to the replicas that the master lists, records a hint if they
+/// may differ, and unlocks the key. Its methods are called on the change's event loop.
 struct FanOut: Sendable {
     private typealias Outcome = FanOutRound<Mutation.Receipt>.Outcome
 
     let replicator: CompatibilityReplicator
     let change: ReplicatedWrite
-    /// Ended once, when the change is over and its hint is durable.
+    /// The permission to change the local replica; held until the change is done and any hint is
+    /// durable.
     let admission: Admission
     let completion: @Sendable (Mutation.Outcome) -> Void
 
@@ -30,7 +31,7 @@ struct FanOut: Sendable {
             case (.success, .check):
                 change.apply(isRepeated: false) { finish($0.mapError(ChangeError.local)) }
             case (.success(let replicas), _): lock(replicas, ConflictBackoff())
-            // The replicas of an upload were complete before its body arrived.
+            // An upload passed this lookup before its body arrived, so ask the client to retry.
             case (.failure(let error), .put):
                 finish(.failure(.busy(error.message(for: id.volume, copies: count))))
             case (.failure(let error), _):
@@ -51,7 +52,8 @@ struct FanOut: Sendable {
     }
 
     private func send(to known: [String], _ slot: Int, _ backoff: ConflictBackoff) {
-        // It may have waited for an earlier change of the file. What an earlier try began has a hint.
+        // The client may have given up while the key was locked. Any earlier attempt already has a
+        // hint.
         if change.isAbandoned {
             hintLog.end(id, slot)
             return finish(.failure(ChangeClient.refusal))
@@ -94,10 +96,11 @@ struct FanOut: Sendable {
         }
     }
 
-    /// Whether a replica may have missed the change.
+    /// Determines whether a replica may have missed the change.
     ///
-    /// SeaweedFS and earlier releases also answer a delete with 404 when they lack the whole volume, so
-    /// a 404 for a file that was here counts only if the master still names the same replicas.
+    /// SeaweedFS and earlier releases also respond to a delete with 404 when they lack the whole
+    /// volume. So if the file existed locally, a 404 is a success only if the master still lists
+    /// the same replicas.
     private func needsHint(
         _ outcome: Outcome, _ replicas: [String], _ then: @escaping (Bool) -> Void
     ) {
@@ -116,7 +119,7 @@ struct FanOut: Sendable {
         case .success where !outcome.failures.isEmpty:
             return .failure(.notReplicated(change.mutation, outcome.text))
         case .success(var receipt):
-            // Gone here already: another replica may still have had it.
+            // The local replica lacked the file, so report the size that another replica deleted.
             if case .delete = change.mutation.kind, receipt.deletedSize == nil {
                 receipt.deletedSize = outcome.responses.first { $0.status != 404 }
                     .map(DeleteMessage.size)
@@ -125,7 +128,7 @@ struct FanOut: Sendable {
         }
     }
 
-    /// Called on any thread.
+    /// Ends the admission and reports the outcome; called on any thread.
     private func finish(_ outcome: Mutation.Outcome) {
         admission.end()
         completion(outcome)

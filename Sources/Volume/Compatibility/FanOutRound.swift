@@ -8,19 +8,20 @@ import Sockets
 ///
 /// Confined to the event loop of the request.
 final class FanOutRound<Local: Sendable> {
-    /// What came of it.
+    /// The combined result from all replicas.
     struct Outcome {
         var local: Result<Local, NeedleError>
-        /// What the replicas that did it answered.
+        /// The responses of the peers that applied the change.
         var responses: [ClientResponse] = []
-        /// Who did not do it, and why.
+        /// The peers that refused or failed.
         var failures: [(address: String, reason: String)] = []
-        /// A replica may have done it although it did not say so, or did it alone.
+        /// Whether a peer that failed may nevertheless have applied the change.
         var isUncertain = false
-        /// It was done here, and nothing but changes of the same file that go first kept others from it.
+        /// Whether the change succeeded locally and failed on peers only because it lost a
+        /// conflict.
         var givesWay = false
 
-        /// Whether copies may differ now.
+        /// Whether the replicas may now differ.
         var needsHint: Bool {
             switch local {
             case .success: !failures.isEmpty
@@ -39,17 +40,17 @@ final class FanOutRound<Local: Sendable> {
     private var responses: [ClientResponse] = []
     private var failures: [(address: String, reason: String)] = []
     private var isUncertain = false
-    /// Replicas that lead a change of the same file which goes first.
+    /// The number of peers with a conflicting change that is newer or has priority.
     private var preceding = 0
     private let id: FileID
     private let replicator: CompatibilityReplicator
     private let backoff: ConflictBackoff
     private let completion: (Outcome) -> Void
 
-    /// Hears each response, and from which replica.
+    /// Called with each response and the address of its replica.
     var observer: ((Result<ClientResponse, ClientError>, String) -> Void)?
 
-    /// A change of a file on `peerCount` other replicas; `completion` is called on the loop.
+    /// Creates a round for `peerCount` other replicas; `completion` is called on the event loop.
     init(
         _ id: FileID, _ replicator: CompatibilityReplicator, peerCount: Int,
         _ backoff: ConflictBackoff,
@@ -62,8 +63,10 @@ final class FanOutRound<Local: Sendable> {
         self.completion = completion
     }
 
-    /// Does it here and tells the others at the same time; with conditions these hear of it only when they
-    /// were met here.
+    /// Applies the change locally (`here`) and sends it to the peers (`others`).
+    ///
+    /// Both run in parallel, except that a conditional change is sent only after it succeeds
+    /// locally.
     func start(
         isConditional: Bool, here: (@escaping (Result<Local, NeedleError>) -> Void) -> Void,
         others: @escaping () -> Void
@@ -78,9 +81,10 @@ final class FanOutRound<Local: Sendable> {
         }
     }
 
-    /// Sends one replica its request, again while the replica leads a change that has to give way.
+    /// Sends the change to one peer, and resends it while the peer coordinates a conflicting change
+    /// of lower priority.
     ///
-    /// `problemOf` tells from an answer why the replica did not do it.
+    /// `problemOf` returns the error in a response, or `nil` for success.
     func send(
         on loop: Loop, pause: Duration = .milliseconds(5), _ request: @escaping () -> ClientRequest,
         problem problemOf: @escaping (ClientResponse) -> String?
@@ -93,7 +97,8 @@ final class FanOutRound<Local: Sendable> {
                 if let problem = problemOf(response) {
                     if LegacyError.isConcurrentChange(problem) {
                         if let newest = ChangeVersions.newest(in: response) {
-                            // it has a newer change: this one is told anew, as the newest
+                            // The peer has a newer change, so the next round needs a higher
+                            // version.
                             replicator.hintLog.learn(id, newest)
                             preceding += 1
                         } else if message.address < replicator.address.url {
@@ -119,15 +124,13 @@ final class FanOutRound<Local: Sendable> {
         }
     }
 
-    /// This server has done its part.
-    ///
-    /// Called on the loop.
+    /// Records the local result; called on the event loop.
     private func finishLocal(_ result: Result<Local, NeedleError>) {
         local = result
         finishOne()
     }
 
-    /// Whether an answer says that nothing was changed, not that something failed half-way.
+    /// Returns whether an error response guarantees that the replica is unchanged.
     private static func isRefusal(_ status: Int, _ reason: String) -> Bool {
         (400..<500).contains(status) || status == 503 || LegacyError.isRefusedChange(reason)
     }

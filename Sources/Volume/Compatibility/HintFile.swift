@@ -2,7 +2,7 @@ import Bytes
 import Model
 import Platform
 
-/// A file whose copies on other servers may differ from the one here.
+/// A record that a file may differ between the local replica and the others.
 struct Hint: Hashable, Sendable {
     var volume: VolumeID
     var key: NeedleKey
@@ -17,21 +17,21 @@ struct Hint: Hashable, Sendable {
     var fileID: FileID { FileID(volume: volume, key: key, cookie: cookie) }
 }
 
-/// The hints of a server on disk: records of 32 bytes, each with a checksum, only ever appended
-/// until the file is written anew with what is left.
+/// The on-disk storage of a ``HintLog``: an append-only file of checksummed 32-byte records, which
+/// is compacted by rewriting it.
 ///
-/// A value: who writes takes it, and gives it back.
+/// The single writer copies this value out of the log's state, and stores it back after the I/O.
 struct HintFile: Sendable {
-    /// One change of the hints.
+    /// A record that adds or removes a hint.
     struct Change: Sendable {
         var hint: Hint
-        /// Unix seconds since when it is pending; 0: replayed.
+        /// When the hint was recorded, in Unix seconds; 0 removes the hint.
         var since: UInt64
     }
 
     static let name = "copies.owed"
     static let recordBytes = 32
-    /// Bytes of the file read at start.
+    /// The maximum number of bytes read at startup.
     static let fileLimit = 256 << 20
 
     private let disk: any Disk
@@ -39,15 +39,15 @@ struct HintFile: Sendable {
     private let path: String
     private var file: any DiskFile
     private var end: UInt64
-    /// Records in the file.
+    /// The number of records in the file.
     private(set) var records: Int
-    /// It lacks changes that could not be written.
+    /// Whether a write has failed, so that the file must be rewritten.
     var isBehind = false
 
-    /// Opens the file in a directory, or makes it; `hints` gets what is pending.
+    /// Opens or creates the file in `directory`, and loads the pending hints into `hints`.
     ///
-    /// A torn last record is overwritten by the next; records that do not verify are passed over
-    /// and counted in `damaged`. Blocks.
+    /// The next append overwrites a torn last record. Corrupt records are skipped and counted in
+    /// `damaged`. Blocks.
     init(
         in directory: String, disk: any Disk, hints: inout [Hint: UInt64], damaged: inout Int
     ) throws(DiskError) {
@@ -76,20 +76,20 @@ struct HintFile: Sendable {
         file = try disk.open(path, .readWrite)
     }
 
-    /// Appends changes; durable when it returns.
+    /// Appends records; new hints are durable on return.
     ///
     /// Blocks.
     mutating func append(_ changes: [Change]) throws(DiskError) {
         var buffer = ByteBuffer()
         for change in changes { HintFile.encode(change, into: &buffer) }
         try file.write(buffer.readableBytesSpan, at: end)
-        // That something is replayed may be forgotten: it is found out again.
+        // Removals need no sync: losing one only repeats an idempotent replay.
         if changes.contains(where: { $0.since != 0 }) { try file.sync() }
         end += UInt64(buffer.readableBytes)
         records += changes.count
     }
 
-    /// Replaces the file by one that has only these.
+    /// Replaces the file with one that contains only `hints`.
     ///
     /// Blocks.
     mutating func rewrite(_ hints: [Hint: UInt64]) throws(DiskError) {
@@ -127,7 +127,7 @@ struct HintFile: Sendable {
 }
 
 extension HintFile {
-    /// Reads what a directory says of hints and of changes under way, if it says anything.
+    /// Adds a directory's stored hints to `hints`, and its interrupted changes to `found`.
     static func readAll(
         _ directory: String, _ disk: any Disk, _ hints: inout [Hint: UInt64],
         _ found: inout [FileID], _ damaged: inout Int

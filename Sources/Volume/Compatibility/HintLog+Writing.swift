@@ -4,7 +4,7 @@ import Platform
 import Synchronization
 
 extension HintLog {
-    /// Writes what waits, on a disk thread, until nothing does.
+    /// Writes queued updates on a disk thread until the queue is empty.
     func write() {
         pool.submit { [self] in
             while let job = takeJob() {
@@ -15,16 +15,16 @@ extension HintLog {
         }
     }
 
-    /// What is to be written.
+    /// A batch of updates, and the callbacks to run after writing it.
     private struct Job {
         var file: HintFile
         var changes: [HintFile.Change]
         var waiting: [@Sendable () -> Void]
-        /// Everything pending, when the file is to be written anew.
+        /// All pending hints if the file must be rewritten; `nil` to append.
         var all: [Hint: UInt64]?
     }
 
-    /// The next job; `nil`, and nobody is writing any more, when nothing waits.
+    /// Dequeues the next batch; if there is none, clears `isWriting` and returns `nil`.
     private func takeJob() -> Job? {
         state.withLock { state in
             guard !state.changes.isEmpty || !state.waiting.isEmpty else {

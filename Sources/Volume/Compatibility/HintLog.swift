@@ -4,7 +4,7 @@ import Needles
 import Platform
 import Synchronization
 
-/// A needle, whatever its cookie.
+/// Identifies a needle by volume and key, ignoring its cookie.
 struct NeedleRef: Hashable, Sendable {
     let volume: VolumeID
     let key: NeedleKey
@@ -15,41 +15,45 @@ struct NeedleRef: Hashable, Sendable {
     }
 }
 
-/// What this server has to know so that copies become equal whatever happens: the changes it is
-/// carrying out on several servers, and its hints, the files whose copies may differ.
+/// Stores hints, and serializes the changes of each file, in compatibility mode.
 ///
-/// A hint is written down before the client hears of the failure. It says nothing of what failed:
-/// replaying it means to make the other copies what the one here is, so it may be replayed twice, late, or
-/// after the file changed again.
+/// A hint marks a file that may differ between replicas, and is written before the client sees the
+/// failure. Replay sends the file's current local state to the other replicas, so it is safe to
+/// replay a hint twice, late, or after further changes.
+///
+/// This server *leads* the changes that it coordinates, and *follows* those of other servers.
+/// Methods may be called on any thread.
 final class HintLog: Sendable {
-    /// Hints that may be open; with more, volumes with copies take no changes.
+    /// The maximum number of pending hints; at the limit, this server refuses to lead changes.
     static let hintLimit = 1 << 20
-    /// Records above which the file of hints is written anew when most of them are replayed.
+    /// The record count above which the hint file is compacted, if most records are obsolete.
     static let rewriteRecords = 4096
 
-    /// Who waits for an earlier change of the same file.
+    /// A change that waits for an earlier change of the same file.
     struct Waiter {
         let id: FileID
         let start: @Sendable (Int) -> Void
     }
 
     struct State {
-        /// With who writes, while `isWriting`.
+        /// The hint file; owned by the disk thread while `isWriting` is set.
         var file: HintFile
-        /// `nil` when there is no room for it: then a killed process forgets what was under way.
+        /// The crash-recovery table; `nil` if it could not be mapped, in which case interrupted
+        /// changes get no hints.
         var inFlight: InFlightTable?
-        /// Needles that this server changes everywhere or makes equal, and who waits for the end of that.
+        /// The needles locked by a change or replay that this server leads, with the changes queued
+        /// for each.
         ///
-        /// While ``following`` has a needle too nothing of it is under way here: all wait.
+        /// While a needle is also in ``following``, none of these changes has started.
         var leading: [NeedleRef: [Waiter]] = [:]
-        /// Changes under way that another server leads.
+        /// The number of in-flight changes per needle that other servers lead.
         var following: [NeedleRef: Int] = [:]
-        /// Slots of changes that wait for one in ``following``.
+        /// The slots reserved for changes that wait for a change in ``following``.
         var reserved: [NeedleRef: Int] = [:]
-        /// Hints being replayed; whether the needle has got a new hint since.
+        /// The needles being replayed, and whether each got a new hint during the replay.
         var replaying: [NeedleRef: Bool] = [:]
         var hints: [Hint: UInt64] = [:]
-        /// How many of them each volume has.
+        /// The number of hints per volume.
         var counts: [VolumeID: Int] = [:]
         var copied = CopiedVolumes()
         var versions = ChangeVersions()
@@ -64,9 +68,10 @@ final class HintLog: Sendable {
     let logger: Logger
     private let observer = Mutex<(@Sendable () -> Void)?>(nil)
 
-    /// Reads what is pending; changes that were under way when the process ended become hints.
+    /// Loads the pending hints, and adds hints for changes that were in flight when the process
+    /// ended.
     ///
-    /// What earlier runs had to write down in one of the `others` is taken over. Blocks.
+    /// Hints that earlier runs left in the directories `others` are moved to `directory`. Blocks.
     init(
         in directory: String, others: [String] = [], disk: any Disk, pool: WorkerPool,
         logger: Logger
@@ -138,15 +143,17 @@ final class HintLog: Sendable {
         }
     }
 
-    // MARK: Changes under way
+    // MARK: Changes in flight
 
-    /// What came of asking to begin.
+    /// The result of ``begin(_:start:)``.
     enum Begin {
-        /// Begun; end it with this number.
+        /// The change may proceed.
+        ///
+        /// Pass this slot to `end`.
         case started(Int)
         /// `start` will be called, on any thread, when the earlier change of the file is over.
         case waiting
-        /// Too much is under way or pending.
+        /// Too many changes are in flight, or too many hints are pending.
         case refused(String)
     }
 
@@ -188,7 +195,8 @@ final class HintLog: Sendable {
         next?.start(slot)
     }
 
-    /// Whoever may begin with a slot now; without anybody the slot is free again.
+    /// Hands `slot` to the needle's next waiter and returns that waiter, or frees the slot if there
+    /// is none.
     private static func next(
         of ref: NeedleRef, _ slot: Int, _ state: inout State
     ) -> Waiter? {
@@ -204,20 +212,22 @@ final class HintLog: Sendable {
         return next
     }
 
-    /// What came of a change that another server leads.
+    /// The result of ``follow(_:_:)``.
     enum Following: Equatable {
-        /// Begun; end it with ``unfollow(_:)``.
+        /// The change may proceed.
+        ///
+        /// End it with ``unfollow(_:)``.
         case started
-        /// This server leads one of the same file, or makes its copies equal: what it sends others is as the
-        /// file was.
+        /// Another change or a replay of the file is in flight; overlapping with it could make
+        /// replicas diverge.
         case busy
-        /// A newer one, of this version, was here first.
+        /// The replica already has a newer change, with this version.
         case superseded(UInt64)
     }
 
     /// Begins a change that another server leads.
     ///
-    /// Those that have a version run one after the other, or they could reach the disk in another order.
+    /// Versioned changes of a file never overlap, because they could reach the disk out of order.
     func follow(_ id: FileID, _ version: UInt64?) -> Following {
         let ref = NeedleRef(id)
         return state.withLock { state in
@@ -234,21 +244,22 @@ final class HintLog: Sendable {
         }
     }
 
-    /// Begins a change whose leader tells no version; `false` when this server is busy with the file.
+    /// Begins an unversioned change that another server leads; returns `false` if the file is
+    /// locked.
     func follow(_ id: FileID) -> Bool { follow(id, nil) == .started }
 
-    /// The version of a change that this server begins to tell others of.
+    /// Allocates the version for a change that this server is about to send.
     func newVersion(_ id: FileID) -> UInt64 {
         let ref = NeedleRef(id)
         return state.withLock { state in
-            // the newest version comes from the network and may be the largest number
+            // The newest version comes from the network, so guard against overflow.
             let version = max(WallClock.nanoseconds, min(state.versions.newest(ref), .max - 1) + 1)
             state.versions.note(ref, version)
             return version
         }
     }
 
-    /// Another replica has a change of this version.
+    /// Records a version that another replica has reported.
     func learn(_ id: FileID, _ version: UInt64) {
         let ref = NeedleRef(id)
         state.withLock { state in
@@ -271,7 +282,7 @@ final class HintLog: Sendable {
         if let (waiter, slot) = next { waiter.start(slot) }
     }
 
-    /// Uses what is known of volumes that were copied from here.
+    /// Calls `body` with the tracked volume copies, under the lock.
     func withCopied<R>(_ body: (inout CopiedVolumes) -> R) -> R {
         state.withLock { body(&$0.copied) }
     }
@@ -280,7 +291,7 @@ final class HintLog: Sendable {
 
     /// Durably records that the file's replicas may differ, then calls `completion` on any thread.
     ///
-    /// When it cannot be written it is remembered in memory, and the log says so.
+    /// If the write fails, the error is logged and the hint is kept in memory.
     func recordHint(for id: FileID, completion: @escaping @Sendable () -> Void) {
         let now = WallClock.seconds
         let (mustWrite, isFirst) = state.withLock { state -> (Bool, Bool) in
@@ -298,24 +309,23 @@ final class HintLog: Sendable {
         if isFirst { notify() }
     }
 
-    /// Files whose copies may differ, since when, unix seconds.
+    /// The pending hints, and when each was recorded, in Unix seconds.
     var hints: [Hint: UInt64] { state.withLock { $0.hints } }
 
-    /// How many there are.
     var hintCount: Int { state.withLock { $0.hints.count } }
 
-    /// How many a volume has.
     func hintCount(of volume: VolumeID) -> Int { state.withLock { $0.counts[volume] ?? 0 } }
 
-    /// Sets who hears when a volume gets its first hint or loses its last; `nil` for nobody.
+    /// Sets or clears the closure that is called when a volume gets its first hint or loses its
+    /// last.
     func observe(_ observer: (@Sendable () -> Void)?) { self.observer.withLock { $0 = observer } }
 
     private func notify() { observer.withLock { $0 }?() }
 
-    /// Begins to replay a hint; `nil` while the file is being changed, else a number to end it with.
+    /// Locks a file for replay and returns a slot, or `nil` if the file is being changed or no slot
+    /// is free.
     ///
-    /// It is a change like others: none of the same file runs beside it, so that what is sent here is never
-    /// older than what somebody was answered.
+    /// The lock ensures that a replay never sends state older than an acknowledged change.
     func beginReplay(_ hint: Hint) -> Int? {
         let ref = NeedleRef(hint.fileID)
         return state.withLock { state in
@@ -328,9 +338,9 @@ final class HintLog: Sendable {
         }
     }
 
-    /// Ends it; the hint is replayed if the copies were made equal and there is no newer one of the file.
+    /// Ends a replay, and returns whether the hint was removed.
     ///
-    /// Returns whether it is replayed.
+    /// The hint is removed if the replicas are now equal and the file got no new hint meanwhile.
     @discardableResult
     func endReplay(_ hint: Hint, _ slot: Int, isEqual: Bool) -> Bool {
         let ref = NeedleRef(hint.fileID)

@@ -12,22 +12,25 @@ import Synchronization
 final class HintReplayer: Sendable {
     /// The number of hints that are replayed concurrently.
     static let width = 8
-    /// Hints looked at in one round; the rest waits for the next.
+    /// The maximum number of hints replayed per round.
     static let roundLimit = 4096
-    /// The longest pause before a volume's hints are tried again, seconds.
+    /// The maximum retry delay for a volume, in seconds.
     static let longestPause = 60.0
-    /// The same while it only waits for a replica or a master, so that it acts soon after their return.
+    /// The maximum retry delay while a replica or master is down, in seconds; short, so that replay
+    /// resumes promptly.
     static let longestWait = 4.0
-    /// How long hints of a volume that is not here are kept, seconds: it may come back.
+    /// How long to keep the hints of a missing volume in case it returns, in seconds.
     static let absentSeconds: UInt64 = 86_400
-    /// Hints that are older than this when the server starts wait as long, seconds: the volume may have got
-    /// other copies meanwhile, which a master without a catalog finds out by comparing.
+    /// The age at startup, in seconds, above which a hint's replay is delayed by the same amount.
+    ///
+    /// The volume may have gained other replicas meanwhile, and a master without a catalog needs
+    /// time to compare them.
     static let oldSeconds: UInt64 = 60
 
     private struct Pause {
         var until: ContinuousClock.Instant
         var seconds: Double
-        /// Until when further failures are not logged.
+        /// Further failures are not logged before this time.
         var quietUntil: ContinuousClock.Instant
     }
 
@@ -39,13 +42,13 @@ final class HintReplayer: Sendable {
     private let logger: Logger
     private let began = WallClock.seconds
     private let beganAt = ContinuousClock.now
-    /// Since when volumes with hints have not been here.
+    /// When each volume with hints was first found missing.
     private let absentSince = Mutex<[VolumeID: ContinuousClock.Instant]>([:])
     private let firstPause: Double
     private let pauses = Mutex<[VolumeID: Pause]>([:])
     private let task = Mutex<Task<Void, Never>?>(nil)
 
-    /// A replayer that looks for hints every `seconds`.
+    /// Creates a replayer that checks for hints every `seconds`.
     init(
         hintLog: HintLog, directories: Directories, replicas: ReplicaHost,
         locationCache: LocationCache, peers: PeerClient, logger: Logger, every seconds: Double
@@ -77,7 +80,7 @@ final class HintReplayer: Sendable {
     /// Prevents further rounds from starting.
     func cancel() { task.withLock { $0 }?.cancel() }
 
-    /// Waits for the hints being replayed.
+    /// Stops the replayer, and waits for the replays in progress.
     func finish() async {
         let work = task.withLock { task in
             defer { task = nil }
@@ -87,7 +90,7 @@ final class HintReplayer: Sendable {
         await work?.value
     }
 
-    /// One round over everything that is due.
+    /// Replays one round of the hints that are due.
     private func replayDue() async {
         let now = ContinuousClock.now
         let paused = pauses.withLock { $0 }
@@ -130,7 +133,7 @@ final class HintReplayer: Sendable {
         }
     }
 
-    /// Sets when a volume is tried again.
+    /// Resets a volume's backoff after a success, or extends it and logs the failure.
     private func settle(_ volume: VolumeID, _ problem: Problem?) {
         guard let problem else {
             pauses.withLock { $0[volume] = nil }
@@ -142,7 +145,7 @@ final class HintReplayer: Sendable {
             let backOff = min((last?.seconds ?? firstPause / 2) * 2, HintReplayer.longestPause)
             let next = problem.isWaiting ? min(backOff, HintReplayer.longestWait) : backOff
             let quiet = last.flatMap { backOff > next && now < $0.quietUntil ? $0.quietUntil : nil }
-            // Two servers with hints for each other must not keep step.
+            // Jitter keeps two servers with hints for each other from conflicting on every retry.
             pauses[volume] = Pause(
                 until: now + .seconds(next * Double.random(in: 0.5...1)), seconds: backOff,
                 quietUntil: quiet ?? now + .seconds(backOff))
@@ -155,7 +158,7 @@ final class HintReplayer: Sendable {
             """)
     }
 
-    /// Why hints are not replayed.
+    /// The reason why a replay failed or was postponed.
     private struct Problem {
         var text: String
         /// Whether a replica or master is down, so that the remaining hints would fail too.
@@ -242,7 +245,7 @@ final class HintReplayer: Sendable {
         let id = hint.fileID
         let needle: StoredNeedle?
         do {
-            // The hints of other directories are replayed after this one.
+            // `read` throws if the disk stalls, so hints in other directories are not held up.
             needle = try await directories[volume].read {
                 try volume.read(id.key, cookie: id.cookie)
             }
@@ -272,7 +275,7 @@ final class HintReplayer: Sendable {
     ) async -> Problem? {
         switch await peers.send(message, to: location) {
         case .failure(let error): return Problem(text: error.description, isWaiting: true)
-        // A file with another cookie is another file.
+        // The replica has another cookie for this key, so it does not have the deleted file.
         case .success(let response) where isDelete && response.status == 400: return nil
         case .success(let response):
             // The next round then sends a higher version.

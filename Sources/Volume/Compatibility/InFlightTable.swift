@@ -1,23 +1,24 @@
 import Glibc
 import Model
 
-/// The changes that are under way, in memory that the system keeps when the process is killed: a
-/// mapped file of slots.
+/// A memory-mapped table of the changes in flight, which survives a crash of the process.
 ///
-/// Setting and clearing a slot costs no system call. What is set at start was under way when the
-/// process ended: nobody knows which servers have it.
+/// Setting and clearing a slot needs no system call. A slot found set at startup marks an
+/// interrupted change, which may have reached only some replicas. Guarded by the lock of
+/// ``HintLog``.
 @safe final class InFlightTable {
     static let name = "copies.underway"
-    /// Changes that may be under way at a time.
+    /// The maximum number of changes in flight.
     static let slots = 16_384
     private static let slotBytes = 32
     private static let bytes = slots * slotBytes
 
     private let memory: UnsafeMutableRawPointer
 
-    /// Maps the file in a directory, made if it is not there; `found` gets what was under way.
+    /// Maps the file in `directory`, creating it if needed, and appends the interrupted changes to
+    /// `found`.
     ///
-    /// Throws the number of the system's error. Blocks.
+    /// Blocks.
     init(in directory: String, found: inout [FileID]) throws(InFlightTableError) {
         let path = directory + "/" + InFlightTable.name
         let descriptor = unsafe open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o644)
@@ -25,7 +26,7 @@ import Model
             throw InFlightTableError(call: "open", path: path, code: errno)
         }
         defer { close(descriptor) }
-        // Blocks are reserved: a full disk must not end the process when a page is touched.
+        // Preallocate the blocks, or touching a page on a full disk would crash the process.
         let code = posix_fallocate(descriptor, 0, off_t(InFlightTable.bytes))
         guard code == 0 else { throw InFlightTableError(call: "fallocate", path: path, code: code) }
         let mapped = unsafe mmap(
@@ -41,17 +42,17 @@ import Model
 
     deinit { unsafe munmap(memory, InFlightTable.bytes) }
 
-    /// Marks a change as under way.
+    /// Marks a change as in flight.
     func set(_ slot: Int, _ id: FileID) {
         let base = slot * InFlightTable.slotBytes
         unsafe memory.storeBytes(of: id.key, toByteOffset: base + 8, as: UInt64.self)
         unsafe memory.storeBytes(of: id.cookie, toByteOffset: base + 16, as: UInt32.self)
         unsafe memory.storeBytes(of: id.volume, toByteOffset: base + 4, as: UInt32.self)
-        // At last: the slot counts from here on.
+        // Set the valid flag last, once the slot is complete.
         unsafe memory.storeBytes(of: 1, toByteOffset: base, as: UInt32.self)
     }
 
-    /// The change is over, or written down elsewhere.
+    /// Clears a slot whose change has finished or has a hint.
     func clear(_ slot: Int) {
         unsafe memory.storeBytes(
             of: 0, toByteOffset: slot * InFlightTable.slotBytes, as: UInt32.self)
@@ -67,7 +68,7 @@ import Model
     }
 }
 
-/// The table of changes under way cannot be used.
+/// A failure to open or map the ``InFlightTable``.
 struct InFlightTableError: Error, CustomStringConvertible {
     let call: String
     let path: String
