@@ -9,7 +9,7 @@ extension WriteHandler {
     /// The error for a chunk manifest in a batch, whose deletion would orphan its chunks.
     static let manifestInBatch = "ChunkManifest: not allowed in batch delete mode."
 
-    /// Answers `/delete?fid=…&fid=…`: deletes many files and reports a result for each.
+    /// Handles `/delete?fid=…&fid=…`: deletes many files and reports a result for each.
     func batchDelete(_ request: HTTPRequest, _ exchange: Exchange) {
         let (ids, inputEnd) = (request.query.all("fid"), exchange.inputEnd)
         Task {

@@ -1,14 +1,15 @@
 import Replication
 import HTTPServer
 
-/// The client that waits for a change.
+/// Detects whether the client of a write or delete has given up.
 ///
-/// One that has given up may overwrite or delete the file, and its earlier change must not undo that. So a change
-/// asks before each step that gives it a new place in the order of the file's changes.
+/// Such a client may go on to overwrite or delete the file, and its abandoned change must not undo
+/// that. So ``hasGivenUp`` is checked before a change is started, retried or forwarded.
 struct ChangeClient: Sendable {
-    /// Until then a client that only closed its sending side, which looks like giving up, is still served.
+    /// How long a closed connection is ignored, because a half-close looks the same as a
+    /// disconnect.
     static let grace = Duration.seconds(1)
-    /// A client can also give up unnoticed, behind a partition or a proxy.
+    /// The time after which any client counts as gone; a partition or proxy can hide a disconnect.
     private static let limit = Duration.seconds(30)
 
     static let refusal = ChangeError.busy("the change has waited too long, try again")
@@ -16,10 +17,10 @@ struct ChangeClient: Sendable {
     private let inputEnd: InputEnd?
     private var start = ContinuousClock.now
 
-    /// A client whose connection is not known.
+    /// Creates a client that starts waiting now; without `inputEnd`, only the time limit applies.
     init(_ inputEnd: InputEnd? = nil) { self.inputEnd = inputEnd }
 
-    /// The client of a request that has arrived whole; called on its event loop.
+    /// Creates the client of a fully received request; called on its event loop.
     init(_ exchange: Exchange) {
         inputEnd = exchange.inputEnd
         guard exchange.wasDelayed else { return }
@@ -35,7 +36,8 @@ struct ChangeClient: Sendable {
 }
 
 extension Exchange {
-    /// Notes a wait that began at `start`, before the body was read: the end of the input may be behind that.
+    /// Marks the request as delayed if it waited long before its body was read, since unread data
+    /// can hide a disconnect.
     func noteWait(since start: ContinuousClock.Instant) {
         if .now - start >= ChangeClient.grace { wasDelayed = true }
     }

@@ -57,7 +57,8 @@ struct ChangeForwarder: Sendable {
         }
     }
 
-    /// Like ``absence(of:)``, but "no such volume" only if the master knows of none either.
+    /// Like ``absence(of:)``, but returns "no such volume" only if the master does not know the
+    /// volume either.
     func confirmedAbsence(of id: VolumeID) async -> ChangeError {
         let absence = absence(of: id)
         guard case .local = absence, await !locationCache.isUnknown(id) else { return absence }

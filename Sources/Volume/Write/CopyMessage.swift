@@ -7,12 +7,13 @@ import Needles
 import Platform
 import Sockets
 
-/// What another replica is told so that it stores the very bytes and fields that are stored here.
+/// Encodes a file as an upload request that makes another replica store identical bytes and
+/// metadata.
 ///
-/// Servers of either kind understand it: an upload with `type=replicate`, raw where that says
-/// everything, else a form.
+/// SeaweedFS understands the request too. The body is raw if that preserves all metadata, and
+/// otherwise a multipart form.
 struct CopyMessage: Sendable {
-    /// Where the data is.
+    /// The source of the file's data.
     enum Body: Sendable {
         case bytes(ByteBuffer)
         case spool(Spool)
@@ -34,11 +35,11 @@ struct CopyMessage: Sendable {
         }
     }
 
-    /// Bodies up to this size leave in one write with the head.
+    /// The maximum size of a body that is sent in one write with the request head.
     static let joinedBytes = 64 << 10
-    /// How long a replica may be silent over a change.
+    /// The timeout for a replica's response.
     static let timeout = Duration.seconds(10)
-    /// The same for a large body, which it first has to bring to its disk.
+    /// The timeout for a large body, which takes the replica longer to write to disk.
     static let largeTimeout = Duration.seconds(60)
 
     var fileID: FileID
@@ -49,15 +50,16 @@ struct CopyMessage: Sendable {
     var isChunkManifest = false
     var lastModified: UInt64?
     var ttl = TimeToLive.none
-    /// JSON object of strings.
+    /// The custom `Seaweed-` headers, as a JSON object of strings.
     var pairs: String?
     var forcesSync = false
     /// CRC-32C of the data.
     var checksum: UInt32
 
-    /// What a put stores; `nil` for any other change.
+    /// Creates the message for a put; returns `nil` for any other change.
     ///
-    /// Name and type are those that the client sent: the receiver drops long ones as this server did.
+    /// It uses the name and content type that the client sent, so the receiver drops overlong
+    /// values as this server did.
     init?(_ mutation: Mutation) {
         guard case .put(let content) = mutation.kind else { return nil }
         fileID = mutation.id
@@ -73,7 +75,7 @@ struct CopyMessage: Sendable {
         checksum = content.checksum ?? content.body.checksum
     }
 
-    /// What is stored.
+    /// Creates the message for a stored file.
     init(_ needle: StoredNeedle, id: FileID) {
         fileID = id
         switch needle.body {
@@ -90,19 +92,20 @@ struct CopyMessage: Sendable {
         checksum = needle.checksum
     }
 
-    /// Whether a raw body says everything.
+    /// Whether a raw body preserves all metadata.
     ///
-    /// It takes its name from the path when it has none, and a manifest a type from its name. A form,
-    /// on the other hand, cannot tell the unknown type.
+    /// For a raw body, the receiver derives a missing name from the path, and a manifest's missing
+    /// type from its name. A form avoids that, but cannot preserve `application/octet-stream`.
     private var isRaw: Bool { !name.isEmpty && !(mime.isEmpty && isChunkManifest) }
 
     private var hasControls: Bool { name.utf8.contains { $0 < 0x20 || $0 == 0x7f } }
 
-    /// The request for one server.
+    /// Builds the request for the server at `address`.
     func request(
         to address: String, _ envelope: ReplicaRequest.Envelope, pool: WorkerPool, on loop: Loop
     ) -> ClientRequest {
-        // Only `type=replicate` keeps a raw body from being parsed when its type is that of a form.
+        // Without `type=replicate`, the receiver would parse a raw file of type
+        // `multipart/form-data` as a form.
         let looksLikeForm = UploadHead.isForm(mime.utf8.span) && envelope.query != "type=replicate"
         let (head, tail) =
             isRaw && !looksLikeForm ? raw(to: address, envelope) : form(to: address, envelope)
@@ -119,7 +122,7 @@ struct CopyMessage: Sendable {
         if !mime.isEmpty { ClientRequest.addLine("Content-Type", mime, to: &head) }
         if isCompressed { head.writeStaticString("Content-Encoding: gzip\r\n") }
         head.writeStaticString("Content-Disposition: inline; ")
-        // the original reads this header only where it finds "name=", which the extended form has not
+        // SeaweedFS reads this header only if it contains "name=", which `filename*=` does not.
         if hasControls { head.writeStaticString("name=file; ") }
         writeFilename(to: &head)
         head.writeStaticString("\r\n\r\n")
@@ -177,7 +180,8 @@ struct CopyMessage: Sendable {
         }
     }
 
-    /// `filename="a.txt"`, or the extended form for what cannot stand in a header.
+    /// Writes `filename="a.txt"`, or the percent-encoded `filename*` form if the name has control
+    /// characters.
     private func writeFilename(to head: inout ByteBuffer) {
         let bytes = name.utf8
         guard !hasControls else {
@@ -204,20 +208,21 @@ struct CopyMessage: Sendable {
         head.writeStaticString("\"")
     }
 
-    /// Why an answer does not mean that the replica has the file; `nil` when it does.
+    /// Returns the error in a response, or `nil` if the replica stored the file with the right
+    /// checksum.
     func problem(_ response: ClientResponse) -> String? {
         [200, 201, 204].contains(response.status)
             ? CopyMessage.mismatch(response, checksum) : CopyMessage.reason(response)
     }
 
-    /// Why an answer's entity tag is not that of a checksum; `nil` when it is.
+    /// Returns an error message unless the response's ETag matches the expected checksum.
     static func mismatch(_ response: ClientResponse, _ expected: UInt32) -> String? {
         guard checksum(in: response) != expected else { return nil }
         return "replica checksum mismatch: expected \(PreparedUpload.eTag(expected)), found "
             + (response.head.header("etag") ?? "no ETag")
     }
 
-    /// The checksum in an answer's entity tag.
+    /// Parses the checksum in a response's ETag.
     static func checksum(in response: ClientResponse) -> UInt32? {
         response.head.withHeader("etag") { tag -> UInt32? in
             guard let tag, tag.count == 10 else { return nil }
@@ -233,7 +238,7 @@ struct CopyMessage: Sendable {
         }
     }
 
-    /// What an answer says went wrong.
+    /// Returns the error message of a response, falling back to its status.
     static func reason(_ response: ClientResponse) -> String {
         struct Failure: Decodable { var error: String? }
         let data = Data(response.body.readableBytesView.prefix(4096))
@@ -243,7 +248,7 @@ struct CopyMessage: Sendable {
 }
 
 extension CopyMessage.Body {
-    /// A request that sends this data between `head` and `tail`.
+    /// Builds a request that sends this data between `head` and `tail`.
     func request(
         to address: String, _ head: consuming ByteBuffer, tail: ByteBuffer, pool: WorkerPool,
         on loop: Loop

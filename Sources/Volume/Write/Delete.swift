@@ -7,7 +7,7 @@ import Sockets
 import ReplicaControl
 
 extension WriteHandler {
-    /// Answers DELETE of a file; a chunk manifest's chunks are deleted before it.
+    /// Handles DELETE of a file; for a chunk manifest, the chunks are deleted first.
     func delete(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         guard let volume = store.volume(id.volume) else {
             return forwardDelete(request, exchange, id)
@@ -15,7 +15,8 @@ extension WriteHandler {
         var mutation = Mutation(.delete, id, request, request.hasQuery ? request.query : nil)
         mutation.keepsChunks =
             !mutation.isFromClient || request.hasHeader(Mutation.keepsChunksHeader)
-        // A SeaweedFS filer cleans up after a failed upload in this way, and only on the server that it has used.
+        // After a failed upload, a SeaweedFS filer sends a `type=replicate` delete to one replica
+        // only. Treat it as a client's delete, so that it reaches all members.
         if case .replica(version: nil) = mutation.origin, replicas.usesEpochs(volume) {
             mutation.origin = .client(hops: 0)
         }
@@ -70,10 +71,10 @@ extension WriteHandler {
         return (try? volume.read(id.key, cookie: id.cookie)) ?? nil
     }
 
-    /// Deletes a file that may be a manifest, after its chunks.
+    /// Deletes a file, first deleting its chunks if it is a manifest.
     ///
-    /// The members are asked first: a manifest that stays without its chunks is a lost file, and a stale
-    /// one may name chunks that others still use.
+    /// All members must first confirm that they would accept the delete. Otherwise the manifest
+    /// could outlive its chunks, or a stale manifest could name chunks that are still in use.
     private func deleteWithChunks(
         _ mutation: Mutation, _ volume: Volume
     ) async -> Result<Mutation.Outcome, ChunkDeletionError> {

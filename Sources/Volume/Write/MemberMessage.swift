@@ -7,18 +7,20 @@ import Platform
 import Replication
 import Sockets
 
-/// A change on its way between two members of an epoch; see `docs/reference/http.md`.
+/// The wire format of a change between two members of an epoch; see `docs/reference/http.md`.
 ///
-/// The stored fields of a put precede its data in the body: headers could not carry all of them
-/// exactly. The request is a POST without a content type, which servers that know no epochs refuse.
+/// The metadata ("fields") of a put precedes its data in the body, because headers cannot carry all
+/// values exactly. The request is a POST without a content type, which servers without epoch
+/// support refuse.
 enum MemberMessage {
-    /// The epoch of the stamp; a reply repeats it to show that the stamp was understood.
+    /// The header with the change's epoch; a response echoes it to show that the receiver supports
+    /// epochs.
     static let epochHeader: StaticString = "x-change-epoch"
-    /// Bytes of fields at the start of the body; a POST without it is a ``Mutation/Kind/check``.
+    /// The header with the length of the fields; a POST without it is a ``Mutation/Kind/check``.
     static let fieldsHeader: StaticString = "x-change-fields"
-    /// In the reply to a delete that found the file.
+    /// The response header with the deleted size, if a delete found the file.
     static let sizeHeader: StaticString = "x-change-size"
-    /// Bytes of fields that a receiver takes; those of a record are at most 66 KiB.
+    /// The maximum length of the fields, in bytes; a valid record needs at most 66 KiB.
     static let fieldLimit = 256 << 10
 
     private struct Flags: OptionSet {
@@ -29,7 +31,7 @@ enum MemberMessage {
         static let forcesSync = Flags(rawValue: 8)
     }
 
-    /// The length that stands for a text that is absent, which is not the same as an empty one.
+    /// The length that encodes a `nil` string, as opposed to an empty one.
     private static let absent = UInt32.max
 
     // MARK: The sender
@@ -116,7 +118,7 @@ enum MemberMessage {
         }
     }
 
-    /// The stamp of a request; `nil` if it is malformed, or another server has forwarded it.
+    /// Returns the stamp of a request, or `nil` if the request is malformed or was forwarded.
     static func stamp(of request: HTTPRequest) -> ChangeStamp? {
         guard request.withQuery({ $0.equals("type=replicate") }),
             let epoch = request.withHeader(epochHeader, number),
@@ -138,7 +140,8 @@ enum MemberMessage {
 
     // MARK: The fields
 
-    /// Flags, checksum, TTL and last-modified, then name, type and pairs, each after its length.
+    /// Encodes flags, checksum, TTL and modification time, then the length-prefixed name, content
+    /// type and pairs.
     static func encode(_ content: NeedleContent, forcesSync: Bool) -> ByteBuffer {
         var flags: Flags = []
         if content.isCompressed { flags.insert(.compressed) }
@@ -162,7 +165,7 @@ enum MemberMessage {
         if let text { fields.writeString(text) }
     }
 
-    /// The put that was sent; `nil` if the fields are malformed or the data has another checksum.
+    /// Decodes a put; returns `nil` if the fields are malformed or the checksum does not match.
     static func decode(_ id: FileID, fields: ByteBuffer, body: NeedleContent.Body) -> Mutation? {
         var fields = fields
         guard let bits = fields.readInteger(as: UInt8.self),

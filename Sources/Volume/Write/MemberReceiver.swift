@@ -8,7 +8,7 @@ import ReplicaControl
 
 /// The receiving end of a ``MemberMessage``.
 extension WriteHandler {
-    /// Answers a change that carries an epoch; it is never forwarded.
+    /// Handles a change that carries an epoch; such a change is never forwarded.
     func receiveFromMember(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         guard let stamp = MemberMessage.stamp(of: request), let volume = store.volume(id.volume)
         else { return respondToMember(exchange, epoch: 0, .failure(.wrongEpoch(id.volume))) }
@@ -62,7 +62,7 @@ extension WriteHandler {
 }
 
 extension UploadContext {
-    /// Stores what another member sent, and answers.
+    /// Stores a file that another member sent, and responds.
     ///
     /// Called on the event loop.
     func store(_ file: UploadedFile, _ stamp: ChangeStamp) {

@@ -3,7 +3,7 @@ import Model
 import Needles
 import Replication
 
-/// One change of one file, complete with its body: every write and delete takes this form.
+/// A write or delete of one file, with its complete body; the input of the ``WritePath``.
 struct Mutation: Sendable {
     enum Kind: Sendable {
         case put(NeedleContent)
@@ -12,19 +12,21 @@ struct Mutation: Sendable {
         case check
     }
 
-    /// Who sent it, which decides who replicates it.
+    /// The sender of a change, which determines how the change is replicated.
     enum Origin: Sendable {
-        /// A client, through `hops` other servers. This server coordinates it.
+        /// A client, through `hops` other servers.
+        ///
+        /// This server coordinates the change.
         case client(hops: Int)
         /// A coordinator without an epoch; see ``ChangeVersions``.
         case replica(version: UInt64?)
-        /// A tool that repairs or fills this one replica, be it a member or not.
+        /// A tool that repairs or fills only this replica, which need not be a member.
         case tool
         /// Another member.
         case member(ChangeStamp)
     }
 
-    /// What a replica reports of a change that it has made.
+    /// The result of a change that a replica has applied.
     struct Receipt: Sendable {
         /// CRC-32C of the data that a put stored.
         var checksum: UInt32 = 0
@@ -34,28 +36,29 @@ struct Mutation: Sendable {
 
     typealias Outcome = ChangeOutcome<Receipt>
 
-    /// Marks a forwarded change of which an earlier try may have taken effect.
+    /// The header that carries ``isRepeated`` when a change is forwarded.
     static let repeatedHeader: StaticString = "x-change-repeated"
-    /// Marks a forwarded delete that must leave the chunks of a manifest alone.
+    /// The header that carries ``keepsChunks`` when a delete is forwarded.
     static let keepsChunksHeader: StaticString = "x-change-keeps-chunks"
-    /// Carries ``appendedAt``.
+    /// The header that carries ``appendedAt``.
     static let appendedHeader: StaticString = "x-change-appended"
 
     let id: FileID
     var kind: Kind
     var origin = Origin.client(hops: 0)
-    /// Who waits for a client's change; `nil` if it is made however late.
+    /// The waiting client; if `nil`, the change is never abandoned.
     var client: ChangeClient?
-    /// What has to hold of the file that it replaces or deletes.
+    /// The preconditions on the existing file, such as `If-Match`.
     var conditions: ConditionalRequest?
     var forcesSync = false
-    /// In the replay of a hint, when the sender stored a file with a TTL; unix nanoseconds.
+    /// The original append time, in Unix nanoseconds, of a file with a TTL that is sent by hint
+    /// replay.
     var appendedAt: UInt64?
-    /// An earlier try through another server may have taken effect.
+    /// Whether an earlier attempt through another server may have taken effect.
     var isRepeated = false
-    /// The chunks of a manifest stay, also if the delete is forwarded.
+    /// Whether deleting a manifest keeps its chunks, even if the delete is forwarded.
     var keepsChunks = true
-    /// Name and type as the client sent them, also if they are too long to store.
+    /// The name and content type as the client sent them, even if they are too long to store.
     var sentName: String?
     var sentMime: String?
 
@@ -64,7 +67,7 @@ struct Mutation: Sendable {
         self.kind = kind
     }
 
-    /// The change that a request without a stamp asks for.
+    /// Creates a change from a request that carries no epoch.
     init(_ kind: Kind, _ id: FileID, _ request: HTTPRequest, _ query: Query?) {
         self.init(kind, id)
         guard query?["type"] != "replicate" else {
@@ -82,13 +85,15 @@ struct Mutation: Sendable {
 
     var isFromClient: Bool { if case .client = origin { true } else { false } }
 
-    /// Whether it must not be begun, repeated or forwarded any more.
+    /// Whether the client has given up, so that the change must not be started, retried or
+    /// forwarded.
     var isAbandoned: Bool { isFromClient && client?.hasGivenUp == true }
 
-    /// How many servers have forwarded it.
+    /// The number of servers that have forwarded the change.
     var hops: Int { if case .client(let hops) = origin { hops } else { 0 } }
 
-    /// Fills in what each replica would otherwise work out for itself.
+    /// Sets the checksum and modification time of a put, so that all replicas store the same
+    /// values.
     mutating func prepareForReplication(at seconds: UInt64) {
         guard case .put(var content) = kind else { return }
         content.checksum = content.checksum ?? content.body.checksum
@@ -96,7 +101,7 @@ struct Mutation: Sendable {
         kind = .put(content)
     }
 
-    /// Makes the change in one replica; deleting what is not there is a success.
+    /// Applies the change to one replica; deleting a missing file succeeds.
     ///
     /// `completion` is called once, on any thread.
     func apply(
@@ -120,7 +125,8 @@ struct Mutation: Sendable {
         }
     }
 
-    /// What an earlier try left behind is no change by somebody else.
+    /// Returns the precondition of a put; a retry also accepts the content that an earlier attempt
+    /// stored.
     private func condition(of content: NeedleContent, isRepeated: Bool) -> NeedleCondition? {
         guard let conditions else { return nil }
         guard isRepeated else { return conditions.allowChange }

@@ -6,23 +6,24 @@ import Needles
 import Platform
 import Sockets
 
-/// A change in the form that every release, and SeaweedFS, understands.
+/// A write or delete request to another server, in the format that SeaweedFS and every release
+/// understand.
 struct ReplicaRequest: Sendable {
-    /// What the receiver is to do with it.
+    /// The parts of the request that do not depend on the file's content.
     struct Envelope: Sendable {
         /// `type=replicate` changes only the receiver's replica.
         var query = "type=replicate"
         var headers: [(name: String, value: String)] = []
-        /// The least time that the receiver may stay silent.
+        /// The minimum timeout; a large body may raise it.
         var timeout = CopyMessage.timeout
     }
 
     let id: FileID
-    /// `nil` for a delete.
+    /// The file to store; `nil` for a delete.
     private let file: CopyMessage?
     private var envelope = Envelope()
 
-    /// For a replica of a volume in compatibility mode; see ``ChangeVersions``.
+    /// Creates a request that replicates a change in compatibility mode; see ``ChangeVersions``.
     init(_ id: FileID, file: CopyMessage?, version: UInt64, appendedAt: UInt64? = nil) {
         self.id = id
         self.file = file
@@ -32,7 +33,7 @@ struct ReplicaRequest: Sendable {
         }
     }
 
-    /// For a server that is to coordinate a client's change.
+    /// Creates a request that forwards a client's change to another coordinator.
     init(forwarding mutation: Mutation) {
         id = mutation.id
         file = CopyMessage(mutation)
@@ -64,16 +65,16 @@ struct ReplicaRequest: Sendable {
         return request
     }
 
-    /// Why an answer does not mean that the replica has the change; `nil` when it does.
+    /// Returns the error in a response, or `nil` if the replica applied the change.
     func problem(_ response: ClientResponse) -> String? {
         if let file { return file.problem(response) }
         return [200, 202, 204, 404].contains(response.status) ? nil : CopyMessage.reason(response)
     }
 }
 
-/// The answer to a delete.
+/// Parses the response to a delete.
 enum DeleteMessage {
-    /// The size that was deleted.
+    /// Returns the deleted size, or 0 if the response has none.
     static func size(_ response: ClientResponse) -> UInt64 {
         struct Deleted: Decodable { var size: UInt64? }
         let data = Data(response.body.readableBytesView.prefix(4096))

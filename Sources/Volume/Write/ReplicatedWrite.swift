@@ -33,7 +33,7 @@ final class ReplicatedWrite: Change {
     let loop: Loop
     private let completion: @Sendable (Mutation.Outcome) -> Void
     private let progress = Mutex(Progress())
-    /// `nil` while metrics are off.
+    /// The start time; `nil` while metrics are off.
     private let began: ContinuousClock.Instant?
 
     init(
@@ -94,7 +94,8 @@ final class ReplicatedWrite: Change {
         isRepeated: Bool,
         _ completion: @escaping @Sendable (Result<Mutation.Receipt, NeedleError>) -> Void
     ) {
-        // An earlier try may have been made in another mode.
+        // An earlier attempt may have run in another replication mode, which the caller does not
+        // track.
         let isRepeated = isRepeated || progress.withLock { $0.mayHaveEffect }
         mutation.apply(to: volume, isRepeated: isRepeated, measuredBy: path.instruments) {
             [self] result in
@@ -121,7 +122,7 @@ final class ReplicatedWrite: Change {
             let timeout = hasSpareMember ? ReplicatedWrite.spareMemberTimeout : nil
             path.peers.probe(peer, mutation.id, stamp, timeout: timeout, on: loop) {
                 outcome, error in
-                // The client's change fails with its probe, and the metrics count that.
+                // A failed probe fails the client's change, so count it in the metrics.
                 if let error { self.note(.failure(error), from: peer) }
                 completion(outcome)
             }
@@ -182,7 +183,7 @@ final class ReplicatedWrite: Change {
         }
     }
 
-    /// Hands the change to a member, or to the volume that has replaced this one.
+    /// Forwards the change to a member, or resubmits it locally if the volume was reopened.
     private func forward(to members: [String]) {
         var next = mutation
         next.isRepeated = next.isRepeated || progress.withLock { $0.mayHaveEffect }

@@ -3,10 +3,11 @@ import Needles
 import Platform
 
 extension ServerEnvironment {
-    /// Bytes of decompressed data beyond which files are not compared: a needle's limit.
+    /// The maximum decompressed size of a file that is compared; equal to the size limit of a
+    /// needle.
     private static let decompressedLimit = UInt64(Int32.max)
 
-    /// Compares length and CRC-32C, as fingerprints do.
+    /// Returns whether two files have the same length and CRC-32C after decompression.
     func decompressesEqually(_ own: StoredNeedle, _ other: NeedleContent) -> Bool {
         let first = try? Self.measure(isCompressed: own.isCompressed, own.body.read)
         let second = try? Self.measure(isCompressed: other.isCompressed) {
@@ -19,7 +20,7 @@ extension ServerEnvironment {
         return first == second
     }
 
-    /// Length and checksum of stored data after decompression.
+    /// Returns the length and checksum of stored data after decompression.
     static func measure(
         isCompressed: Bool, _ read: (_ offset: UInt64, _ count: Int) throws -> ByteBuffer
     ) throws -> (length: UInt64, checksum: UInt32) {

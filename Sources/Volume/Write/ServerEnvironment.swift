@@ -59,7 +59,8 @@ final class ServerEnvironment: ReplicaEnvironment {
     }
 
     func delete(_ id: VolumeID) throws {
-        // First, so that requests which other servers still send here are forwarded.
+        // Mark the volume as moved first, so that requests that other servers still send here are
+        // forwarded.
         locationCache.forget(id, hasLeft: true)
         try store.deleteReplica(id)
         dropHints(of: id)

@@ -97,7 +97,7 @@ final class WriteHandler: Responder, Sendable {
         }
     }
 
-    /// Tells a coordinator that a newer change of the file is here.
+    /// Responds with 409 and the newer version that superseded the coordinator's change.
     func refuseSuperseded(_ exchange: Exchange, to request: HTTPRequest, _ newest: UInt64) {
         var json = JSONWriter()
         json.object { $0.field("error", LegacyError.concurrentChange) }
