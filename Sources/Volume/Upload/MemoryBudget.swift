@@ -1,20 +1,20 @@
 import Sockets
 import Synchronization
 
-/// Bounds the bytes that the uploads to one directory hold in memory, all connections together.
+/// Limits the memory held by uploads to one directory, across all connections.
 ///
-/// Who asks for more than is left waits in line, at most ``waitersLimit`` at a time and
-/// ``timeout`` long.
+/// Reservations that do not fit wait in a FIFO queue, bounded by ``waitersLimit`` and ``timeout``.
 final class MemoryBudget: Sendable {
-    /// Bytes that all uploads together may hold; each of several directories gets half as much.
+    /// The default capacity; with several directories, each gets half of this.
     static let defaultBytes = 96 << 20
-    /// Bytes of them that uploads which could go through a spool leave to those that cannot.
+    /// The headroom that uploads which could be spooled to disk must leave for other uploads.
     static let keptBytes = 32 << 20
-    /// Bytes that puts from other members may hold besides.
+    /// The capacity of the separate budget for puts from other members.
     ///
-    /// In one budget, two servers full of uploads that wait for each other's replica would deadlock.
+    /// With a shared budget, two servers full of uploads that replicate to each other would
+    /// deadlock.
     static let memberBytes = 64 << 20
-    /// Uploads that may wait for memory; more are refused at once.
+    /// The maximum number of waiting uploads; more are refused at once.
     static let waitersLimit = 4096
     /// How long an upload waits for memory.
     static let timeout = Duration.seconds(20)
@@ -37,13 +37,13 @@ final class MemoryBudget: Sendable {
 
     init(bytes: Int = MemoryBudget.defaultBytes) { capacity = bytes }
 
-    /// Bytes held now.
+    /// The number of bytes currently reserved.
     var used: Int { state.withLock { $0.used } }
 
-    /// Calls `start(true)` on `loop` once `bytes` are reserved, at once if they are there;
-    /// `start(false)` when they do not come.
+    /// Reserves `bytes`, waiting if necessary, and then calls `start(true)` on `loop`.
     ///
-    /// More than the whole budget counts as the whole budget.
+    /// Calls `start(false)` on a timeout or if the queue is full. The call is synchronous if there
+    /// is no wait. `bytes` is capped at the capacity.
     func reserve(_ bytes: Int, on loop: Loop, _ start: @escaping @Sendable (Bool) -> Void) {
         let wanted = min(bytes, capacity)
         enum Outcome { case granted, refused, waiting(UInt64) }
@@ -66,7 +66,8 @@ final class MemoryBudget: Sendable {
         }
     }
 
-    /// Reserves `bytes` if they are there, with `leaving` more, and nobody waits for them.
+    /// Reserves `bytes` without waiting; fails if uploads are queued or fewer than `leaving` bytes
+    /// would remain.
     func take(_ bytes: Int, leaving: Int = 0) -> Bool {
         state.withLock { state in
             guard state.waiters.isEmpty, state.used + bytes + leaving <= capacity else {
@@ -77,7 +78,7 @@ final class MemoryBudget: Sendable {
         }
     }
 
-    /// Gives back what `reserve` gave for the same `bytes`.
+    /// Releases a reservation of `bytes`, and starts the waiters that now fit.
     func release(_ bytes: Int) {
         let ready = state.withLock { state -> [Waiter] in
             state.used -= min(bytes, capacity)

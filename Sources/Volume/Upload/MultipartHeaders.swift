@@ -1,24 +1,24 @@
 public import Bytes
 import HTTPServer
 
-/// The header lines of one part that matter here.
+/// The headers of a multipart part that affect an upload.
 public struct MultipartHeaders: Sendable, Equatable {
     /// The file name as sent, with directories; empty for none.
     public var filename = ""
     /// The content type; empty for none.
     public var contentType = ""
-    /// How the part's data is coded.
+    /// The part's `Content-Encoding`.
     var coding = ContentCoding()
     /// The base64 MD5 the client computed; empty for none.
     public var contentMD5 = ""
-    /// Whether it has an `Idempotency-Key`, as the chunks of a SeaweedFS filer do.
+    /// Whether the part has an `Idempotency-Key`, as the chunks of a SeaweedFS filer do.
     var hasIdempotencyKey = false
 
-    /// No header at all.
+    /// Creates empty headers.
     public init() {}
 
-    /// Parses header lines, each ending in LF or CRLF; lines that start with a blank continue the
-    /// one before.
+    /// Parses header lines that end in LF or CRLF; a line that starts with whitespace continues the
+    /// previous line.
     public init(block: ByteBufferView) {
         let bytes = Array(block)
         var start = 0
@@ -48,7 +48,7 @@ public struct MultipartHeaders: Sendable, Equatable {
         func value() -> ArraySlice<UInt8> {
             var text = field[(colon + 1)...]
             if text.last == 0x0d { text.removeLast() }
-            // a line that was continued
+            // Unfold continuation lines.
             if text.contains(where: { $0 == 0x0d || $0 == 0x0a }) {
                 text = text.filter { $0 != 0x0d && $0 != 0x0a }[...]
             }
@@ -72,16 +72,16 @@ public struct MultipartHeaders: Sendable, Equatable {
 
 /// The parameters of a header such as `form-data; name="file"; filename="a.txt"`.
 ///
-/// Read as clients write them: quoted or not, in any order and case, `\"` inside quotes, and
-/// `filename*=utf-8''%C3%A9.txt`, which wins over the plain form.
+/// Parsing is lenient: parameters may be quoted or not, in any order and case, with `\"` inside
+/// quotes. The extended form `filename*=utf-8''%C3%A9.txt` overrides the plain form.
 struct MediaParameters {
-    /// Parameters of one header that are looked at.
+    /// The maximum number of parameters parsed per header.
     static let countLimit = 32
 
     /// The word before the first `;`, in lower case.
     var value: String { String(decoding: word, as: UTF8.self).lowercased() }
 
-    /// One parameter: where its name is, and its value without the quotation marks.
+    /// A parameter's name, and its value without the quotation marks.
     private struct Item {
         var name: ArraySlice<UInt8>
         var value: ArraySlice<UInt8>
@@ -123,7 +123,7 @@ struct MediaParameters {
         let count = name.utf8CodeUnitCount
         guard item.name.count == count + (isExtended ? 1 : 0) else { return false }
         if isExtended, item.name.last != 0x2a { return false }
-        // in bounds: the literal has `count` bytes
+        // The index is in bounds because the literal has `count` bytes.
         for i in 0..<count
         where unsafe item.name[item.name.startIndex + i].lowered != name.utf8Start[i] {
             return false
@@ -131,7 +131,7 @@ struct MediaParameters {
         return true
     }
 
-    /// Takes `name=value` from `at`; leaves `at` at the next `;` or the end.
+    /// Parses `name=value` starting at `at`, and advances `at` to the next `;` or the end.
     private mutating func takeParameter(_ bytes: ArraySlice<UInt8>, _ at: inout Int) {
         let nameStart = at
         while at < bytes.endIndex, bytes[at] != 0x3d, bytes[at] != 0x3b { at += 1 }
@@ -154,12 +154,14 @@ struct MediaParameters {
         items.append(Item(name: name, value: value, isQuoted: isQuoted))
     }
 
-    /// Whether a backslash stands for the character behind it: only before one that needs it, because
-    /// some browsers send `C:\dir\file` as it is.
+    /// Returns whether the byte at `at` starts an escape sequence.
+    ///
+    /// A backslash escapes only special characters, because some browsers send `C:\dir\file`
+    /// unescaped.
     private static func isEscape(_ bytes: ArraySlice<UInt8>, _ at: Int) -> Bool {
         guard bytes[at] == 0x5c, at + 1 < bytes.endIndex else { return false }
         switch bytes[at + 1] {
-        // ()<>@,;:\"/[]?=
+        // These are the MIME special characters: `()<>@,;:\"/[]?=`.
         case 0x28, 0x29, 0x3c, 0x3e, 0x40, 0x2c, 0x3b, 0x3a, 0x5c, 0x22, 0x2f, 0x5b, 0x5d, 0x3f,
             0x3d:
             return true
@@ -191,7 +193,7 @@ struct MediaParameters {
     }
 }
 
-/// Decodes percent escapes; those that are none stay as they are.
+/// Decodes percent escapes, leaving malformed ones unchanged.
 enum PercentDecoding {
     static func decode(_ bytes: some Sequence<UInt8>) -> String {
         let source = Array(bytes)
@@ -223,7 +225,7 @@ enum PercentDecoding {
 }
 
 extension BidirectionalCollection<UInt8> {
-    /// The bytes without blanks and tabs at both ends.
+    /// The bytes without leading and trailing spaces and tabs.
     var trimmed: SubSequence {
         var start = startIndex
         var end = endIndex
@@ -236,6 +238,6 @@ extension BidirectionalCollection<UInt8> {
         return self[start..<end]
     }
 
-    /// The same as text.
+    /// The trimmed bytes, decoded as UTF-8.
     var trimmedText: String { String(decoding: trimmed, as: UTF8.self) }
 }

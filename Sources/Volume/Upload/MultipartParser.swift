@@ -1,8 +1,7 @@
 public import Bytes
 import Glibc
 
-/// Takes a `multipart/form-data` body apart while it arrives, without copying the data of its
-/// parts.
+/// An incremental `multipart/form-data` parser that does not copy the data of parts.
 ///
 /// Feed pieces of any size and pull events until there are none:
 ///
@@ -16,7 +15,7 @@ import Glibc
 /// Lines may end in LF alone if the first boundary line does; text before the first boundary and
 /// after the last is skipped.
 public struct MultipartParser: Sendable {
-    /// What was found.
+    /// A parsed element of the body.
     public enum Event: Sendable, Equatable {
         /// A part begins.
         case part(MultipartHeaders)
@@ -28,11 +27,11 @@ public struct MultipartParser: Sendable {
         case end
     }
 
-    /// Bytes of text before the first boundary.
+    /// The maximum number of bytes before the first boundary.
     public static let preambleLimit = 64 << 10
-    /// Bytes of one part's header lines.
+    /// The maximum size of one part's headers, in bytes.
     public static let headersLimit = 16 << 10
-    /// Bytes of a boundary, and of what follows it on its line.
+    /// The maximum length of a boundary, and of the rest of its line, in bytes.
     public static let boundaryLimit = 256
 
     private enum State {
@@ -44,11 +43,12 @@ public struct MultipartParser: Sendable {
     private var input = ByteBuffer()
     private var state = State.preamble
     private var preambleBytes = 0
-    /// How much of `input` was looked through in vain.
+    /// The number of bytes of `input` already searched, so that a search can resume there.
     private var scanned = 0
     private var parts = 0
 
-    /// A parser for a boundary as the content type gives it, without the leading dashes.
+    /// Creates a parser for the `boundary` parameter of the content type, without the leading
+    /// dashes.
     public init(boundary: String) {
         dashBoundary = Array("--\(boundary)".utf8)
         delimiter = Array("\r\n--\(boundary)".utf8)
@@ -64,7 +64,7 @@ public struct MultipartParser: Sendable {
         }
     }
 
-    /// The next event; `nil` when more input is needed.
+    /// Returns the next event, or `nil` if more input is needed.
     public mutating func next() throws(MultipartError) -> Event? {
         while true {
             switch state {
@@ -96,13 +96,15 @@ public struct MultipartParser: Sendable {
         }
     }
 
-    /// Forgets the input not yet looked at, for callers that have found what they want.
+    /// Discards the unparsed input and ignores the rest of the body.
     public mutating func drop() {
         input = ByteBuffer()
         state = .epilogue
     }
 
-    /// To be called when the body is complete and `next` has returned `nil`.
+    /// Throws if the body is truncated or has no parts.
+    ///
+    /// Call it after the last piece, once `next` has returned `nil`.
     public func finish() throws(MultipartError) {
         switch state {
         case .preamble:
@@ -119,9 +121,8 @@ public struct MultipartParser: Sendable {
 }
 
 extension MultipartParser {
-    /// Skips one line before the first boundary, or takes the boundary's.
-    ///
-    /// `false`: more input needed.
+    /// Consumes a preamble line or the first boundary line; returns `false` if more input is
+    /// needed.
     private mutating func skipPreambleLine() throws(MultipartError) -> Bool {
         guard let line = takeLine(limit: MultipartParser.preambleLimit) else {
             guard input.readableBytes <= MultipartParser.preambleLimit else { throw .nextPart }
@@ -141,7 +142,7 @@ extension MultipartParser {
         return true
     }
 
-    /// Takes the header lines with the empty line after them.
+    /// Consumes the header lines and the empty line after them.
     private mutating func takeHeaders() throws(MultipartError) -> MultipartHeaders? {
         let view = input.readableBytesView
         var lineStart = scanned
@@ -161,7 +162,7 @@ extension MultipartParser {
         return nil
     }
 
-    /// Whether the part is empty because the boundary follows at once; `nil`: more input needed.
+    /// Returns whether a boundary is next, making the part empty, or `nil` if more input is needed.
     private func startsWithBoundary() -> Bool? {
         let view = input.readableBytesView
         let shared = min(view.count, dashBoundary.count)
@@ -170,10 +171,9 @@ extension MultipartParser {
         return MultipartParser.isBoundaryEnd(view.dropFirst(shared))
     }
 
-    /// The data up to the delimiter, or what certainly comes before it; empty when the delimiter
-    /// was next.
+    /// Consumes the data that is certain to precede the next delimiter.
     ///
-    /// `nil`: more input needed.
+    /// Returns an empty buffer if the delimiter is next, and `nil` if more input is needed.
     private mutating func takeData() -> ByteBuffer? {
         var from = 0
         while let found = find(delimiter, from: from) {
@@ -193,9 +193,7 @@ extension MultipartParser {
         return certain > 0 ? input.readSlice(length: certain) : nil
     }
 
-    /// Takes the rest of the line of a boundary that ended a part.
-    ///
-    /// `false`: more input needed.
+    /// Consumes the boundary line after a part; returns `false` if more input is needed.
     private mutating func takeBoundaryLine() throws(MultipartError) -> Bool {
         let rest = input.readableBytesView.dropFirst(dashBoundary.count)
         if rest.starts(with: [0x2d, 0x2d]) {
@@ -214,7 +212,7 @@ extension MultipartParser {
         return true
     }
 
-    /// The next line with its line feed.
+    /// Consumes the next line, including its line feed.
     private mutating func takeLine(limit: Int) -> ByteBuffer? {
         let view = input.readableBytesView
         guard let end = view.dropFirst(scanned).firstIndex(of: 0x0a) else {
@@ -225,7 +223,7 @@ extension MultipartParser {
         return input.readSlice(length: end - view.startIndex + 1)
     }
 
-    /// Where `pattern` starts in the input, counted from its reader index.
+    /// Returns the offset of `pattern` from the input's reader index.
     private func find(_ pattern: [UInt8], from: Int) -> Int? {
         unsafe input.withUnsafeReadableBytes { bytes -> Int? in
             guard let base = bytes.baseAddress else { return nil }
@@ -233,7 +231,8 @@ extension MultipartParser {
                 guard let wanted = pattern.baseAddress else { return nil }
                 let first = unsafe CInt(pattern[0])
                 var at = from
-                // The first byte is a line end, rare enough to look for it alone.
+                // The pattern starts with CR or LF, which is rare enough to search for with
+                // `memchr`.
                 while at + pattern.count <= bytes.count {
                     let room = bytes.count - pattern.count + 1 - at
                     guard let hit = unsafe memchr(base + at, first, room) else { return nil }
@@ -246,7 +245,7 @@ extension MultipartParser {
         }
     }
 
-    /// How many bytes at the end may be the beginning of the delimiter.
+    /// Returns the number of trailing input bytes that may begin a delimiter.
     private func partialDelimiterLength() -> Int {
         let view = input.readableBytesView
         var length = min(delimiter.count - 1, view.count)
@@ -257,7 +256,7 @@ extension MultipartParser {
         return 0
     }
 
-    /// Whether what follows a boundary lets it be one; `nil`: too little is known.
+    /// Returns whether `rest` can follow a real boundary, or `nil` if more input is needed.
     private static func isBoundaryEnd(_ rest: ByteBufferView.SubSequence) -> Bool? {
         guard let first = rest.first else { return nil }
         switch first {
@@ -269,13 +268,15 @@ extension MultipartParser {
         }
     }
 
-    /// Whether a line holds nothing but blanks and its end.
+    /// Returns whether a line contains only whitespace.
     private static func isBlank(_ line: ByteBufferView.SubSequence) -> Bool {
         line.allSatisfy { $0 == 0x20 || $0 == 0x09 || $0 == 0x0d || $0 == 0x0a }
     }
 }
 
-/// Why a body is no multipart body; the texts are those clients know.
+/// An error in the headers, query or multipart body of an upload.
+///
+/// Clients depend on the message texts.
 public enum MultipartError: Error, Sendable, Equatable, CustomStringConvertible {
     /// The body ended where a part should begin.
     case nextPart
@@ -285,18 +286,18 @@ public enum MultipartError: Error, Sendable, Equatable, CustomStringConvertible 
     case unexpectedEnd
     /// The header lines of a part are longer than ``MultipartParser/headersLimit``.
     case headersTooLong
-    /// Something other than blanks follows a boundary.
+    /// Text other than whitespace follows a boundary.
     case boundaryLine
     /// The content type is not `multipart/form-data`.
     case notMultipart
     /// The content type names no boundary, or an unusable one.
     case noBoundary
-    /// The body is only a part of a file.
+    /// The `Content-Range` does not cover the whole file.
     case partOfFile(String)
-    /// The query's `ttl` is none.
+    /// The `ttl` query parameter is invalid.
     case timeToLive(String)
 
-    /// The message.
+    /// The error message for the client.
     public var description: String {
         switch self {
         case .nextPart: "multipart: NextPart: EOF"

@@ -5,16 +5,16 @@ import Platform
 import Sockets
 import Synchronization
 
-/// Collects one file: in memory at first, then in a spool that disk threads write.
+/// Buffers one uploaded file: in memory at first, then in a spool (a temporary file) that disk
+/// threads write.
 ///
-/// One job is at the disk at a time; what arrives meanwhile goes with the next.
-///
-/// Confined to the exchange's event loop.
+/// One disk job runs at a time, and data that arrives meanwhile is batched for the next. Confined
+/// to the exchange's event loop.
 final class SpoolWriter {
-    /// What a disk job works on.
+    /// The state shared with disk jobs.
     ///
-    /// Nobody waits for its lock: there is one job at a time, and the event loop looks only when
-    /// there is none.
+    /// Its lock is uncontended: one job runs at a time, and the event loop takes the lock only
+    /// between jobs.
     private final class SpoolState: Sendable {
         private struct State: ~Copyable {
             var spool: Spool?
@@ -46,7 +46,7 @@ final class SpoolWriter {
             }
         }
 
-        /// What was written, and what was learnt of it.
+        /// Removes and returns the spool, with the uncompressed size and MD5 if they were computed.
         func take() -> (spool: Spool, digest: (size: UInt64, md5: String?)?)? {
             state.withLock { state in
                 state.spool.take().map { ($0, state.digest.take()?.finish()) }
@@ -57,16 +57,16 @@ final class SpoolWriter {
     private let context: UploadContext
     private let headers: MultipartHeaders
     private let spoolState: SpoolState
-    /// Pieces smaller than this are copied together.
+    /// The size below which pieces are coalesced into one buffer.
     private static let copyBytes = 4 << 10
     private var waiting: [ByteBuffer] = []
     private var endsInCopy = false
-    /// Bytes that no disk job has taken yet.
+    /// The number of bytes queued for the next disk job.
     private(set) var waitingBytes = 0
-    /// Bytes received in all.
+    /// The total number of bytes received.
     private(set) var total: UInt64 = 0
     private var usesSpool = false
-    /// Whether a disk job is under way.
+    /// Whether a disk job is in progress.
     private(set) var isAtDisk = false
     private var isDiscarded = false
     private var onFinish: ((Result<UploadedFile, NeedleError>) -> Void)?
@@ -78,7 +78,7 @@ final class SpoolWriter {
         spoolState = SpoolState(isGzip: headers.coding.isGzip, needsMD5: needsMD5)
     }
 
-    /// Adds bytes; `wrote` is called when the disk took some, or when it would not.
+    /// Appends bytes; if that starts disk writes, `wrote` is called with their results.
     func append(_ bytes: ByteBuffer, _ wrote: @escaping (Result<Void, NeedleError>) -> Void) {
         guard !isDiscarded else { return }
         keep(bytes)
@@ -89,8 +89,7 @@ final class SpoolWriter {
         writeWaiting(wrote)
     }
 
-    /// Small pieces are copied together: each would keep the whole buffer alive that it was
-    /// received in.
+    /// Queues a piece, copying a small one so that it does not retain its whole receive buffer.
     private func keep(_ bytes: ByteBuffer) {
         guard bytes.readableBytes < SpoolWriter.copyBytes else {
             endsInCopy = false
@@ -104,7 +103,8 @@ final class SpoolWriter {
         }
     }
 
-    /// Calls `completion` with the file once all of it is where it belongs.
+    /// Writes any queued data to the spool, if there is one, and then calls `completion` with the
+    /// file.
     func finish(_ completion: @escaping (Result<UploadedFile, NeedleError>) -> Void) {
         guard !isDiscarded else { return }
         guard usesSpool else { return completion(.success(inMemory())) }
@@ -112,7 +112,7 @@ final class SpoolWriter {
         writeWaiting { _ in }
     }
 
-    /// Forgets everything received.
+    /// Discards all received data.
     func discard() {
         isDiscarded = true
         waiting = []
@@ -140,7 +140,8 @@ final class SpoolWriter {
         context.exchange.loop.run(write, on: context.handler.directories[volume].disk) {
             [self] result in
             let outcome = result.mapError { error -> NeedleError in
-                // any other failure is that of a pool that has stopped
+                // An error that is neither `PoolBusy` nor a `NeedleError` means that the pool has
+                // stopped.
                 guard error is PoolBusy else { return error as? NeedleError ?? .closed(volume.id) }
                 return volume.monitor?.stall.map { .io($0) } ?? .overloaded(volume.id)
             }

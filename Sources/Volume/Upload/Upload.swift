@@ -7,17 +7,17 @@ import Platform
 import Sockets
 import ReplicaControl
 
-/// The file taken out of a request's body.
+/// The file extracted from a request body.
 struct UploadedFile: Sendable {
     var headers: MultipartHeaders
     var body: NeedleContent.Body
-    /// Size and MD5 of what is inside, when that was learnt while the bytes came in.
+    /// The uncompressed size and MD5, if they were computed while receiving.
     var digest: (size: UInt64, md5: String?)?
-    /// CRC-32C of a body in memory, when that was learnt while the bytes came in.
+    /// The CRC-32C of an in-memory body, if it was computed while receiving.
     var checksum: UInt32?
-    /// Whether it is too large to be packed, though it lies in memory.
+    /// Whether the file is too large to compress, although it is in memory.
     var isLarge = false
-    /// The stored fields, when another member sent it.
+    /// The encoded metadata, if another member sent the file; see ``MemberMessage``.
     var fields = ByteBuffer()
 }
 
@@ -27,7 +27,7 @@ enum UploadError: Error, Sendable, Equatable, CustomStringConvertible {
     case wrongMD5(expected: String, found: String, size: UInt64)
     case multipart(MultipartError)
 
-    /// The message as clients know it.
+    /// The error message; clients depend on its text.
     var description: String {
         switch self {
         case .tooLarge(let limit): "file over the limited \(limit) bytes"
@@ -39,23 +39,24 @@ enum UploadError: Error, Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// What goes to the volume, and what the client is told when it is stored.
+/// A validated upload: the content to store, and the values for the response.
 ///
-/// A class, like ``UploadContext``: closures hand it from thread to thread, and one reference costs
-/// less than a copy of every field.
+/// Like ``UploadContext``, it is a class because closures pass it between threads, and a reference
+/// is cheaper than copying every field.
 final class PreparedUpload: Sendable {
     let content: NeedleContent
-    /// Bytes of the file, uncompressed.
+    /// The uncompressed size in bytes.
     let size: UInt64
     let name: String
     let mime: String
-    /// Name and type also when they are too long to keep.
+    /// The name and content type, even if they are too long to store.
     let sentName: String
     let sentMime: String
-    /// The MD5 the client sent, checked; empty without one.
+    /// The verified MD5 that the client sent; empty if it sent none.
     let contentMD5: String
 
-    /// Checks the MD5, finds name and type, compresses.
+    /// Verifies the MD5, determines the name and content type, and compresses the body if
+    /// worthwhile.
     ///
     /// Takes time in proportion to the body.
     init(_ file: UploadedFile, head: UploadHead) throws(UploadError) {
@@ -96,7 +97,7 @@ final class PreparedUpload: Sendable {
         contentMD5 = expected
     }
 
-    /// The same upload with other bytes; its MD5 stays that of the bytes that were sent.
+    /// Copies an upload with a new body, keeping the MD5 of the original bytes.
     init(_ upload: PreparedUpload, replacingBody bytes: ByteBuffer) {
         var content = upload.content
         (content.body, content.checksum) = (.bytes(bytes), nil)
@@ -113,7 +114,8 @@ final class PreparedUpload: Sendable {
         guard case .bytes(let bytes) = file.body,
             needsMD5 || file.headers.coding.isGzip && !isReplicate
         else {
-            // What a copy unpacks to, the server that asked for it knows.
+            // A replicated write needs no decompression: its coordinator knows the uncompressed
+            // size.
             return (file.body.length, nil)
         }
         var digest = UploadDigest(isGzip: file.headers.coding.isGzip, needsMD5: needsMD5)
@@ -121,7 +123,7 @@ final class PreparedUpload: Sendable {
         return digest.finish()
     }
 
-    /// Whether preparing a file means to look at each of its bytes.
+    /// Returns whether preparing a file requires a pass over all its bytes.
     static func takesTime(_ file: UploadedFile, _ head: UploadHead) -> Bool {
         let headers = file.headers
         guard headers.contentMD5.isEmpty, head.contentMD5.isEmpty else { return true }
@@ -132,7 +134,8 @@ final class PreparedUpload: Sendable {
         return mayPack(file, head) && isCompressible(bytes, mime: mime)
     }
 
-    /// Whether a file may be stored otherwise than it was sent: what is coded already stays as it is.
+    /// Returns whether the server may compress a file; encoded, replicated and large files are
+    /// stored as sent.
     private static func mayPack(_ file: UploadedFile, _ head: UploadHead) -> Bool {
         file.headers.coding == ContentCoding() && !head.isCoded && !head.isReplicate
             && !file.isLarge
@@ -147,7 +150,7 @@ final class PreparedUpload: Sendable {
         return UploadRules.isCompressible(mime: sniffed)
     }
 
-    /// The answer's JSON, for data whose stored checksum is known.
+    /// Returns the JSON body of the response.
     func json(eTag: String, pretty: Bool) -> JSONWriter {
         var json = JSONWriter(pretty: pretty)
         json.object {
@@ -160,21 +163,21 @@ final class PreparedUpload: Sendable {
         return json
     }
 
-    /// A checksum as ETags write it: eight lower-case hexadecimal digits.
+    /// Formats a checksum as an ETag: eight lower-case hexadecimal digits.
     static func eTag(_ checksum: UInt32) -> String {
         let digits = String(checksum, radix: 16)
         return String(repeating: "0", count: 8 - digits.utf8.count) + digits
     }
 }
 
-/// One upload under way: what belongs to it from its head to its answer.
+/// The state of one upload, from its request head to its response.
 final class UploadContext: Sendable {
     let handler: WriteHandler
     let request: HTTPRequest
     let exchange: Exchange
     let head: UploadHead
     let volume: Volume
-    /// Bytes reserved of the memory budget, given back with the answer.
+    /// The bytes reserved from the ``MemoryBudget`` until the response is sent.
     let reserved: Int
 
     init(
@@ -189,25 +192,29 @@ final class UploadContext: Sendable {
         self.reserved = reserved
     }
 
-    /// Bodies up to this size are always held in memory; larger ones stay uncompressed, so that their
-    /// ranges are one disk read.
+    /// The maximum size of a body that is always held in memory.
+    ///
+    /// Larger bodies stay uncompressed, so that a range request needs one disk read.
     static let memoryLimit = 1 << 20
-    /// Bodies up to this size, the chunks of filers and gateways among them, are held in memory while
-    /// there is some to spare: through a spool file, as all others go, each byte is written twice.
+    /// The maximum size of a body that is held in memory if the budget has room.
+    ///
+    /// This covers the chunks of filers and gateways. Other bodies are spooled, which writes each
+    /// byte twice.
     static let spareMemoryLimit = 8 << 20
-    /// Bytes that a form with such a file may have beside it.
+    /// The allowance for multipart overhead on top of the two memory limits.
     static let formLimit = 16 << 10
     /// Bodies larger than this are hashed and compressed on a disk thread, not on the event loop.
     static let loopWorkLimit = 64 << 10
-    /// Bytes that boundaries and headers of a multipart body may add to the file's.
+    /// The allowance for multipart boundaries and headers on top of the file size limit.
     static let envelopeLimit: UInt64 = 1 << 20
 
-    /// Gives the reserved memory back; called once, with the answer.
+    /// Releases the reserved memory; called once, when the upload ends.
     func release() { handler.budget(for: head, in: volume).release(reserved) }
 
-    /// Stores a file and answers.
+    /// Stores a file and responds.
     ///
-    /// Called on the event loop; with `client` if the body has been complete for a while.
+    /// Called on the event loop. Pass `client` if the body was complete earlier, so that the wait
+    /// counts from then.
     func store(_ file: UploadedFile, for client: ChangeClient? = nil) {
         if case .member(let stamp, _) = head.form { return store(file, stamp) }
         let client = client ?? ChangeClient(exchange)
@@ -224,7 +231,7 @@ final class UploadContext: Sendable {
         }
     }
 
-    /// Answers an upload that never reaches the volume.
+    /// Responds with 400 to an invalid upload.
     ///
     /// Called on the event loop.
     func refuse(_ error: UploadError) {
@@ -233,7 +240,7 @@ final class UploadContext: Sendable {
         release()
     }
 
-    /// Answers an upload that failed in the volume.
+    /// Responds to an upload that failed in the volume.
     ///
     /// Called on the event loop.
     func fail(_ error: NeedleError) { fail(ChangeError.local(error).recognizingStall(of: volume)) }
@@ -269,7 +276,7 @@ final class UploadContext: Sendable {
         }
     }
 
-    /// Writes an upload and answers.
+    /// Submits an upload to the write path, and responds.
     ///
     /// Called on the event loop.
     func write(_ upload: PreparedUpload, for client: ChangeClient) {

@@ -5,19 +5,18 @@ import Needles
 import Replication
 import Sockets
 
-/// The usual upload: a small raw body of a type that is not worth packing, and nothing else said of
-/// the file.
+/// An upload that qualifies for the fast path: a small raw body with an incompressible content type
+/// and no other metadata.
 struct PlainUpload: Sendable {
-    /// The file.
     let fileID: FileID
-    /// Its name: the path.
+    /// The file name, taken from the request path.
     let name: String
-    /// Its type.
     let mime: String
-    /// Its bytes.
+    /// The body length in bytes.
     let length: Int
 
-    /// What a request uploads; `nil` when it says more, or what JSON would have to escape.
+    /// Returns `nil` if the request does not qualify, or if its name or content type would need
+    /// escaping in JSON.
     init?(_ request: HTTPRequest, _ fileID: FileID) {
         guard !request.hasQuery, let length = request.contentLength, length > 0,
             length <= UInt64(UploadContext.loopWorkLimit), fileID.key > 0 || fileID.cookie > 0,
@@ -47,7 +46,7 @@ struct PlainUpload: Sendable {
         return text(name)
     }
 
-    /// Whether a text is short enough to keep, and is in JSON what it is.
+    /// Returns whether a string is short enough to store and needs no escaping in JSON.
     private static func isPlain(_ text: Span<UInt8>) -> Bool {
         guard text.count > 0, text.count <= UploadRules.textLimit else { return false }
         for i in text.indices {
@@ -64,12 +63,12 @@ struct PlainUpload: Sendable {
         unsafe bytes.withUnsafeBufferPointer { unsafe String(decoding: $0, as: UTF8.self) }
     }
 
-    /// What goes to the volume.
+    /// Returns the content to store.
     func content(_ body: consuming ByteBuffer) -> NeedleContent {
         NeedleContent(body: .bytes(body), name: name, mime: mime)
     }
 
-    /// Writes the answer's JSON; `tag` is the entity tag with its quotation marks.
+    /// Writes the JSON body of the response; `tag` is the ETag with its quotation marks.
     func respond(tag: Span<UInt8>, into json: inout ByteBuffer) {
         json.writeStaticString("{\"name\":\"")
         json.writeString(name)
@@ -84,9 +83,10 @@ struct PlainUpload: Sendable {
 }
 
 extension WriteHandler {
-    /// Stores the usual upload for a volume without copies, with little on the way.
+    /// Stores a ``PlainUpload`` in an unreplicated volume by the fast path.
     ///
-    /// `false`, and nothing was done: it takes ``upload(_:_:_:)``, which would store and answer the same.
+    /// Returns `false`, without side effects, if the caller must use ``upload(_:_:_:)`` instead.
+    /// Both paths store the same content and send the same response.
     func uploadDirectly(
         _ request: HTTPRequest, _ exchange: Exchange, _ fileID: FileID
     ) -> Bool {
@@ -108,9 +108,9 @@ extension WriteHandler {
     }
 }
 
-/// A ``PlainUpload`` under way.
+/// The state of a ``PlainUpload`` in progress.
 ///
-/// A class: a closure that holds one reference needs no memory of its own.
+/// It is a class because a closure that captures a single reference needs no allocation.
 final class DirectUpload: Sendable {
     private let handler: WriteHandler
     private let upload: PlainUpload
@@ -129,7 +129,7 @@ final class DirectUpload: Sendable {
         self.volume = volume
     }
 
-    /// Stores a body that was waited for.
+    /// Stores a body that was read asynchronously, or reports the read error.
     func arrived(_ result: Result<ByteBuffer, BodyError>) {
         guard case .success(let body) = result else {
             context?.take(result)
@@ -178,7 +178,7 @@ final class DirectUpload: Sendable {
         }
     }
 
-    /// The same upload as the longer way has it, which knows what to say when it fails.
+    /// The equivalent context for the general upload path, which handles errors and replication.
     private var context: UploadContext? {
         guard let head = try? UploadHead(request, fileID: upload.fileID) else { return nil }
         return UploadContext(

@@ -4,13 +4,13 @@ import Model
 import Replication
 import ReplicaControl
 
-/// What a request says of an upload beside its body.
+/// The parameters of an upload, parsed from the request's headers and query.
 struct UploadHead: Sendable {
-    /// How the body is packed.
+    /// The format of the request body.
     enum Form: Sendable, Equatable {
         /// The body is the file.
         case raw
-        /// The file is a part; the boundary between parts.
+        /// The file is one part of a multipart form.
         case multipart(boundary: String)
         /// Another member sends the stored fields, then the data; see ``MemberMessage``.
         case member(ChangeStamp, fieldBytes: Int)
@@ -18,7 +18,7 @@ struct UploadHead: Sendable {
 
     let fileID: FileID
     let form: Form
-    /// Headers of a raw body in the shape of a part's.
+    /// The file's headers if the body is raw, represented like those of a multipart part.
     let raw: MultipartHeaders
     /// The request's own `Content-MD5`, for parts that have none.
     let contentMD5: String
@@ -28,13 +28,13 @@ struct UploadHead: Sendable {
     /// The change, still without its content.
     private(set) var mutation: Mutation
     let pairs: String?
-    /// Whether `Seaweed-Content-Encoding` says how the file is coded.
+    /// Whether the request has a `Seaweed-Content-Encoding` header.
     let isCoded: Bool
 
-    /// Whether another server coordinates it.
+    /// Whether another server coordinates the write.
     var isReplicate: Bool { !mutation.isFromClient }
 
-    /// Of a put from another member, whose body says all the rest.
+    /// Creates the head of a put from another member, which carries its metadata in the body.
     init(_ fileID: FileID, _ stamp: ChangeStamp, fieldBytes: Int) {
         self.fileID = fileID
         form = .member(stamp, fieldBytes: fieldBytes)
@@ -62,7 +62,7 @@ struct UploadHead: Sendable {
             lastModified = seconds
         }
         if let text = query["ttl"], !text.isEmpty {
-            // the original takes it for none: a typo would keep the file for ever
+            // SeaweedFS ignores an invalid TTL. Reject it, or a typo would keep the file forever.
             guard let parsed = try? TimeToLive(parsing: text) else { throw .timeToLive(text) }
             ttl = parsed
         }
@@ -70,8 +70,10 @@ struct UploadHead: Sendable {
         mutation.forcesSync = UploadHead.isTrue(query["fsync"])
     }
 
-    /// Whether a `Content-Range` is that of all bytes: clients send parts of a file one by one, and the last
-    /// would replace the others (RFC 9110, section 14.5).
+    /// Returns whether a `Content-Range` covers the whole file.
+    ///
+    /// Partial uploads are refused because each would replace the previous one (RFC 9110, section
+    /// 14.5).
     private static func isWhole(_ range: String, _ request: HTTPRequest) -> Bool {
         guard let length = request.contentLength, length > 0 else { return false }
         return range.lowercased() == "bytes 0-\(length - 1)/\(length)"
@@ -84,9 +86,10 @@ struct UploadHead: Sendable {
         }
     }
 
-    /// What is sent as a form is one, whatever the method; a POST without a type should be.
+    /// Determines the body format from the content type, which a POST must have.
     ///
-    /// Other servers send a copy with PUT as it is stored, be its type that of a form.
+    /// A replicated PUT is always raw, because the stored file may itself be of type
+    /// `multipart/form-data`.
     private static func form(
         of request: HTTPRequest, isReplicate: Bool
     ) throws(MultipartError) -> Form {
@@ -102,7 +105,7 @@ struct UploadHead: Sendable {
         return .multipart(boundary: boundary)
     }
 
-    /// Whether a type is `multipart/form-data`, in any case.
+    /// Returns whether a content type is `multipart/form-data`, ignoring case.
     static func isForm(_ type: Span<UInt8>) -> Bool {
         var end = 0
         while end < type.count, type[end] != 0x3b { end += 1 }
@@ -124,22 +127,21 @@ struct UploadHead: Sendable {
     }
 }
 
-/// Request headers `Seaweed-Name: value` that are kept with a file.
+/// Encodes pairs: the custom `Seaweed-Name: value` request headers that are stored with a file.
 enum Pairs {
-    /// Bytes of JSON above which pairs are dropped.
+    /// The JSON size, in bytes, at which all pairs are dropped.
     static let limit = 64 << 10
     private static let prefix = "seaweed-"
 
-    /// The pairs of a request as JSON; `nil` without any.
+    /// Returns the pairs of a request as JSON, or `nil` if it has none.
     static func json(of request: HTTPRequest) -> String? {
-        // nearly no upload has any: then no header is made a string
+        // Few uploads have pairs, so check before converting the headers to strings.
         request.hasHeader(prefix: "seaweed-") ? json(of: request.headers) : nil
     }
 
-    /// The pairs among headers as JSON: names without the prefix, in canonical case, sorted, the
-    /// first value of each.
+    /// Returns the pairs in `headers` as JSON, or `nil` if there are none or they are too long.
     ///
-    /// `nil` without any, or when they are too long to keep.
+    /// Names are stripped of the prefix, canonicalized and sorted. The first value of a name wins.
     static func json(of headers: [(name: String, value: String)]) -> String? {
         var pairs: [String: String] = [:]
         for (name, value) in headers {
@@ -158,13 +160,13 @@ enum Pairs {
         return json.bytes.count < limit ? json.text : nil
     }
 
-    /// Pairs with one more, unless they have it.
+    /// Returns `pairs` with a pair added, unless its name is already present.
     static func json(_ pairs: String?, adding name: String, _ value: String) -> String? {
         let known = ReadPairs.parse(pairs.map { ByteBuffer(string: $0) })
         return json(of: (known + [(name, value)]).map { (prefix + $0.name, $0.value) })
     }
 
-    /// Upper case at the start and after every dash, lower case elsewhere.
+    /// Returns the name in canonical header case, as in `Content-Type`.
     private static func canonical(_ name: Substring.UTF8View) -> String {
         var startsWord = true
         var text: [UInt8] = []

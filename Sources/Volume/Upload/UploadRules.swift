@@ -1,15 +1,15 @@
 import HTTPServer
 import Model
 
-/// How the name, the type and the compression of a stored file follow from what was sent.
+/// The rules that derive a stored file's name, content type and compression from its upload.
 enum UploadRules {
-    /// Bytes of a name or a type; longer ones are not stored.
+    /// The maximum length of a name or content type, in bytes; longer values are not stored.
     static let textLimit = 255
 
-    /// The type that says nothing.
+    /// The generic content type for unknown data.
     private static let unknown = "application/octet-stream"
 
-    /// The last element of a path whose separators are `/` or `\`; empty when there is none.
+    /// Returns the last component of a path separated by `/` or `\`; empty if there is none.
     static func baseName(_ path: String) -> String {
         let bytes = path.utf8
         guard let last = bytes.lastIndex(where: { !isSeparator($0) }) else { return "" }
@@ -21,10 +21,10 @@ enum UploadRules {
 
     private static func isSeparator(_ byte: UInt8) -> Bool { byte == 0x2f || byte == 0x5c }
 
-    /// The content type to store; empty for none.
+    /// Returns the content type to store; empty for none.
     ///
-    /// A part's type counts unless it says nothing; a raw body's counts always. Without one, the
-    /// extension of the name decides. A manifest sent as a part has none.
+    /// The type that was sent is used, unless it is missing or is `application/octet-stream` in a
+    /// multipart part. Then the file extension decides. A manifest sent as a part gets no type.
     static func mime(_ headers: MultipartHeaders, name: String, head: UploadHead) -> String {
         let isRaw = head.form == .raw
         if head.isChunkManifest, !isRaw { return "" }
@@ -36,11 +36,10 @@ enum UploadRules {
         return implied
     }
 
-    /// Whether bytes of a type are worth an attempt to compress them; the type without parameters
-    /// counts.
+    /// Returns whether a content type is worth compressing, ignoring its parameters.
     static func isCompressible(mime: String) -> Bool { isCompressible(mime: mime.utf8.span) }
 
-    /// The same for a type as it was sent.
+    /// Returns whether a content type, given as header bytes, is worth compressing.
     static func isCompressible(mime all: Span<UInt8>) -> Bool {
         var end = 0
         while end < all.count, all[end] != 0x3b { end += 1 }

@@ -6,7 +6,7 @@ import Platform
 import Sockets
 
 extension WriteHandler {
-    /// Answers POST and PUT of a file.
+    /// Handles POST and PUT of a file.
     func upload(_ request: HTTPRequest, _ exchange: Exchange, _ fileID: FileID) {
         let head: UploadHead
         do {
@@ -29,13 +29,13 @@ extension WriteHandler {
         else { return }
         let limit = head.ttl.isNone || head.isReplicate ? .none : volume.info.ttl
         if !limit.isNone, head.ttl.seconds > limit.seconds {
-            // the volume goes as a whole when its own time is over
+            // A file cannot outlive its volume, which is deleted when the volume's TTL expires.
             let error =
                 "ttl \(head.ttl) is longer than \(limit), the TTL of volume \(volume.id): request a "
                 + "file id with ttl=\(head.ttl)"
             return respond(exchange, to: request, 400, error: error)
         }
-        // before the body comes: it may be large, and the disk be the reason
+        // Fail before reading the body: it may be large, and the disk may be full or failing.
         if let reason = volume.readOnlyReason {
             counters.count(counters.failures)
             let error = NeedleError.readOnly(volume.id, reason: reason)
@@ -51,7 +51,7 @@ extension WriteHandler {
         }
     }
 
-    /// The memory that the body of an upload counts against.
+    /// Returns the memory budget that the body of an upload counts against.
     func budget(for head: UploadHead, in volume: Volume) -> MemoryBudget {
         if case .member = head.form {
             directories[volume].memberBudget
@@ -93,7 +93,7 @@ extension WriteHandler {
         }
     }
 
-    /// Answers a write to a volume that does not serve here.
+    /// Forwards or refuses a write to a volume that is not open on this server.
     private func noVolume(_ request: HTTPRequest, _ exchange: Exchange, _ id: VolumeID) {
         switch store.lookup(id) {
         case .opening, .open:
@@ -111,13 +111,13 @@ extension WriteHandler {
 }
 
 extension UploadContext {
-    /// Receives a body that fits into memory, then stores the file in it.
+    /// Reads the whole body into memory, and stores the file that it contains.
     func receiveWhole() {
         let limit = UInt64(reserved)
         guard head.form == .raw, reserved > UploadContext.loopWorkLimit else {
             return exchange.readBody(limit: limit) { self.take($0) }
         }
-        // the checksum of many bytes is cheaper while they are in the processor's cache
+        // Checksum each piece on arrival, while it is still in the CPU cache.
         var checksum: UInt32 = 0
         let count: (ByteBuffer, Int) -> Void = { body, new in
             let bytes = body.readableBytesSpan
@@ -128,7 +128,7 @@ extension UploadContext {
         }
     }
 
-    /// Answers, if that is possible, a body that did not arrive whole.
+    /// Responds to a failure to read the body, unless the client has disconnected.
     func bodyFailed(_ error: BodyError) {
         switch error {
         case .tooLarge:
@@ -143,7 +143,7 @@ extension UploadContext {
         release()
     }
 
-    /// Stores the file in a complete body, or answers why there is none.
+    /// Extracts the file from a complete body and stores it, or responds with the error.
     func take(_ result: Result<ByteBuffer, BodyError>, checksum: UInt32? = nil) {
         let body: ByteBuffer
         do throws(BodyError) {
@@ -164,7 +164,7 @@ extension UploadContext {
         }
         do {
             let part = try WholePart.find(in: body, boundary: boundary)
-            // what a larger form would have streamed is stored as streams are: not packed
+            // Match `UploadStream`, which would have spooled this part and stored it uncompressed.
             let isLarge =
                 reserved > UploadContext.memoryLimit
                 && part.data.readableBytes > UploadStream.memoryBytes
@@ -175,15 +175,15 @@ extension UploadContext {
     }
 }
 
-/// Which of a multipart body's parts is the file: the first, or if that has no file name the first
-/// later one that has; without any, the first.
+/// Selects the part of a multipart body to store: the first with a file name, or else the first
+/// part.
 struct PartChoice: Sendable {
     private var hasCandidate = false
     private var isSettled = false
-    /// Whether the part being received is the file as far as is known.
+    /// Whether the current part is the best candidate so far.
     private(set) var takesData = false
 
-    /// A part begins; `true` when it replaces what was taken before.
+    /// Starts a part, and returns whether it becomes the new candidate.
     mutating func begin(_ headers: MultipartHeaders) -> Bool {
         let isNamed = !headers.filename.isEmpty
         takesData = !isSettled && (isNamed || !hasCandidate)
@@ -194,10 +194,10 @@ struct PartChoice: Sendable {
         return takesData
     }
 
-    /// The part being received is complete.
+    /// Ends the current part.
     mutating func end() { takesData = false }
 
-    /// Whether nothing that follows can matter.
+    /// Whether the file is complete, so that the remaining parts can be ignored.
     var isComplete: Bool { isSettled && !takesData }
 }
 

@@ -3,18 +3,18 @@ import HTTPServer
 import Model
 import Needles
 
-/// An upload too large for memory, or of unknown size: the file's bytes go into a spool while they
-/// arrive.
+/// Streams an upload that is too large for memory, or of unknown size, into a spool (a temporary
+/// file).
 ///
-/// The first bytes stay in memory, so that small bodies of unknown length never touch the disk
-/// twice. The client is slowed down to the speed of the disk. What fails on the way leaves nothing
-/// behind: a spool has no name. Confined to the exchange's event loop.
+/// The first bytes stay in memory, so that small bodies of unknown length are not written twice.
+/// Backpressure limits the client to the speed of the disk. A spool has no directory entry, so a
+/// failed upload leaves nothing behind. Confined to the exchange's event loop.
 final class UploadStream: BodySink {
-    /// Bytes of the memory budget that one stream takes.
+    /// The number of bytes that a stream reserves from the memory budget.
     static let reservedBytes = 512 << 10
-    /// Bytes kept in memory before a spool is made.
+    /// The maximum number of bytes buffered before a spool is created.
     static let memoryBytes = 256 << 10
-    /// Bytes waiting for the disk above which reading from the client pauses.
+    /// The number of bytes queued for the disk above which reading from the client pauses.
     static let queueLimit = 192 << 10
 
     private let context: UploadContext
@@ -25,7 +25,7 @@ final class UploadStream: BodySink {
     /// The stored fields that another member sends before the data.
     private var fields = ByteBuffer()
     private var isPaused = false
-    /// Answered or failed: what comes from now on is dropped.
+    /// Whether the stream has finished or failed; further input is dropped.
     private var isDone = false
     private var hasEnded = false
     private var isTooLarge = false
@@ -39,7 +39,7 @@ final class UploadStream: BodySink {
         writer = SpoolWriter(context, headers: headers)
     }
 
-    /// Receives the request's body and stores the file in it.
+    /// Streams the request body, and stores the file that it contains.
     static func receive(_ context: UploadContext) {
         let stream = UploadStream(context)
         let hasEnvelope = context.head.form != .raw
@@ -67,7 +67,7 @@ final class UploadStream: BodySink {
         }
     }
 
-    /// The body is complete.
+    /// Stores the file after the last piece of the body.
     func end() {
         guard !isDone else { return }
         if let parser, !choice.isComplete {
@@ -94,7 +94,7 @@ final class UploadStream: BodySink {
         }
     }
 
-    /// The body will never be complete.
+    /// Aborts the upload because its body could not be read.
     func failed(_ error: BodyError) {
         guard !isDone, !hasEnded else { return }
         isDone = true
@@ -124,11 +124,11 @@ final class UploadStream: BodySink {
             return dropWriter()
         }
         writer.append(bytes) { [weak self] result in self?.wrote(result) }
-        // Only the end of a disk job resumes, so there must be one.
+        // Pause only during a disk job, because its completion is what resumes reading.
         if writer.isAtDisk, writer.waitingBytes > UploadStream.queueLimit { pause() }
     }
 
-    /// The disk took what was waiting, or would not.
+    /// Handles the result of a disk job.
     private func wrote(_ result: Result<Void, NeedleError>) {
         if case .failure(let error) = result, !isDone {
             isDone = true
@@ -144,7 +144,8 @@ final class UploadStream: BodySink {
         context.refuse(error)
     }
 
-    /// Forgets what was received; the disk will not report any more, so reading goes on.
+    /// Discards the received data and resumes reading, since a discarded writer no longer calls
+    /// back.
     private func dropWriter() {
         writer.discard()
         resume()
