@@ -10,17 +10,20 @@ package protocol Change: Sendable {
     associatedtype Receipt: Sendable
 
     var key: NeedleKey { get }
-    /// Whether it has a condition; other members then hear of it only after it succeeded here.
+    /// Whether the change must succeed locally before it is sent to other members.
     var isConditional: Bool { get }
-    /// Whether its client may have given up: with a new stamp it could replace that client's next change.
+    /// Whether the client may have given up, in which case a retry could overwrite its next change.
     var isAbandoned: Bool { get }
 
-    /// Makes the change in the local replica. Deleting what is not there is a success.
+    /// Applies the change to the local replica.
     ///
-    /// `isRepeated`: an earlier try may have taken effect here, and must not make the condition fail.
+    /// Deleting a missing file succeeds.
+    ///
+    /// If `isRepeated` is set, an earlier attempt may have taken effect, which must not fail the
+    /// precondition.
     func apply(
         isRepeated: Bool, _ completion: @escaping @Sendable (Result<Receipt, NeedleError>) -> Void)
-    /// Has the member at `peer` (`host:port`) make it, within a time limit.
+    /// Sends the change to the member at `peer` (`host:port`), with a timeout.
     func send(
         to peer: String, _ stamp: ChangeStamp,
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
@@ -31,11 +34,12 @@ package protocol Change: Sendable {
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void)
 }
 
-/// What orders a change between members.
+/// The epoch and version that order a change on all members.
 package struct ChangeStamp: Sendable, Hashable {
-    /// The epoch, combined with the masters' authority.
+    /// The epoch plus the masters' authority, a number that changes when the cluster is recovered
+    /// or adopted.
     package var epoch: UInt64
-    /// Of two changes of one key, the one with the higher version stays.
+    /// The order among changes of one key; the higher version wins.
     package var version: UInt64
 
     package init(epoch: UInt64, version: UInt64) {
@@ -46,34 +50,39 @@ package struct ChangeStamp: Sendable, Hashable {
 
 /// Permission to change a replica.
 ///
-/// A fence waits for them, so end each exactly once.
+/// A fence waits for outstanding admissions, so end each exactly once.
 package struct Admission: Sendable {
     let replica: Replica
-    /// For a change that passes fences, how many drains had begun; those do not wait for it.
+    /// For a change that bypasses fences, the replica's drain count at admission; earlier drains do
+    /// not wait for it.
     var drains: UInt64?
 
-    /// The change is over, and a hint is recorded if it needs one.
+    /// Ends the admission; call it after the change has finished and any hint is recorded.
     package func end() { replica.leave(after: drains) }
 }
 
-/// Who answers a read of a volume that is open here.
+/// Where to serve a read of a volume that is open on this server.
 package enum ReadRule: Sendable, Hashable {
-    /// This replica.
+    /// Read the local replica.
     case local
-    /// This replica, which may be stale: a file that it lacks is 503, not 404.
+    /// Read the local replica, which may be stale, so a missing file is 503 instead of 404.
     case unconfirmed
-    /// One of these witnesses. If none answers, a member falls back to ``unconfirmed``, and any other replica
-    /// answers 503.
+    /// Forward to one of these witnesses (members known to be current).
+    ///
+    /// If none responds, a member falls back to ``unconfirmed``, and any other replica responds
+    /// with 503.
     case witnesses([String], isMember: Bool)
-    /// One of the members that the replica file names. If none has the answer, ``unconfirmed``, unless one of them
-    /// has stored a newer epoch.
+    /// Forward to the members listed in the replica file.
+    ///
+    /// If none can serve the read, fall back to ``unconfirmed``, unless one of them has stored a
+    /// newer epoch.
     case remembered([String])
     /// Not known yet; see ``ReplicaHost/awaitReadRule(of:_:)``.
     case pending
 }
 
 extension NeedleError {
-    /// Whether the change that failed so has certainly left the replica as it was.
+    /// Whether this error guarantees that the replica is unchanged.
     package var isRefusal: Bool {
         switch self {
         case .readOnly, .cookieMismatch, .conditionFailed, .notFound, .volumeFull, .overloaded,
@@ -85,7 +94,7 @@ extension NeedleError {
 }
 
 extension StepError {
-    /// What an engine call threw, for the leader.
+    /// Converts a storage engine error into an error for the leader.
     package init(_ error: any Error) {
         switch error {
         case let error as StepError: self = error

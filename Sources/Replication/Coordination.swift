@@ -3,10 +3,11 @@ internal import Needles
 internal import ReplicaControl
 internal import Synchronization
 
-/// One change by a client on its way to every member.
+/// Coordinates one client change across all members, including its retries.
 ///
-/// It is acknowledged when all members have made it with one stamp. Any other end after which members may differ
-/// suspends the epoch, so that the leader reconciles them.
+/// The change is acknowledged when all members have applied it with the same stamp. Any outcome
+/// that may leave members different suspends the epoch, so that the leader reconciles them.
+/// Callbacks arrive on any thread; `progress` guards the mutable state.
 final class Coordination<C: Change>: Sendable {
     typealias Outcome = ChangeOutcome<C.Receipt>
 
@@ -18,16 +19,16 @@ final class Coordination<C: Change>: Sendable {
     }
 
     private struct Progress {
-        /// Set at the first wait or repetition.
+        /// The deadline for all attempts; set at the first wait or retry.
         var deadline: Duration?
         var repetitions = 0
-        /// An earlier try may have taken effect here.
+        /// Whether an earlier attempt may have taken effect locally.
         var isRepeated = false
-        /// The epoch in which an earlier try reached only some members.
+        /// The epoch in which an earlier attempt reached only some members.
         var partialEpoch: UInt64?
         var lastFailure = ""
         var hasTurn = false
-        /// When the try under way began, by the wall clock.
+        /// The wall-clock start time of the current attempt.
         var triedAt: UInt64 = 0
 
         var pending = 0
@@ -35,10 +36,10 @@ final class Coordination<C: Change>: Sendable {
         var replies: [(peer: String, reply: ChangeOutcome<Void>)] = []
     }
 
-    /// How long after a member has refused a change it is asked before the others.
+    /// How long a member that refused a change receives changes before the other members.
     private static var refusalTime: Duration { .seconds(600) }
 
-    /// Nanoseconds after which the members are probed again before a change.
+    /// The idle time, in nanoseconds, after which members are probed before a change.
     private static var confirmationTime: UInt64 { 1_000_000_000 }
 
     private let host: ReplicaHost
@@ -62,7 +63,7 @@ final class Coordination<C: Change>: Sendable {
         self.completion = completion
     }
 
-    /// Tries the change under the replica's present state.
+    /// Attempts the change according to the replica's current state.
     func start() {
         guard !change.isAbandoned else { return giveUp("has kept the change waiting too long") }
         switch nextStep() {
@@ -84,7 +85,7 @@ final class Coordination<C: Change>: Sendable {
             }
             if !isQueued { finish(.failure(.local(.overloaded(ref.volume)))) }
         case .wait(let generation):
-            // Waiting with the turn would make the changes behind it wait one timeout each.
+            // Unlock the key first, or the changes queued for it would time out one after another.
             leaveTurn()
             let waits = host.wait(for: replica, since: generation, until: deadline()) { [self] in
                 start()
@@ -124,7 +125,11 @@ final class Coordination<C: Change>: Sendable {
         }
     }
 
-    /// A member that is full or read-only is asked `first`: a refusal then leaves all as they were, and the epoch too.
+    /// Runs one attempt with a new stamp.
+    ///
+    /// `first` is a member that recently refused a change, for example because it is full. It gets
+    /// the change before the others, so that another refusal changes no replica and does not end
+    /// the epoch.
     private func replicate(in epoch: UInt64, to peers: [String], first: String?) {
         let wallClock = host.environment.wallClock
         let stamp = ChangeStamp(
@@ -151,7 +156,7 @@ final class Coordination<C: Change>: Sendable {
         }
     }
 
-    /// Asks members that have been quiet whether they take changes, so that one which is certain to fail is not begun.
+    /// Checks that idle members accept changes, to avoid starting a change that is certain to fail.
     private func probe(_ peers: [String], _ stamp: ChangeStamp) {
         for peer in peers {
             change.probe(peer, stamp) { [self] reply in
@@ -162,7 +167,8 @@ final class Coordination<C: Change>: Sendable {
                 guard replies.count == peers.count else { return }
                 var tally = Tally(Outcome?.none, replies)
                 tally.mayHaveEffect = false
-                // The client of a read-only volume is told so by the local replica.
+                // If the local replica is read-only, let it report that error instead of a peer's
+                // refusal.
                 if replica.volume.isReadOnly { tally.refuser = nil }
                 guard tally.refuser == nil, !tally.endsEpoch else {
                     return recover(tally, in: stamp.epoch)
@@ -217,7 +223,7 @@ final class Coordination<C: Change>: Sendable {
         recover(Tally(local, all.replies), in: epoch)
     }
 
-    /// Goes on after a try that not every member has made.
+    /// Retries or fails the change after an attempt that did not succeed on every member.
     private func recover(_ tally: Tally, in epoch: UInt64) {
         progress.withLock { progress in
             if tally.mayHaveEffect { (progress.partialEpoch, progress.isRepeated) = (epoch, true) }
@@ -227,7 +233,8 @@ final class Coordination<C: Change>: Sendable {
         for peer in tally.failedPeers { host.monitor.suspect(peer) { [host] in host.isPeer(peer) } }
         if let newest = tally.newest { host.versions.withLock { $0.learn(newest) } }
         if let error = tally.localError {
-            // A newer change replaced the earlier try here, and replaces it everywhere or ends the epoch itself.
+            // A newer change has overwritten the earlier attempt locally. That change either
+            // reaches all members or suspends the epoch itself.
             if case .local(.conditionFailed) = error { progress.withLock { $0.partialEpoch = nil } }
             return finish(.failure(error))
         }
@@ -239,7 +246,7 @@ final class Coordination<C: Change>: Sendable {
         guard host.environment.now < deadline() else {
             return giveUp("could not replicate the change")
         }
-        // Random, so that two coordinators of one key do not keep superseding each other.
+        // Jitter keeps two coordinators of one key from superseding each other repeatedly.
         let span = UInt64(1) << UInt64(min(progress.withLock { $0.repetitions }, 7))
         let pause = tally.endsEpoch ? 0 : host.environment.random() % span
         host.environment.after(.milliseconds(pause)) { [self] in start() }
@@ -290,18 +297,18 @@ final class Coordination<C: Change>: Sendable {
     }
 }
 
-/// What the members said to one try.
+/// A summary of the members' responses to one attempt.
 private struct Tally {
-    /// Some member has the change, or may get it yet.
+    /// Whether some member has applied the change, or still may.
     var mayHaveEffect = false
-    /// A member did not answer, or is in another epoch.
+    /// Whether a member did not respond, or is in another epoch.
     var endsEpoch = false
-    /// A member that refused it.
+    /// A member that refused the change.
     var refuser: String?
-    /// The members that refused it or did not answer.
+    /// The members that refused the change or did not respond.
     var failedPeers: [String] = []
     var localError: ChangeError?
-    /// The version that the next try has to exceed.
+    /// The version that the next attempt must exceed.
     var newest: UInt64?
     var text = ""
 

@@ -1,20 +1,21 @@
 internal import Model
 internal import Synchronization
 
-/// A needle, whatever its cookie.
+/// Identifies a needle by volume and key, ignoring its cookie.
 struct KeyRef: Hashable, Sendable {
     let volume: VolumeID
     let key: NeedleKey
 }
 
-/// Lets the changes of one key run one after the other, in the order in which they came.
+/// Per-key locks that run the changes of each key in FIFO order.
 final class KeyQueues: Sendable {
-    /// Changes that may wait for one key.
+    /// The maximum number of changes that wait for one key.
     static let limit = 1024
 
     private let waiting = Mutex<[KeyRef: [@Sendable () -> Void]]>([:])
 
-    /// Calls `start` now or when the earlier ones have left; `false` if too many wait.
+    /// Locks a key and calls `start`, now or after the earlier changes; returns `false` if the
+    /// queue is full.
     func enter(_ ref: KeyRef, _ start: @escaping @Sendable () -> Void) -> Bool {
         let ahead = waiting.withLock { waiting -> Int in
             guard let index = waiting.index(forKey: ref) else {
@@ -29,12 +30,13 @@ final class KeyQueues: Sendable {
         return ahead <= KeyQueues.limit
     }
 
-    /// Whether a change of a key has its turn.
+    /// Returns whether a key is locked.
     func contains(_ ref: KeyRef) -> Bool { waiting.withLock { $0[ref] != nil } }
 
-    /// Ends a turn.
+    /// Unlocks a key.
     ///
-    /// The next one starts from the environment, or a run of quick failures would fill the stack.
+    /// The next change starts asynchronously, because a run of immediate failures would overflow
+    /// the stack.
     func leave(_ ref: KeyRef, _ environment: any ReplicaEnvironment) {
         let next = waiting.withLock { waiting -> (@Sendable () -> Void)? in
             guard var queue = waiting.removeValue(forKey: ref), !queue.isEmpty else { return nil }
@@ -48,13 +50,13 @@ final class KeyQueues: Sendable {
 
 /// The newest version of each recently changed key, so that a late change never replaces a newer one.
 ///
-/// Correctness needs no clock. What is evicted raises a floor below which every change is refused, and a refused
-/// change is sent again with a higher version. The wall clock only makes that rare.
+/// Correctness needs no clock. Evicting keys raises a floor below which changes are refused, and a
+/// refused change is retried with a higher version. The wall clock only makes such retries rare.
 struct VersionTable {
-    /// Versions from here on are not believed: they would soon overflow.
+    /// Versions at or above this limit are rejected, because they could soon overflow.
     static let versionLimit: UInt64 = 1 << 63
 
-    /// Keys in each of the two generations.
+    /// The maximum number of keys in each of the two generations, `recent` and `earlier`.
     let limit: Int
     private var recent: [KeyRef: UInt64] = [:]
     private var earlier: [KeyRef: UInt64] = [:]
@@ -64,18 +66,19 @@ struct VersionTable {
 
     init(limit: Int) { self.limit = limit }
 
-    /// A version above all that this server has seen.
+    /// Returns a version higher than any that this server has seen.
     mutating func next(wallClock: UInt64) -> UInt64 {
         highest = max(min(wallClock, VersionTable.versionLimit / 2), highest + 1)
         return highest
     }
 
-    /// Another member has seen this version.
+    /// Records a version that another member has reported.
     mutating func learn(_ version: UInt64) {
         if version < VersionTable.versionLimit { highest = max(highest, version) }
     }
 
-    /// Notes the version of a change that is about to be made; if it comes too late, returns one to exceed.
+    /// Records the version of a change and returns `nil`; if the change is stale, returns the
+    /// version that a retry must exceed.
     mutating func accept(_ version: UInt64, of ref: KeyRef) -> UInt64? {
         guard version < VersionTable.versionLimit, version > recent[ref] ?? earlier[ref] ?? floor
         else { return highest }

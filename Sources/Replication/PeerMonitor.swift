@@ -1,18 +1,20 @@
 internal import Synchronization
 
-/// Finds the other servers to which this one cannot send changes, for heartbeats.
+/// Tracks the peers to which this server cannot send changes, so that heartbeats can report them.
 ///
-/// A server is checked when it becomes a peer and when a change fails there, and then until a check succeeds.
+/// A server is checked when it becomes a peer or a change to it fails. Checks repeat until one
+/// succeeds.
 final class PeerMonitor: Sendable {
     static let interval = Duration.seconds(2)
 
     private struct Watch {
-        /// Why the first of the checks has failed; a text that changed would cost the leader a refresh each time.
+        /// The error of the first failed check; it is not updated, since each new text costs the
+        /// leader a refresh.
         var failure: String?
-        /// Numbers the checks, so that the timer of an earlier one does nothing.
+        /// A sequence number that invalidates the timers of earlier checks.
         var round = 0
         var isChecking = false
-        /// The peer has changed since the check under way began.
+        /// Whether another check was requested while the current one was running.
         var isOutdated = false
     }
 
@@ -21,10 +23,10 @@ final class PeerMonitor: Sendable {
 
     init(_ environment: any ReplicaEnvironment) { self.environment = environment }
 
-    /// Why checks fail, by `host:port`.
+    /// The error of each failing peer, by `host:port`.
     var failures: [String: String] { watches.withLock { $0.compactMapValues(\.failure) } }
 
-    /// Begins to check a peer at which a change has failed, unless it is being checked.
+    /// Starts checking a peer after a failed change, unless it is already being checked.
     ///
     /// The checks end when `isPeer` no longer holds.
     func suspect(_ peer: String, while isPeer: @escaping @Sendable () -> Bool) {

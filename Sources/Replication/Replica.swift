@@ -3,12 +3,13 @@ internal import Needles
 internal import ReplicaControl
 internal import Synchronization
 
-/// The gate in front of one open volume: which changes it takes, and how many are under way.
+/// The replication state of one open volume: which changes it admits, and how many are in flight.
 ///
-/// Its state is in memory. That is what makes an activated replica a witness: had its disk been swapped, the
-/// volume would have been opened again.
+/// The state is deliberately kept only in memory. Swapping the disk for an older one reopens the
+/// volume and resets the state, so a replica activated since it opened is known to be current. Such
+/// a replica is called a *witness*.
 final class Replica: Sendable {
-    /// Requests that may wait for one replica to become active.
+    /// The maximum number of requests that wait for one replica to become active.
     static let waiterLimit = 4096
 
     struct State {
@@ -16,29 +17,33 @@ final class Replica: Sendable {
         /// The masters keep no catalog, so the replica takes changes as SeaweedFS would.
         var isUnmanaged = false
         var authority: UInt64 = 0
-        /// The ``ChangeStamp/epoch`` and the other members, while it is active.
+        /// The ``ChangeStamp/epoch`` and the other members, while the replica is active.
         var stampEpoch: UInt64 = 0
         var peers: [String] = []
         var standby: Standby?
-        /// The keys of changes that it coordinated since its activation, and that may have reached only some
+        /// The keys whose changes, coordinated here since activation, may have reached only some
         /// members; `nil` if any key may differ.
         ///
-        /// The first one ends the epoch, so they are at most those that were under way then.
+        /// The first such change ends the epoch, so the set is bounded by the changes then in
+        /// flight.
         var partialKeys: Set<NeedleKey>? = []
         var admitted = 0
-        /// Counts the drains, and the admitted changes without an epoch that came after the last one began.
+        /// The number of calls to `drain`; `admittedLate` counts the in-flight changes without an
+        /// epoch admitted since the last.
         var drains: UInt64 = 0
         var admittedLate = 0
-        /// A member that refused a change which others made, and until when changes go to it first.
+        /// A member that refused a change which others applied; it receives changes first until the
+        /// given time.
         var refusal: (peer: String, until: Duration)?
         var drainWaiters: [@Sendable () -> Void] = []
-        /// Who waits for any change of this state, oldest first.
+        /// The requests that wait for a state update, oldest first.
         var waiters: [(id: UInt64, wake: @Sendable () -> Void)] = []
         var lastWaiter: UInt64 = 0
-        /// Counts the changes, so that a waiter misses none between its look and its wait.
+        /// Counts state updates, so that a waiter cannot miss one between reading the state and
+        /// waiting.
         var generation: UInt64 = 0
 
-        /// Counts a change in that no epoch covers.
+        /// Admits a change that no epoch covers.
         mutating func admitUnreplicated() {
             admitted += 1
             status.hasUnreplicatedChanges = true
@@ -52,7 +57,7 @@ final class Replica: Sendable {
     let volume: Volume
     let openedAt: Duration
     let state: Mutex<State>
-    /// When all members last showed that they take changes, by the wall clock.
+    /// The wall-clock time at which all members were last known to accept changes.
     let confirmedAt = Atomic<UInt64>(0)
 
     init(_ volume: Volume, openID: OpenID, masters: ReplicaHost.Masters, now: Duration) {
@@ -65,12 +70,13 @@ final class Replica: Sendable {
         self.state = Mutex(state)
     }
 
-    /// Whether a volume may take changes without asking anybody.
+    /// Returns whether a volume is unreplicated and unsealed, and so accepts changes without an
+    /// activation.
     static func isAlone(_ volume: Volume) -> Bool {
         volume.hold != .sealed && volume.replication.copies == 1
     }
 
-    /// Changes the state, and wakes whoever waits for that.
+    /// Updates the state and, unless `body` throws, wakes all waiters.
     func update<R: Sendable>(_ body: (inout State) throws(StepError) -> R) throws(StepError) -> R {
         var woken: [@Sendable () -> Void] = []
         let result: Result<R, StepError> = state.withLock { state in
@@ -86,7 +92,7 @@ final class Replica: Sendable {
         return try result.get()
     }
 
-    /// The same with a change that cannot be refused.
+    /// Updates the state and wakes all waiters.
     func change(_ body: (inout State) -> Void) { try? update { body(&$0) } }
 
     /// Ends an admission; `drains` is ``Admission/drains``.
@@ -104,9 +110,9 @@ final class Replica: Sendable {
         for resume in drained { resume() }
     }
 
-    /// Returns when the changes that were admitted before the call are over.
+    /// Waits for the changes that were admitted before the call.
     ///
-    /// Changes without an epoch pass a fence, and a steady stream of them must not hold it up. The leader learns of
+    /// Later changes without an epoch bypass a fence, and must not starve it. The leader learns of
     /// them from ``ReplicaStatus/hasUnreplicatedChanges``.
     func drain() async {
         await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
@@ -121,7 +127,8 @@ final class Replica: Sendable {
 
     /// Calls `wake` once: when the state has changed since `generation`, or at `deadline`.
     ///
-    /// Returns `false`, and never calls it, when the deadline has passed or too many wait.
+    /// Returns `false` without calling `wake` if the deadline has passed or there are too many
+    /// waiters.
     func wait(
         since generation: UInt64, until deadline: Duration, _ environment: any ReplicaEnvironment,
         _ wake: @escaping @Sendable () -> Void
@@ -139,7 +146,7 @@ final class Replica: Sendable {
             if !isFull { environment.after(.zero, wake) }
             return !isFull
         }
-        // The timer does not hold `wake`, which may hold a large body.
+        // The timer does not capture `wake`, which may retain a large request body.
         environment.after(left) { [self] in
             let waiter = state.withLock { state in
                 state.waiters.firstIndex { $0.id == id }.map { state.waiters.remove(at: $0).wake }
@@ -149,7 +156,8 @@ final class Replica: Sendable {
         return true
     }
 
-    /// Stops taking changes because one may have reached only some members; `false` if that epoch is over.
+    /// Stops accepting changes so that the leader reconciles the members; returns `false` if not
+    /// active in that epoch.
     func suspend(_ stampEpoch: UInt64) -> Bool {
         state.withLock { state in
             guard state.status.phase == .active, state.stampEpoch == stampEpoch else {
@@ -160,7 +168,8 @@ final class Replica: Sendable {
         }
     }
 
-    /// Starts over under other masters: no directive of the earlier ones applies any more.
+    /// Resets the replica for different masters, invalidating all directives from the previous
+    /// ones.
     func follow(_ masters: ReplicaHost.Masters, openID: OpenID) {
         let (isAlone, isSealed) = (Replica.isAlone(volume), volume.hold == .sealed)
         change { state in
@@ -169,7 +178,7 @@ final class Replica: Sendable {
             if case .catalog(let authority) = masters { state.authority = authority }
             (state.status.openID, state.status.epoch, state.standby) = (openID, 0, nil)
             if wasUnmanaged || state.isUnmanaged {
-                // No pause for the adoption: it goes on as it did.
+                // Keep accepting changes while the new masters adopt the volume.
                 state.status.phase = isAlone ? .single : isSealed ? .inactive : .compatibility
                 (state.status.isWitness, state.status.configured) = (false, nil)
             } else if !state.status.phase.isServing {

@@ -2,21 +2,25 @@ package import Model
 package import Needles
 package import ReplicaControl
 
-/// What replication needs of its server: volumes, threads, time and other servers.
+/// The services that replication needs from its server: volumes, threads, clocks and the network.
 ///
 /// The simulator supplies its own, so nothing in this module reads a clock or starts a thread.
 package protocol ReplicaEnvironment: Sendable {
-    /// The volume, if it is open here.
+    /// Returns the volume if it is open on this server.
     func volume(_ id: VolumeID) -> Volume?
-    /// The lasting id of the directory that has a volume.
+    /// Returns the persistent id of the directory that contains a volume.
     func directoryID(of volume: Volume) -> String
-    /// Deletes the open replica of a volume, and no second copy of it. Blocks.
+    /// Deletes the open replica of a volume, leaving any duplicate on this server in place.
+    ///
+    /// Blocks.
     func delete(_ id: VolumeID) throws
-    /// How many hints of a volume wait for replay.
+    /// Returns the number of pending hints for a volume.
     func hints(of id: VolumeID) -> Int
-    /// Discards them: the volume has left compatibility mode.
+    /// Discards the hints of a volume that has left compatibility mode.
     func dropHints(of id: VolumeID)
-    /// The status of a replica has changed, so a heartbeat is due. Does not block.
+    /// Requests a heartbeat because the status of a replica has changed.
+    ///
+    /// Does not block.
     func statusChanged()
 
     /// Runs `work` on a thread that may wait for the disk of a volume; long work must not delay short work.
@@ -29,7 +33,8 @@ package protocol ReplicaEnvironment: Sendable {
     func read(_ read: PeerRead, from address: PeerAddress) async throws(StepError) -> PeerReadReply
     /// Asks whether the server at `peer` would take changes from this one; `completion` gets the reason if not.
     func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void)
-    /// Whether two files have the same bytes once they are decompressed; `false` if that cannot be told.
+    /// Returns whether two files are equal after decompression; `false` if that cannot be
+    /// determined.
     ///
     /// Blocks.
     func decompressesEqually(_ own: StoredNeedle, _ other: NeedleContent) -> Bool
@@ -42,6 +47,7 @@ package protocol ReplicaEnvironment: Sendable {
 }
 
 extension ReplicaEnvironment {
-    /// Without gzip, files that are compressed otherwise count as different, which loses nothing.
+    /// Treats differently compressed files as unequal, which is the safe default without gzip
+    /// support.
     package func decompressesEqually(_ own: StoredNeedle, _ other: NeedleContent) -> Bool { false }
 }

@@ -3,14 +3,16 @@ internal import Needles
 internal import ReplicaControl
 internal import Synchronization
 
-/// Compares witnesses while they take changes or are fenced, and changes nothing.
+/// The audit: a read-only comparison of members that are active or fenced.
 ///
-/// A difference counts if it is the same before and after a moment at which no member coordinated a change of that
-/// key or remembered one that ended on only some members.
+/// A change in flight also looks like a difference. So a difference counts only if no member
+/// reports an in-flight or partially applied change of the key, and a second read finds the same
+/// difference.
 extension ReplicaHost {
-    /// Differences of one page that are looked at again.
+    /// The maximum number of differences per page that are rechecked.
     private static let auditedKeys = 64
-    /// Seconds that a file must still live: another member's clock may have let it expire.
+    /// Files that expire within this many seconds are skipped, to allow for clock skew between
+    /// members.
     private static let expirySlack: UInt64 = 3600
 
     /// Counts intact files that some peer lacks or has in another version; stops at the first page that has any.
@@ -48,7 +50,8 @@ extension ReplicaHost {
         return 0
     }
 
-    /// The positions of the keys whose change this server is coordinating, or has left on only some members.
+    /// Returns the indices of the keys whose change this server is coordinating, or has applied on
+    /// only some members.
     ///
     /// Throws unless the replica is active, or a fenced witness.
     func changing(
@@ -59,7 +62,7 @@ extension ReplicaHost {
             throw StepError(
                 .refused, "volume \(id): expected at most \(PeerRead.keyLimit) keys in a read")
         }
-        // First: a change that fails is remembered before it leaves its queue.
+        // Read the queues first: a failed change enters `partialKeys` before it leaves its queue.
         let isQueued = keys.map { coordinated.contains(KeyRef(volume: id, key: $0)) }
         let (status, partialKeys) = replica.state.withLock { ($0.status, $0.partialKeys) }
         guard status.phase == .active || status.phase == .fenced && status.isWitness,
@@ -84,7 +87,8 @@ extension ReplicaHost {
 }
 
 extension ReplicaDiff.Row {
-    /// Whether this replica has a file that a peer lacks or has otherwise, and no damage explains that.
+    /// Whether a peer lacks this replica's file or has different content, and no damage explains
+    /// that.
     fileprivate var differsWithoutDamage: Bool {
         func isDamaged(_ key: PeerReadReply.Key?) -> Bool {
             key?.isDamaged == true || key?.content == KeyState.unknownFingerprint

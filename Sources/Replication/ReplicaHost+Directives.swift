@@ -4,10 +4,10 @@ package import ReplicaControl
 internal import Synchronization
 
 extension ReplicaHost {
-    /// Fences that may wait for the changes of one replica to end.
+    /// The maximum number of fences that wait for one replica's changes to drain.
     private static let fenceLimit = 16
 
-    /// Carries out what the leader says.
+    /// Executes a directive from the leader.
     package func perform(_ directive: Directive) async throws(StepError) -> DirectiveReply {
         let replica = try addressed(directive.volume, directive.openID)
         var reply = DirectiveReply(status: ReplicaStatus(openID: directive.openID))
@@ -50,7 +50,7 @@ extension ReplicaHost {
         return reply
     }
 
-    /// Answers another replica.
+    /// Serves a read from another replica.
     package func read(_ read: PeerRead) async throws(StepError) -> PeerReadReply {
         func source() throws(StepError) -> Volume {
             let replica = try addressed(read.volume, read.openID)
@@ -94,7 +94,8 @@ extension ReplicaHost {
             if state.isFenced(directive.openID, in: directive.epoch) { return }
             guard state.status.openID == directive.openID, directive.epoch > state.status.epoch
             else { throw state.refusal(directive) }
-            // The leader takes its content as it is, so it goes on serving reads.
+            // The leader accepts this replica's content as current, so the replica keeps serving
+            // reads.
             if resetsChanges, state.status.phase.isServing { state.status.isWitness = true }
             (state.status.epoch, state.status.phase) = (directive.epoch, .fenced)
             if resetsChanges { state.status.hasUnreplicatedChanges = false }
@@ -103,7 +104,8 @@ extension ReplicaHost {
         await replica.drain()
         let volume = replica.volume
         try await environment.run(for: volume.id, isLong: false) {
-            // Without the mark it would take changes by itself after a restart.
+            // Without the `.held` mark, the replica would accept changes on its own after a
+            // restart.
             if volume.replication.copies == 1 { try volume.mark() }
             // A disk that has failed can still be the source of a move.
             if !volume.isFrozen { try volume.makeDurable() }
@@ -122,7 +124,7 @@ extension ReplicaHost {
     ) async throws(StepError) {
         let isDone = try replica.state.withLock { state throws(StepError) in
             guard state.status.openID == directive.openID else { throw state.refusal(directive) }
-            // Compatibility mode promises nothing that a fence would protect.
+            // Compatibility mode guarantees no consistency, so it needs no prior fence.
             if activation.mode == .compatibility, directive.epoch > state.status.epoch {
                 (state.status.epoch, state.status.phase) = (directive.epoch, .fenced)
             }
@@ -144,7 +146,7 @@ extension ReplicaHost {
                 try volume.resume()
             }
         }
-        // Before it is active: what is recorded from then on is no leftover.
+        // Drop obsolete hints before activating, because hints recorded afterwards must be kept.
         if activation.mode != .compatibility { environment.dropHints(of: volume.id) }
         try replica.update { state throws(StepError) in
             guard state.isFenced(directive.openID, in: directive.epoch) else {
@@ -181,14 +183,15 @@ extension ReplicaHost {
             state.standby = standby
             guard !standby.isMember else { return }
             state.status.isWitness = false
-            // A newer fence waits for the admission, so that the mark cannot follow an activation.
+            // Hold an admission to delay any newer fence, so that the exclusion is not written
+            // after a later activation.
             state.admitted += 1
         }
         guard !standby.isMember else { return }
         defer { replica.leave() }
         environment.statusChanged()
         let recorder = recorder(replica)
-        // The notice holds in memory even if the disk does not take it.
+        // The exclusion applies in memory even if the write fails.
         try? await environment.run(for: replica.volume.id, isLong: false) {
             try recorder.exclude(members: standby.witnesses)
         }
@@ -219,7 +222,10 @@ extension ReplicaHost {
         try await environment.run(for: replica.volume.id, isLong: false, work)
     }
 
-    /// Healing needs no fence: it replaces a record only by an equal one, and only if the key has not changed.
+    /// Returns a reconciler whose writes require the fence of `directive`, if one is given.
+    ///
+    /// Healing needs no fence: it replaces a record only with an equal one, and only if the key has
+    /// not changed.
     private func reconciler(_ replica: Replica, fencedBy directive: Directive?) -> Reconciler {
         Reconciler(volume: replica.volume, environment: environment) {
             [self] work throws(StepError) in

@@ -2,23 +2,27 @@ package import Needles
 package import ReplicaControl
 internal import Synchronization
 
-/// What the server may ask about a replica. The answers admit nothing: the state can change at once.
+/// Queries about a replica's state.
+///
+/// The results are snapshots, and grant no ``Admission``.
 extension ReplicaHost {
-    /// What a replica does with a client's change.
+    /// Returns the phase that determines how a replica handles client changes.
     package func phase(of volume: Volume) -> ReplicaPhase {
         guard let replica = replica(volume) else { return .inactive }
         let phase = replica.state.withLock { $0.isUnmanaged ? nil : $0.status.phase }
         return phase ?? (Replica.isAlone(volume) ? .single : .compatibility)
     }
 
-    /// The other members, if this replica is a witness of an epoch and so lacks no acknowledged file.
+    /// Returns the other members if this replica is a witness in an epoch, and so has every
+    /// acknowledged change.
     package func members(of volume: Volume) -> [String]? {
         replica(volume)?.state.withLock { state in
             state.status.isWitness && !state.isUnmanaged && !state.peers.isEmpty ? state.peers : nil
         }
     }
 
-    /// Whether a replica was last activated in an epoch, in which no SeaweedFS server coordinates changes.
+    /// Returns whether a replica was last activated in epoch mode, where no SeaweedFS server
+    /// coordinates changes.
     package func usesEpochs(_ volume: Volume) -> Bool {
         ![.single, .compatibility].contains(phase(of: volume))
             && volume.replicaFile?.peers.isEmpty == false
@@ -32,7 +36,7 @@ extension ReplicaHost {
         } ?? false
     }
 
-    /// How many admitted changes of a replica are under way.
+    /// Returns the number of admitted changes in flight.
     package func admittedChanges(of volume: Volume) -> Int {
         replica(volume)?.state.withLock { $0.admitted } ?? 0
     }

@@ -2,20 +2,20 @@ package import Needles
 internal import ReplicaControl
 internal import Synchronization
 
-/// What a replica is to its volume, as far as it knows; decides what a tool may do to it.
+/// A replica's own view of its membership, which determines what a tool may do to it.
 package enum ReplicaRole: Sendable, Hashable {
     /// The masters keep no catalog, or the volume is in compatibility mode: replicas may differ.
     case compatibility
-    /// It has every acknowledged change, and so have these other members (`host:port`).
+    /// The replica and these other members (`host:port`) have every acknowledged change.
     case member(peers: [String])
-    /// The leader has said that it is no member.
+    /// The leader has declared that the replica is not a member.
     case outsider
-    /// It waits for the leader, and may well be a member.
+    /// The replica is waiting for the leader, and may be a member.
     case undecided
 }
 
 extension ReplicaHost {
-    /// The role of an open volume.
+    /// Returns the role of an open volume.
     package func role(of volume: Volume) -> ReplicaRole {
         guard let replica = replica(volume) else { return .undecided }
         return replica.state.withLock { state in

@@ -3,22 +3,25 @@ package import Needles
 package import ReplicaControl
 internal import Synchronization
 
-/// The replicas of one volume server: every change, directive and read between replicas passes through here.
+/// Runs the replication protocol on one volume server: changes, the leader's directives, and reads
+/// between replicas.
 ///
 /// The protocol is described in `docs/design/replication.md`.
 package final class ReplicaHost: Sendable {
-    /// What is known of the cluster's masters.
+    /// Whether the cluster's masters keep a catalog of replicas.
     package enum Masters: Sendable, Hashable {
-        /// None has answered since the start.
+        /// No master has responded since startup.
         case unknown
-        /// There is none, or they are SeaweedFS or an earlier release, or hold the upgrade.
+        /// There are no masters, they run SeaweedFS or an earlier release, or their upgrade is on
+        /// hold.
         case withoutCatalog
         case catalog(authority: UInt64)
     }
 
     /// How long a change waits for a new epoch.
     package static let changeTimeout = Duration.seconds(10)
-    /// How long after a replica has opened its reads wait to learn of a witness.
+    /// How long after a replica opens its reads wait for the leader to name a witness; see
+    /// ``Replica``.
     package static let readTimeout = Duration.seconds(5)
 
     private struct Table {
@@ -31,12 +34,12 @@ package final class ReplicaHost: Sendable {
     /// Orders the changes of a key that this server coordinates, so that they do not supersede each other.
     let coordinated = KeyQueues()
     let monitor: PeerMonitor
-    /// Orders the changes of a key on their way from the version check to the disk.
+    /// Serializes the version check and disk write of each key.
     private let applying = KeyQueues()
     private let table: Mutex<Table>
     private let isStopping = Atomic(false)
 
-    /// `rememberedVersions` bounds memory, not correctness.
+    /// Creates a host; `rememberedVersions` bounds memory and does not affect correctness.
     package init(
         _ environment: any ReplicaEnvironment, masters: Masters, rememberedVersions: Int = 1 << 16
     ) {
@@ -46,10 +49,10 @@ package final class ReplicaHost: Sendable {
         versions = Mutex(VersionTable(limit: rememberedVersions))
     }
 
-    /// What the last heartbeat response said.
+    /// The state of the masters according to the last heartbeat response.
     package var masters: Masters { table.withLock { $0.masters } }
 
-    /// Takes what a heartbeat response says of the masters.
+    /// Updates ``masters`` from a heartbeat response.
     ///
     /// Call it from one task at a time.
     package func follow(_ masters: Masters) {
@@ -60,7 +63,7 @@ package final class ReplicaHost: Sendable {
         guard before != masters else { return }
         for replica in replicas.sorted(by: { $0.volume.id < $1.volume.id }) {
             if before == .unknown, case .catalog(let authority) = masters {
-                // The leader already has these open ids, and its directives are on their way.
+                // Keep the open ids: the leader already uses them to address its directives.
                 replica.change { $0.authority = authority }
             } else {
                 replica.follow(masters, openID: newOpenID())
@@ -69,7 +72,7 @@ package final class ReplicaHost: Sendable {
         if before != .unknown { environment.statusChanged() }
     }
 
-    /// The status of each open volume, for a heartbeat; forgets volumes that are closed.
+    /// Returns the status of each open volume for a heartbeat, and forgets closed volumes.
     package func statuses(of volumes: [Volume]) -> [VolumeID: ReplicaStatus] {
         var statuses: [VolumeID: ReplicaStatus] = [:]
         for volume in volumes { statuses[volume.id] = replica(volume).map(status) }
@@ -81,10 +84,10 @@ package final class ReplicaHost: Sendable {
         return statuses
     }
 
-    /// Why this server cannot send changes to other members, by `host:port`.
+    /// The error for each peer to which this server cannot send changes, by `host:port`.
     package var peerFailures: [String: String] { monitor.failures }
 
-    /// Whether a server has a member of one of the volumes here.
+    /// Returns whether the server at `url` hosts another member of a local volume.
     func isPeer(_ url: String) -> Bool {
         !isStopping.load(ordering: .sequentiallyConsistent)
             && table.withLock { $0.replicas }.values.contains { replica in
@@ -94,9 +97,10 @@ package final class ReplicaHost: Sendable {
             }
     }
 
-    /// Gives a volume with one replica its replica file, which others get when they are activated.
+    /// Creates the replica file of an unreplicated volume; replicated volumes get theirs on
+    /// activation.
     ///
-    /// Blocks, unless the volume has the file.
+    /// Blocks, unless the file exists.
     package func claim(_ volume: Volume) {
         guard masters != .withoutCatalog, volume.replicaFile?.directory ?? 0 == 0,
             Replica.isAlone(volume)
@@ -104,18 +108,20 @@ package final class ReplicaHost: Sendable {
         try? ReplicaRecorder(volume, environment).claim()
     }
 
-    /// `VolumeConfigure` is about to change a replica's setting.
+    /// Prepares a replica for a change of its replication setting by `VolumeConfigure`.
     ///
-    /// Blocks. A member that is set to one copy is marked first, or it would take changes by itself after a restart.
+    /// A member that is set to one replica is marked as held, or it would accept changes on its own
+    /// after a restart. Blocks.
     package func prepare(_ volume: Volume, for replication: ReplicaPlacement?) throws(NeedleError) {
         let isOneOfSeveral = replica(volume)?.state.withLock {
             !$0.isUnmanaged && $0.status.phase != .single && $0.status.phase != .compatibility
         }
-        // Without a setting that of the data file counts, which may be one copy.
+        // With `nil`, the setting in the data file applies, which may be one replica.
         if isOneOfSeveral == true, replication?.copies ?? 1 == 1 { try volume.mark() }
     }
 
-    /// `VolumeConfigure` has changed a replica's setting; the leader makes it the volume's.
+    /// Reports a setting changed by `VolumeConfigure` to the leader, which applies it to the whole
+    /// volume.
     package func configured(_ volume: Volume) {
         let replication = volume.replication
         replica(volume)?.change { state in
@@ -127,7 +133,7 @@ package final class ReplicaHost: Sendable {
         environment.statusChanged()
     }
 
-    /// The server is stopping: whatever waits for a replica gives up, now and from now on.
+    /// Ends all current and future waits for a replica, because the server is stopping.
     package func stopWaiting() {
         isStopping.store(true, ordering: .sequentiallyConsistent)
         let replicas = table.withLock { Array($0.replicas.values) }
@@ -136,7 +142,7 @@ package final class ReplicaHost: Sendable {
         }
     }
 
-    /// ``Replica/wait(since:until:_:_:)``, unless the server is stopping.
+    /// Calls ``Replica/wait(since:until:_:_:)``, or returns `false` if the server is stopping.
     func wait(
         for replica: Replica, since generation: UInt64, until deadline: Duration,
         _ wake: @escaping @Sendable () -> Void
@@ -147,7 +153,7 @@ package final class ReplicaHost: Sendable {
 
     // MARK: Changes
 
-    /// Makes a client's change on every member.
+    /// Applies a client's change on every member.
     ///
     /// Exactly one of the closures is called, once, on any thread. After `inCompatibilityMode` the caller
     /// replicates the change itself and then ends the admission.
@@ -187,10 +193,11 @@ package final class ReplicaHost: Sendable {
         return isAdmitted ? Admission(replica: replica) : nil
     }
 
-    /// Admits a change that another server sent without an epoch; `nil` if the replica is no member.
+    /// Admits a change that another server sent without an epoch; returns `nil` if the replica is
+    /// not a member.
     ///
-    /// The leader hears of it, and puts the volume into compatibility mode until its replicas are found equal.
-    /// `needsMember` is false for a tool that fills a replica which the catalog does not list.
+    /// The leader is notified, and puts the volume into compatibility mode until its replicas are
+    /// found equal. `needsMember` is false for a tool that fills an unlisted replica.
     package func admitWithoutEpoch(_ volume: Volume, needsMember: Bool = true) -> Admission? {
         guard let replica = replica(volume) else { return nil }
         let admitted = replica.state.withLock { state -> (isNew: Bool, drains: UInt64)? in
@@ -203,7 +210,7 @@ package final class ReplicaHost: Sendable {
         return admitted.map { Admission(replica: replica, drains: $0.drains) }
     }
 
-    /// Makes a change that another member coordinates, if its epoch and version allow it.
+    /// Applies a change that another member coordinates, if its epoch and version allow it.
     package func receive<Receipt: Sendable>(
         _ key: NeedleKey, _ stamp: ChangeStamp, in volume: Volume,
         apply:
@@ -219,7 +226,8 @@ package final class ReplicaHost: Sendable {
         }
     }
 
-    /// Members are activated one by one, so a change may be ahead of the activation.
+    /// Waits for a pending activation, since a change can arrive from a member that was activated
+    /// earlier.
     private func awaitActivation(
         of replica: Replica, in stampEpoch: UInt64, until deadline: Duration?,
         _ then: @escaping @Sendable () -> Void
@@ -236,7 +244,8 @@ package final class ReplicaHost: Sendable {
         if !waits { then() }
     }
 
-    /// The one way by which a change of an epoch reaches the disk.
+    /// Checks a change's epoch and version, and applies it locally; every stamped change takes this
+    /// path.
     func apply<Receipt: Sendable>(
         _ key: NeedleKey, _ stamp: ChangeStamp, to replica: Replica,
         _ apply:
@@ -269,7 +278,7 @@ package final class ReplicaHost: Sendable {
 
     // MARK: Reads
 
-    /// Who answers a client's read.
+    /// Returns where to serve a client's read.
     package func readRule(of volume: Volume) -> ReadRule {
         guard let replica = replica(volume) else { return .unconfirmed }
         return readRule(replica).rule
@@ -303,7 +312,8 @@ package final class ReplicaHost: Sendable {
         return (isLate ? ReplicaHost.ruleWithoutLeader(replica.volume) : rule, generation)
     }
 
-    /// A replica that no leader has spoken to may have been excluded, so the members that it remembers go first.
+    /// Returns the rule for a replica that no leader has contacted; it may have been excluded, so
+    /// its last known peers go first.
     private static func ruleWithoutLeader(_ volume: Volume) -> ReadRule {
         guard let peers = volume.replicaFile?.peers, !peers.isEmpty else { return .unconfirmed }
         return .remembered(peers)
@@ -311,7 +321,8 @@ package final class ReplicaHost: Sendable {
 
     // MARK: The table
 
-    /// The gate of a volume; `nil` if the volume was closed.
+    /// Returns the replication state of a volume, creating it if needed, or `nil` if the volume was
+    /// closed.
     func replica(_ volume: Volume) -> Replica? {
         if let known = table.withLock({ $0.replicas[volume.id] }), known.volume === volume {
             return known
@@ -337,7 +348,7 @@ package final class ReplicaHost: Sendable {
         retire(known)
     }
 
-    /// Sends the changes that wait for a closed volume elsewhere.
+    /// Deactivates the replica of a closed volume, so that its waiting changes are forwarded.
     private func retire(_ replica: Replica) {
         replica.change { state in
             (state.status.phase, state.status.isWitness) = (.inactive, false)

@@ -2,12 +2,13 @@ internal import Model
 internal import Needles
 internal import ReplicaControl
 
-/// Decides what goes into a replica's ``ReplicaFile``, and which writes have to be synced.
+/// Updates a replica's ``ReplicaFile``, and decides which updates are synced.
 ///
-/// A lost update only takes a proof away, so most are not synced. All methods block.
+/// Most are not: a lost update only removes evidence that the replica is current. Each update
+/// closure returns whether to sync. All methods block.
 struct ReplicaRecorder: Sendable {
     let volume: Volume
-    /// The checksum of the id of the directory that has the volume.
+    /// The hash of the id of the volume's directory.
     let directory: UInt64
 
     init(_ volume: Volume, _ environment: any ReplicaEnvironment) {
@@ -15,7 +16,7 @@ struct ReplicaRecorder: Sendable {
         directory = environment.directoryID(of: volume).stableHash
     }
 
-    /// Records a replica that takes changes without ever being activated.
+    /// Creates the file for an unreplicated volume, which accepts changes without an activation.
     func claim() throws(NeedleError) {
         try volume.updateReplicaFile { file in
             if file?.directory ?? 0 == 0 {
@@ -34,7 +35,10 @@ struct ReplicaRecorder: Sendable {
         }
     }
 
-    /// The epoch of compatibility mode vouches for nothing, but it shows that a restored catalog is out of date.
+    /// Records the epoch and peers of an activation.
+    ///
+    /// In compatibility mode the epoch proves nothing about the content, but still reveals that a
+    /// restored catalog is stale.
     func activate(epoch: UInt64, peers: [String]) throws(NeedleError) {
         try volume.updateReplicaFile { file in
             let old = file
@@ -45,7 +49,8 @@ struct ReplicaRecorder: Sendable {
         }
     }
 
-    /// Records that the replica is no member: it takes no changes after a restart, and no member's place.
+    /// Records that the replica is not a member, so that after a restart it neither accepts changes
+    /// nor passes for a moved member.
     func exclude(members: [String]) throws(NeedleError) {
         if volume.replication.copies == 1 { try volume.mark() }
         try volume.updateReplicaFile { file in

@@ -2,7 +2,7 @@ internal import Model
 internal import Needles
 internal import ReplicaControl
 
-/// Chooses the version of each key that differs, and gives it to this replica.
+/// Chooses the winning version of each differing key, and applies it to the local replica.
 struct DifferenceCopier {
     private typealias Key = PeerReadReply.Key
 
@@ -10,9 +10,9 @@ struct DifferenceCopier {
     private let sources: [ReplicaPeer]
     private let savesDisplaced: Bool
     private let saved: DisplacedRecords
-    /// Files that were written, deleted or recorded as lost.
+    /// The number of files written, deleted or recorded as lost.
     private(set) var files: UInt64 = 0
-    /// Records that were saved aside.
+    /// The number of local records that were backed up before being replaced or deleted.
     private(set) var displaced: UInt64 = 0
 
     private var access: ReplicaAccess { reconciler.access }
@@ -24,7 +24,8 @@ struct DifferenceCopier {
         saved = DisplacedRecords(reconciler.access.volume)
     }
 
-    /// With `takesLatest` the latest version or tombstone wins, else whatever the first source has.
+    /// Resolves differences; the latest version or tombstone wins if `takesLatest` is set, and
+    /// otherwise the first source.
     mutating func copy(_ rows: [ReplicaDiff.Row], takesLatest: Bool) async throws(StepError) {
         var deleted: [NeedleKey] = []
         var wanted = [[Key]](repeating: [], count: sources.count)
@@ -42,9 +43,10 @@ struct DifferenceCopier {
         for (source, versions) in wanted.enumerated() { try await fetch(versions, from: source) }
     }
 
-    /// The source with the latest version; `nil` if this replica has it.
+    /// Returns the index of the source with the latest version, or `nil` if the local version is
+    /// the latest.
     ///
-    /// Equal stamps are decided by content, so that every replica would choose the same.
+    /// Ties are broken by content, so that every replica makes the same choice.
     private static func latest(_ row: ReplicaDiff.Row) -> Int? {
         func rank(_ state: Key) -> (UInt64, Int, UInt64) {
             (state.stamp, state.isDeleted ? 1 : 0, state.content ?? 0)
@@ -81,7 +83,8 @@ struct DifferenceCopier {
                 }
             }
             try await store(records)
-            // it has expired or was deleted meanwhile, and the version here must not outlive it
+            // These files have since expired or been deleted at the source, so delete them locally
+            // too.
             try await delete(absent)
         }
         guard !damaged.isEmpty else { return }
@@ -90,7 +93,8 @@ struct DifferenceCopier {
         try await recover(damaged, from: others)
     }
 
-    /// A source that takes changes may have replaced a record since it listed it; a fenced one has not.
+    /// Throws for an unexpected record if its source is fenced; an unfenced source may have
+    /// replaced the record since listing it.
     private func tolerate(
         _ problem: String, _ key: NeedleKey, from peer: ReplicaPeer
     ) throws(StepError) {
@@ -101,11 +105,13 @@ struct DifferenceCopier {
                 + "not arrive intact: \(problem)")
     }
 
-    /// Finds versions that are damaged at their source here or elsewhere, or else records them as lost.
+    /// Looks locally and on `others` for versions that are damaged at their source, and records the
+    /// rest as lost.
     private mutating func recover(
         _ versions: [DamagedVersion], from others: [ReplicaPeer]
     ) async throws(StepError) {
-        // a known fingerprint was already found to differ from the one here
+        // Only a version without a fingerprint can match the local record; the others are known to
+        // differ.
         let wanted = try await access.run { volume in
             try versions.filter { version in
                 guard version.fingerprint == KeyState.unknownFingerprint,
@@ -118,7 +124,7 @@ struct DifferenceCopier {
         let lost = try await reconciler.fetch(wanted, from: others) { records throws(StepError) in
             try await store(records)
         }.missing
-        // always saved: an older version may be all that is left of the file
+        // Always back up the local record: an older version may be all that is left of the file.
         try await apply(
             lost.map { .lost($0.key, fingerprint: $0.fingerprint) }, saving: lost.map(\.key))
     }
@@ -129,7 +135,7 @@ struct DifferenceCopier {
             saving: savesDisplaced ? records.map(\.key) : [])
     }
 
-    /// Deletes those of the files that are here and have not expired.
+    /// Deletes the given files, skipping any that are missing or expired.
     private mutating func delete(_ keys: [NeedleKey]) async throws(StepError) {
         guard !keys.isEmpty else { return }
         let live = try await access.run { volume in try keys.filter(volume.isUnexpired) }

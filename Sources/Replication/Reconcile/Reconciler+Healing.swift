@@ -3,11 +3,13 @@ internal import Needles
 internal import ReplicaControl
 internal import Synchronization
 
-/// A version of a file whose record is damaged where it should have been read.
+/// Identifies the version of a file in a damaged record, so that an intact record can be found on
+/// another replica.
 struct DamagedVersion: Sendable {
     let key: NeedleKey
     let fingerprint: UInt64
-    /// Tells the version if the fingerprint is unknown.
+    /// The surviving checksums and length, which identify the version if the fingerprint is
+    /// unknown.
     let remains: RecordRemains?
 
     func matches(_ record: FetchedRecord) -> Bool {
@@ -23,7 +25,8 @@ extension Reconciler {
     ///
     /// The peers need no fingerprints; this replica computes its own if it has damage. With `readsAll`, every record
     /// is verified first.
-    /// - Returns: the files that were repaired, and those still damaged for which not every peer answered.
+    /// - Returns: The number of files repaired, and the number still damaged for which some peer
+    ///   did not respond.
     func heal(
         from peers: [ReplicaPeer], readsAll: Bool
     ) async throws(StepError) -> (files: UInt64, unresolved: UInt64) {
@@ -40,7 +43,7 @@ extension Reconciler {
                     files, UInt64(unconfirmedKeys.intersection(access.volume.damagedKeys).count)
                 )
             }
-            // the list was full, so it may have left some out
+            // The list of damaged keys was at its limit, so scan for more.
             readsAll = true
         }
     }
@@ -87,10 +90,12 @@ extension Reconciler {
         return (states, versions)
     }
 
-    /// Asks one peer after the other for intact records of these versions, and hands them to `store`.
+    /// Asks each peer in turn for intact records of these versions, and passes them to `store`.
     ///
-    /// A peer that fails is passed over.
-    /// - Returns: the versions that were not found, and the keys about which some peer did not answer.
+    /// A peer that fails is skipped.
+    ///
+    /// - Returns: The versions that were not found, and the keys for which some peer did not
+    ///   respond.
     func fetch(
         _ versions: [DamagedVersion], from peers: [ReplicaPeer],
         store: ([FetchedRecord]) async throws(StepError) -> Void
@@ -119,7 +124,7 @@ extension Reconciler {
     }
 }
 
-/// Counts across the threads on which changes run.
+/// An atomic counter that `Sendable` closures can share.
 private final class Counter: Sendable {
     let value = Atomic<UInt64>(0)
 }

@@ -2,9 +2,9 @@ internal import Model
 internal import Needles
 internal import ReplicaControl
 
-/// Gives a replica the content of others, repairs its damaged files from them, or compares it with them.
+/// Synchronizes, heals or compares the local replica against its peers.
 ///
-/// Every step can be repeated, so work that was interrupted is simply started again.
+/// Every step is idempotent, so interrupted work is simply restarted.
 struct Reconciler {
     /// Runs a change of the volume on a thread that may block; throws if the replica may no longer be changed.
     typealias Write =
@@ -21,7 +21,8 @@ struct Reconciler {
     /// Mirrors or merges the sources.
     ///
     /// A source that is not fenced may change meanwhile; its changes may then be missed.
-    /// - Returns: the files that were written, deleted or repaired, and how many records were saved aside.
+    /// - Returns: The number of files written, deleted or repaired, and the number of replaced
+    ///   records that were backed up.
     func run(
         _ reconciliation: Reconciliation
     ) async throws(StepError) -> (files: UInt64, displaced: UInt64) {
@@ -33,7 +34,7 @@ struct Reconciler {
         var diff = ReplicaDiff(access, peers: rule == .mirror ? [sources[0]] : sources)
         var copier = DifferenceCopier(self, reconciliation)
         while let rows = try await diff.next() {
-            // what an incomplete replica lacks, or has in an older version, may only have been lost there
+            // An incomplete source may have lost records, so merge with it instead of mirroring it.
             try await copier.copy(rows, takesLatest: rule == .merge || diff.hasIncompletePeer)
         }
         let healed = try await heal(from: sources, readsAll: false).files
@@ -44,9 +45,10 @@ struct Reconciler {
         return (copier.files + healed, copier.displaced)
     }
 
-    /// Counts the live, unexpired, intact files of which no peer has the same content, and the deletes that none has.
+    /// Counts the deletes and the live, unexpired, intact files that only this replica has.
     ///
-    /// How the content is compressed does not matter. A record that a peer knows to be damaged does not count.
+    /// Differences in compression are ignored. A record that a peer knows to be damaged counts as
+    /// missing there.
     func compare(with peers: [ReplicaPeer], onlyUnhealed: Bool = false) async throws(StepError)
         -> UInt64
     {
@@ -102,7 +104,7 @@ struct Reconciler {
         return UInt64(served.count)
     }
 
-    /// Those of the files that a peer has too, but compressed otherwise.
+    /// Returns the keys whose file on `peer` differs from the local file only in compression.
     private func recompressed(
         _ keys: [NeedleKey], at peer: ReplicaPeer
     ) async throws(StepError) -> [NeedleKey] {
@@ -115,7 +117,8 @@ struct Reconciler {
                         let own = try? volume.read(key, cookie: other.cookie),
                         own.isCompressed || other.content.isCompressed
                     else { return nil }
-                    // with the peer's data, the fingerprint compares everything else
+                    // Fingerprint the local metadata with the peer's data, to compare the metadata
+                    // alone.
                     var mixed = NeedleContent(copying: own, body: other.content.body)
                     (mixed.isCompressed, mixed.checksum) = (
                         other.content.isCompressed, other.content.checksum

@@ -2,14 +2,14 @@ internal import Model
 internal import Needles
 internal import ReplicaControl
 
-/// A file of another replica whose data matches its checksum.
+/// A file fetched from another replica, with a verified checksum.
 struct FetchedRecord: Sendable {
     let key: NeedleKey
     let cookie: UInt32
     let content: NeedleContent
-    /// The fingerprint that it has once it is stored here.
+    /// The fingerprint that the file will have in the local replica.
     let fingerprint: UInt64
-    /// Bytes of its record there, and when that was appended.
+    /// The length and append time of the record on the peer.
     let length, stamp: UInt64
 
     var checksum: UInt32 { content.checksum ?? 0 }
@@ -17,7 +17,8 @@ struct FetchedRecord: Sendable {
     init(
         _ record: ReceivedRecord, length: UInt64, stamp: UInt64, for volume: Volume
     ) throws(NeedleError) {
-        // the peer sends only live files, so a record without data is an empty one
+        // The peer sends only live files, so a record without data is an empty file, not a
+        // tombstone.
         let change =
             if case .deleteOrEmpty = record.change { record.emptied.change } else { record.change }
         guard case .write(let content) = change else { throw .invalid("it is a delete") }
@@ -33,14 +34,15 @@ struct FetchedRecord: Sendable {
 struct RecordFetcher {
     enum Outcome: Sendable {
         case intact(FetchedRecord)
-        /// Unknown, deleted or expired.
+        /// The file is unknown, deleted or expired.
         case absent
         case damaged(RecordRemains)
-        /// The peer has an intact record, but something else arrived: it changed meanwhile, or on the way.
+        /// The peer's record is intact, but was replaced during the transfer or corrupted in
+        /// transit.
         case garbled(String)
     }
 
-    /// The record that is arriving.
+    /// A partially received record.
     private struct Partial: Sendable {
         var receiver: RecordReceiver
         let length, stamp: UInt64
@@ -58,7 +60,7 @@ struct RecordFetcher {
         self.access = access
     }
 
-    /// The next records in the order of the keys, which may be none; `nil` behind the last.
+    /// Returns the next batch in the order of `keys`, possibly empty, or `nil` at the end.
     mutating func next() async throws(StepError) -> [(key: NeedleKey, outcome: Outcome)]? {
         guard !keys.isEmpty else { return nil }
         let asked = Array(keys.prefix(partial == nil ? PeerRead.keyLimit : 1))
@@ -82,7 +84,7 @@ struct RecordFetcher {
         return outcomes
     }
 
-    /// Adds a piece to its record; `nil` while more is to come.
+    /// Adds a piece to its record; returns `nil` while the record is incomplete.
     private static func take(
         _ piece: PeerReadReply.Piece, _ partial: inout Partial?, _ volume: Volume
     ) throws(NeedleError) -> Outcome? {

@@ -2,17 +2,20 @@ internal import Model
 internal import Needles
 internal import ReplicaControl
 
-/// Finds, in key order, where other replicas differ from this one; reads no data, and holds a page of keys at a time.
+/// Iterates, in key order, over the differences between the local replica and its peers.
+///
+/// It compares digests of key ranges, and lists only the ranges that differ, a page at a time. It
+/// reads no file data.
 struct ReplicaDiff {
-    /// A key that not all replicas have intact and with the same content.
+    /// A key that is missing, damaged or different on some replica.
     struct Row: Sendable {
         let key: NeedleKey
         var own: PeerReadReply.Key?
-        /// In the order of the peers.
+        /// The key's state on each peer, in the order of `peers`.
         var others: [PeerReadReply.Key?]
     }
 
-    /// Keys of this replica that share a digest.
+    /// The maximum number of local keys that one range digest covers.
     static let keysPerRange = 1024
 
     private let access: ReplicaAccess
@@ -21,16 +24,16 @@ struct ReplicaDiff {
     private var uncompared: ClosedRange<NeedleKey>? = 0...NeedleKey.max
     /// Ranges that differ and were not listed yet, ascending.
     private var differing: [ClosedRange<NeedleKey>] = []
-    /// Whether a peer has said that it is incomplete.
+    /// Whether a peer has reported that it is incomplete, meaning that it may have lost records.
     private(set) var hasIncompletePeer = false
 
-    /// Without peers every live file differs.
+    /// Creates a diff; without peers, every live file counts as a difference.
     init(_ access: ReplicaAccess, peers: [ReplicaPeer]) {
         self.access = access
         self.peers = peers
     }
 
-    /// The next differences, which may be none; `nil` behind the last.
+    /// Returns the next batch of differences, possibly empty, or `nil` at the end.
     mutating func next() async throws(StepError) -> [Row]? {
         guard differing.isEmpty else { return try await list(differing.removeFirst()) }
         guard let keys = uncompared else { return nil }
@@ -67,7 +70,8 @@ struct ReplicaDiff {
         }
     }
 
-    /// Lists a range as far as one page of every replica reaches, and puts the rest back.
+    /// Compares the prefix of `range` that fits in one page on every replica, and requeues the
+    /// rest.
     private mutating func list(_ range: ClosedRange<NeedleKey>) async throws(StepError) -> [Row] {
         let own = try await access.run { try ReplicaSource(volume: $0).keys(in: range) }
         var others: [[PeerReadReply.Key]] = []
@@ -111,7 +115,8 @@ extension PeerReadReply.Key {
     var content: UInt64? { isDeleted ? nil : fingerprint }
 }
 
-/// A replica and the way to its peers, for work that stops when its task is cancelled.
+/// Runs disk work on the local replica and reads from its peers, checking for task cancellation
+/// before each call.
 struct ReplicaAccess: Sendable {
     let volume: Volume
     let environment: any ReplicaEnvironment
@@ -126,7 +131,10 @@ struct ReplicaAccess: Sendable {
         }
     }
 
-    /// Returns at once if they are ready: a fenced replica must not queue behind other volumes' long work.
+    /// Computes missing fingerprints.
+    ///
+    /// Returns at once if they are ready, so that a fenced replica does not queue behind long work
+    /// on other volumes.
     func prepareFingerprints() async throws(StepError) {
         guard volume.digest == nil else { return }
         try await run(isLong: true) { try $0.prepareFingerprints() }

@@ -2,10 +2,12 @@ internal import Model
 internal import Needles
 internal import ReplicaControl
 
-/// Answers what other replicas ask of this one.
+/// Serves the local replica's digests, key lists and records to other replicas.
 struct ReplicaSource {
     let volume: Volume
 
+    /// Returns the reply to a query.
+    ///
     /// Blocks.
     func respond(_ query: PeerRead.Query) throws(NeedleError) -> PeerReadReply {
         var reply = PeerReadReply()
@@ -25,7 +27,7 @@ struct ReplicaSource {
         case .changing:
             throw .invalid("volume \(volume.id): only its server knows the changes under way")
         }
-        // a read may have rebuilt the index
+        // Check again, because a read may have rebuilt the index.
         if volume.isIncomplete { reply.isIncomplete = true }
         return reply
     }
@@ -36,7 +38,7 @@ struct ReplicaSource {
             "volume \(volume.id): expected at most \(limit) \(what) in a read, found \(count)")
     }
 
-    /// The first ``PeerRead/keyLimit`` files and tombstones of a range.
+    /// Returns the first ``PeerRead/keyLimit`` files and tombstones of a range.
     func keys(in range: ClosedRange<NeedleKey>) throws(NeedleError) -> [PeerReadReply.Key] {
         let damaged = Set(volume.damagedKeys)
         return try volume.keyStates(
@@ -48,7 +50,7 @@ struct ReplicaSource {
         }
     }
 
-    /// The digest of the first `limit` keys of a range, and the part of the range that it covers.
+    /// Returns the digest of the first `limit` keys of a range, and the subrange that it covers.
     func digest(of range: ClosedRange<NeedleKey>, limit: Int) throws(NeedleError) -> RangeDigest {
         let states = try volume.keyStates(
             from: range.lowerBound, through: range.upperBound, limit: limit)
@@ -61,7 +63,10 @@ struct ReplicaSource {
         return RangeDigest(keys: range.lowerBound...last, digest: digest)
     }
 
-    /// Stops at the first surplus of files, so an empty reader does not cost a pass over the index.
+    /// Returns whether the local digest of a range differs from the peer's.
+    ///
+    /// It stops once the local file count is higher, so that an empty peer does not cause a full
+    /// index scan.
     private func differs(_ range: RangeDigest) throws(NeedleError) -> Bool {
         var total = ReplicaDigest()
         var rest: ClosedRange<NeedleKey>? = range.keys
@@ -80,11 +85,11 @@ struct ReplicaSource {
         var pieces: [PeerReadReply.Piece] = []
         var room = PeerRead.byteLimit
         for key in keys {
-            // only the first record is cut, so that no piece ends within a header
+            // Only the first record may be split, so that no piece ends within a header.
             let length = try volume.unverifiedRecord(key)?.length ?? 0
             guard pieces.isEmpty || length <= room else { break }
             let piece = try piece(of: key, from: pieces.isEmpty ? offset : 0)
-            // it may have been replaced just now
+            // Check the length again, because the record may just have been replaced.
             let isWhole = piece.condition != .present || piece.length <= room
             guard pieces.isEmpty || isWhole else { break }
             pieces.append(piece)
@@ -93,7 +98,9 @@ struct ReplicaSource {
         return pieces
     }
 
-    /// A record is verified with its first piece; the reader notices if it changes afterwards.
+    /// Reads a piece of a record.
+    ///
+    /// The record is verified only for its first piece; the receiver detects any later change.
     private func piece(
         of key: NeedleKey, from offset: UInt64
     ) throws(NeedleError) -> PeerReadReply.Piece {
@@ -117,6 +124,6 @@ struct ReplicaSource {
 }
 
 extension ClosedRange<NeedleKey> {
-    /// The keys behind one of them; `nil` behind the last.
+    /// Returns the part of the range above `key`, or `nil` if that is empty.
     func after(_ key: NeedleKey) -> Self? { key < upperBound ? key + 1...upperBound : nil }
 }
