@@ -7,13 +7,13 @@ public import Sockets
 
 /// The gRPC side of a volume server.
 public enum VolumeRPC {
-    /// Bytes of the largest request; no method here takes a file.
+    /// The maximum size of a request message, in bytes.
     static let requestBytes = RPCSettings.requestBytes
 
-    /// Starts answering masters, filers and tools on a port of its own.
+    /// Starts the gRPC server for masters, filers and tools.
     ///
-    /// `master` hears when a volume is marked read-only or writable. Admitted callers and the
-    /// masters may call; a token does not count here.
+    /// `master` is notified when a volume is marked read-only or writable. Only the masters and
+    /// callers that the access policy admits may call; tokens are ignored.
     public static func start(
         _ service: VolumeService, host: String, port: Int, loops: Loops,
         channels: PeerChannels, master: RemoteMaster?, logger: Logger
@@ -32,7 +32,8 @@ public enum VolumeRPC {
         }
     }
 
-    /// Starts answering; `masters` are the hosts that may call beside admitted callers.
+    /// Starts the server; `masters` returns the hosts that may call in addition to admitted
+    /// callers.
     static func start(
         _ rpc: VolumeRPCService, host: String, port: Int, loops: Loops,
         logger: Logger, masters: @escaping @Sendable () -> Set<String>

@@ -11,7 +11,7 @@ extension VolumeRPCService {
             otherwise: RPCError(code: .notFound, message: "not found volume id \(id)"))
     }
 
-    /// How far a volume has grown, for whoever keeps a copy of it up to date.
+    /// Returns the size and revision of a volume, for incremental backups.
     func volumeSyncStatus(
         request: VolumeServerPb_VolumeSyncStatusRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeSyncStatusResponse {
@@ -30,13 +30,13 @@ extension VolumeRPCService {
         }
     }
 
-    /// Sends the bytes of the data file that a copy lacks whose newest record is of a time.
+    /// Streams the part of the data file that was appended after `sinceNs`.
     func volumeIncrementalCopy(
         request: VolumeServerPb_VolumeIncrementalCopyRequest,
         response: RPCWriter<VolumeServerPb_VolumeIncrementalCopyResponse>, context: ServerContext
     ) async throws {
         let volume = try found(request.volumeID)
-        // may read all of it
+        // Use the admin pool, because the search may read the whole data file.
         let (data, range) = try await run(on: admin(volume.id)) { _ in
             try volume.missing(since: request.sinceNs)
         }
@@ -45,7 +45,7 @@ extension VolumeRPCService {
         }
     }
 
-    /// Sends every file of some volumes.
+    /// Streams every live file of the requested volumes.
     func readAllNeedles(
         request: VolumeServerPb_ReadAllNeedlesRequest,
         response: RPCWriter<VolumeServerPb_ReadAllNeedlesResponse>, context: ServerContext
@@ -71,7 +71,7 @@ extension VolumeRPCService {
 }
 
 extension VolumeServerPb_ReadAllNeedlesResponse {
-    /// A file whose data is in memory.
+    /// Creates the message for a needle whose data is in memory.
     fileprivate init(_ needle: StoredNeedle, volume: VolumeID) {
         self.init()
         volumeID = volume
@@ -85,7 +85,7 @@ extension VolumeServerPb_ReadAllNeedlesResponse {
         mime = needle.mime.map { Array($0.readableBytesView) } ?? []
     }
 
-    /// Says how long the data is in place of it.
+    /// Replaces the data with its size.
     fileprivate mutating func leaveDataOut() {
         dataSize = fileSize
         needleBlob = []

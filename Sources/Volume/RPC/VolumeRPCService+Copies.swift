@@ -10,24 +10,24 @@ import ReplicaControl
 import WireMessages
 
 extension VolumeRPCService {
-    /// Bytes of a file in one message.
+    /// The maximum number of file bytes per message.
     static let pieceBytes = 1 << 20
-    /// The revision of those who take any.
+    /// The value with which a caller accepts any compaction revision.
     static let anyRevision = UInt32.max
-    /// Bytes of the longest `.vif` that is asked for.
+    /// The maximum size of a fetched `.vif` file, in bytes.
     static let infoBytes: UInt64 = 1 << 20
 
-    /// Sends a file of a volume: `.dat` up to its last record now, `.idx` as the original would have
-    /// it, or `.vif`.
+    /// Streams a volume's `.dat` up to its current end, its `.idx` in SeaweedFS format, or its
+    /// `.vif`.
     ///
-    /// Reads only, a piece when the one before is on its way.
+    /// Each piece is read only after the previous one was written to the stream.
     func copyFile(
         request: VolumeServerPb_CopyFileRequest,
         response: RPCWriter<VolumeServerPb_CopyFileResponse>, context: ServerContext
     ) async throws {
         let id = request.volumeID
         if request.isEcVolume {
-            // shards are not here
+            // This server stores no erasure-coded shards.
             if request.ignoreSourceFileNotFound { return }
             throw RPCError(code: .notFound, message: "CopyFile not found ec volume id \(id)")
         }
@@ -39,7 +39,8 @@ extension VolumeRPCService {
         guard revision == VolumeRPCService.anyRevision || revision == UInt32(data.revision) else {
             throw RPCError(code: .unknown, message: "volume \(id) is compacted")
         }
-        // the first message has the time alone; without one there is no such file
+        // The first message carries only the timestamp. An empty stream means that the file is
+        // absent.
         let modified = volume.info.modifiedAtSecond &* 1_000_000_000
         let head = VolumeServerPb_CopyFileResponse.with {
             $0.modifiedTsNs = modified > 0 ? modified : Int64(clamping: WallClock.nanoseconds)
@@ -54,7 +55,7 @@ extension VolumeRPCService {
             service.compatibility.beginCopy(id, to: receiver)
             defer { service.compatibility.endCopy(id, to: receiver) }
             let start = request.startOffset
-            // no budget for what was appended meanwhile: a slow copy would never catch up
+            // Do not throttle catch-up passes, or a slow copy would never catch up.
             var pacer = Pacer(start == 0 ? service.store.maintenance : nil)
             try await response.write(head)
             let range = start..<max(start, min(request.stopOffset, data.length))
@@ -68,7 +69,8 @@ extension VolumeRPCService {
                 if pause > .zero { try await Task.sleep(for: pause) }
             }
         case ".idx":
-            // a receiver of ours then asks again without an end, which works while the volume changes
+            // A weed receiver then retries without a stop offset, which works while the volume
+            // changes.
             guard !request.ignoreSourceFileNotFound else { return }
             try await sendIndex(of: volume, upTo: request.stopOffset, head, response)
         case ".vif":
@@ -81,7 +83,7 @@ extension VolumeRPCService {
         }
     }
 
-    /// Sends what ``receiveFile`` brought.
+    /// Streams a companion file: an auxiliary file of a volume, stored by ``receiveFile``.
     private func sendCompanion(
         of volume: Volume, _ request: VolumeServerPb_CopyFileRequest,
         _ head: VolumeServerPb_CopyFileResponse,
@@ -117,10 +119,10 @@ extension VolumeRPCService {
         }
     }
 
-    /// Sends the index.
+    /// Streams the index in SeaweedFS format.
     ///
-    /// Who names an end was told the length before, and copied that much of the data file: if the
-    /// volume has changed since, the two do not fit, and the copy would lack files.
+    /// A caller that passes an exact `end` has already copied the matching part of the data file.
+    /// The call fails if the volume has changed since, because the copy would lack files.
     private func sendIndex(
         of volume: Volume, upTo end: UInt64, _ head: VolumeServerPb_CopyFileResponse,
         _ response: RPCWriter<VolumeServerPb_CopyFileResponse>
@@ -150,10 +152,11 @@ extension VolumeRPCService {
         if isCopied, rows.isOutdated { throw changed }
     }
 
-    /// Copies a volume from another server here and serves it.
+    /// Copies a volume from another server and mounts it.
     ///
-    /// An older copy that is here serves until then and is replaced, unless it has files that the source
-    /// lacks. A copy that fails leaves nothing. With a catalog, a tool is answered once the copy is a member.
+    /// An existing replica serves until the copy replaces it, and is kept if it has files that the
+    /// source lacks. A failed copy is removed. With a catalog, a tool's call returns once the copy
+    /// is a member.
     func volumeCopy(
         request: VolumeServerPb_VolumeCopyRequest,
         response: RPCWriter<VolumeServerPb_VolumeCopyResponse>, context: ServerContext
@@ -179,7 +182,7 @@ extension VolumeRPCService {
                 return fetched
             }
         } catch {
-            // in a task of its own: this one may be cancelled, and then does not wait for threads
+            // Clean up in a new task, because a cancelled task does not wait for the worker pool.
             await Task { try? await run { _ in incoming.abandon() } }.value
             throw error
         }
@@ -188,13 +191,13 @@ extension VolumeRPCService {
         try await response.write(
             .with {
                 $0.lastAppendAtNs = volume.lastAppend
-                // a move goes on from there, whatever was appended to the copy
+                // A move resumes from this source offset, regardless of later appends to the copy.
                 $0.processedBytes = Int64(clamping: length)
                 $0.compactionRevision = UInt32(info.compactRevision)
             })
     }
 
-    /// Takes the volume's number and makes room for its files.
+    /// Reserves the volume id and space for the volume's files.
     private func beginCopy(
         _ request: VolumeServerPb_VolumeCopyRequest, _ status: FileStatus, _ order: CopyOrder
     ) async throws -> IncomingVolume {
@@ -227,7 +230,7 @@ extension VolumeRPCService {
 
     typealias FileStatus = VolumeServerPb_ReadVolumeFileStatusResponse
 
-    /// What another server says of the files of a volume.
+    /// Fetches the status of a volume's files from another server.
     func fileStatus(
         of id: VolumeID, at address: String
     ) async throws -> (source: PeerAddress, status: FileStatus) {

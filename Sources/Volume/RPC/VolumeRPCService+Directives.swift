@@ -38,7 +38,7 @@ extension VolumeRPCService {
     }
 }
 
-/// Results that wait to be sent; those that become ready during one write share the next.
+/// A buffer that batches the results that become ready during a write into the next message.
 private final class PendingResults: Sendable {
     let wakes: AsyncStream<Void>
     let wake: AsyncStream<Void>.Continuation

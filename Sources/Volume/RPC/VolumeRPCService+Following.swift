@@ -8,12 +8,12 @@ import Replication
 import WireMessages
 
 extension VolumeRPCService {
-    /// Records that are written at once, and their bytes in memory, before the next are fetched.
+    /// The maximum number of records, and of buffered bytes, in one write batch.
     static let recordsAtOnce = 256
     static let recordBytesAtOnce = 8 << 20
 
-    /// Fetches what another server's copy of a volume took since a time, and answers when nothing was added
-    /// there for as many seconds as asked.
+    /// Tails a volume on another server and applies its records, until the source is idle for the
+    /// timeout.
     func volumeTailReceiver(
         request: VolumeServerPb_VolumeTailReceiverRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeTailReceiverResponse {
@@ -28,7 +28,7 @@ extension VolumeRPCService {
         let wanted = VolumeServerPb_VolumeTailSenderRequest.with {
             $0.volumeID = id
             $0.sinceNs = request.sinceNs
-            // with 0 the source would never end
+            // With a timeout of 0, the source would never end the stream.
             $0.idleTimeoutSeconds = max(1, request.idleTimeoutSeconds)
             $0.startOffset = request.startOffset
             $0.compactionRevision = request.compactionRevision
@@ -40,7 +40,8 @@ extension VolumeRPCService {
                 var end: UInt64 = 0
                 for try await piece in pieces {
                     end = max(end, piece.endOffset)
-                    // what failed here is not the source's fault, and is not told as such
+                    // Return local errors instead of throwing, so that they are not attributed to
+                    // the source.
                     if let problem = await follower.take(piece) { return .failure(problem) }
                 }
                 if let problem = await follower.flush() { return .failure(problem) }
@@ -48,7 +49,7 @@ extension VolumeRPCService {
             }
         }.get()
         if request.startOffset > 0 {
-            // the source is about to be deleted
+            // Sync now, because the source is about to be deleted.
             try await run(on: disk(volume.id)) { _ in try volume.makeDurable() }
         }
         if count > 0 || request.startOffset == 0 {
@@ -57,7 +58,7 @@ extension VolumeRPCService {
         return .with { $0.endOffset = end }
     }
 
-    /// Whether another server has a file, which may be empty.
+    /// Whether a file, even an empty one, exists on another server.
     fileprivate func hasFile(
         _ key: NeedleKey, in id: VolumeID, at source: PeerAddress
     ) async throws -> Bool {
@@ -81,12 +82,12 @@ extension VolumeRPCService {
     }
 }
 
-/// Writes the records of a stream as they come, in their order.
+/// Applies the records of a tail stream to a volume, in order and in batches.
 private struct Follower {
     let service: VolumeRPCService
     let volume: Volume
     let source: PeerAddress
-    /// Records written.
+    /// The number of records written.
     private(set) var count = 0
     private var receiver: RecordReceiver?
     private var waiting: [ReceivedRecord] = []
@@ -98,14 +99,14 @@ private struct Follower {
         self.source = source
     }
 
-    /// Takes a piece; what went wrong, or `nil`.
+    /// Consumes one message of the stream, and returns an error on failure.
     mutating func take(_ piece: VolumeServerPb_VolumeTailSenderResponse) async -> RPCError? {
-        // a sign of life
+        // An empty message is a keepalive.
         guard !piece.needleHeader.isEmpty || !piece.needleBody.isEmpty else { return nil }
         do {
             let (volume, before) = (volume, receiver)
             @Sendable func parse() throws -> (RecordReceiver, ReceivedRecord?) {
-                // the original repeats the header with every piece, and did not always tell the version
+                // SeaweedFS repeats the header in every piece, and older releases omit the version.
                 var receiver =
                     try before
                     ?? RecordReceiver(
@@ -115,7 +116,7 @@ private struct Follower {
                 let record = try piece.isLastChunk ? receiver.finish() : nil
                 return (receiver, record)
             }
-            // a small record stays in memory, and costs less than the way to another thread
+            // A small record needs no I/O, so parsing it inline is cheaper than a thread hop.
             let isSmall =
                 before == nil && piece.isLastChunk
                 && piece.needleBody.count <= VolumeRPCService.pieceBytes
@@ -140,7 +141,7 @@ private struct Follower {
         return isFull ? await flush() : nil
     }
 
-    /// The record, for sure whether it makes a file empty or deletes it.
+    /// Resolves a record that could be either a delete or an empty file, by asking the source.
     private func settled(_ record: ReceivedRecord) async throws -> ReceivedRecord {
         guard case .deleteOrEmpty = record.change,
             try await service.hasFile(record.key, in: volume.id, at: source)
@@ -148,7 +149,7 @@ private struct Follower {
         return record.emptied
     }
 
-    /// Writes what waits; what went wrong, or `nil`.
+    /// Writes the buffered records, and returns an error on failure.
     mutating func flush() async -> RPCError? {
         let records = waiting
         (waiting, waitingBytes) = ([], 0)
@@ -156,7 +157,7 @@ private struct Follower {
         count += records.count
         let admission = service.service.replicas.admitWithoutEpoch(volume)
         defer { admission?.end() }
-        // The copy of a move is no member yet.
+        // The destination of a move accepts records although it is not a member yet.
         guard admission != nil || volume.hold == .waiting else {
             return RPCError(
                 code: .failedPrecondition,

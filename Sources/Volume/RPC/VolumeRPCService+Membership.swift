@@ -7,15 +7,16 @@ import Synchronization
 import ReplicaControl
 import WireMessages
 
-/// With a catalog only the leader adds and removes members, so what a tool asks of this server goes to it.
+/// Forwards tools' requests to add or remove replicas to the leader, which owns the catalog.
 extension VolumeRPCService {
-    /// How long a request to the leader is repeated while it fails, for example during an election.
+    /// How long a request to the leader is retried, for example during an election.
     static let leaderTimeout = Duration.seconds(10)
     private static let leaderPause = Duration.milliseconds(250)
 
-    /// Whether the masters keep a catalog; throws if they may, and none has responded since the start.
+    /// Whether the masters keep a catalog; throws if that is unknown because none has responded
+    /// yet.
     func hasCatalog(_ action: String) async throws -> Bool {
-        // A server that never belonged to a cluster of this project is in no catalog.
+        // A server that has never reported to a weed master cannot be in a catalog.
         if service.replicas.masters == .unknown, !wasInCluster() { return false }
         switch await service.knownMasters() {
         case .catalog: return true
@@ -28,9 +29,9 @@ extension VolumeRPCService {
         }
     }
 
-    /// Has the leader make a fresh copy a member.
+    /// Asks the leader to make a newly copied replica a member.
     ///
-    /// A copy that it refuses is deleted, unless it replaced another.
+    /// A rejected replica is deleted, unless it replaced an existing one.
     func join(_ volume: Volume, copiedFrom source: PeerAddress, isReplacement: Bool) async throws {
         let id = volume.id
         do throws(PeerError) {
@@ -52,7 +53,7 @@ extension VolumeRPCService {
         }
     }
 
-    /// Has the leader remove a replica, and deletes it if the leader has not.
+    /// Asks the leader to remove a replica, then deletes the local files if they still exist.
     func remove(_ id: VolumeID, onlyEmpty: Bool) async throws {
         let volume = service.store.volume(id)
         if onlyEmpty, let files = volume?.info.files, files > 0 {
@@ -62,7 +63,7 @@ extension VolumeRPCService {
         do throws(PeerError) {
             try await ask(.remove, id, onlyEmpty: onlyEmpty)
         } catch  where error.kind == .notFound {
-            // It is not in the catalog.
+            // The replica is not in the catalog, so only the local deletion remains.
         } catch {
             let advice =
                 error.kind == .unreachable ? "; try again when the cluster has a leader" : ""
@@ -145,11 +146,10 @@ extension VolumeRPCService {
     }
 }
 
-/// Where the replicas came from that tools copied here and the leader made members.
+/// The source server of each replica that a tool copied here and that became a member.
 final class JoinedReplicas: Sendable {
     private let sources = Mutex<[VolumeID: PeerAddress]>([:])
 
-    /// `nil` for a replica that got here in another way.
     subscript(id: VolumeID) -> PeerAddress? {
         get { sources.withLock { $0[id] } }
         set { sources.withLock { $0[id] = newValue } }

@@ -7,12 +7,12 @@ import Replication
 import WireMessages
 
 extension VolumeRPCService {
-    /// Most ids of one request.
+    /// The maximum number of file ids per request.
     static let deletesPerRequest = 100_000
-    /// Deletes of one request under way at once: they share syncs.
+    /// The maximum number of concurrent deletes per request; concurrent deletes share syncs.
     static let deletesAtOnce = 64
 
-    /// Deletes many files on all their replicas, and tells of each what came of it.
+    /// Deletes files on all their replicas, and returns a result for each.
     func batchDelete(
         request: VolumeServerPb_BatchDeleteRequest, context: ServerContext
     ) async throws -> VolumeServerPb_BatchDeleteResponse {
@@ -84,12 +84,12 @@ extension VolumeRPCService {
         var text = ""
     }
 
-    /// A file as this replica has it.
+    /// The state of a file in the local replica.
     private struct LocalFile {
         /// `nil` unless the file is live.
         var cookie: UInt32?
         var isManifest = false
-        /// It is live or has a tombstone.
+        /// Whether the file is live or has a tombstone.
         var isKnown = true
     }
 
@@ -99,7 +99,7 @@ extension VolumeRPCService {
             guard let cookie = try volume.cookie(of: id.key)?.cookie else {
                 return LocalFile(isKnown: try volume.isKnown(id.key))
             }
-            // what cannot be read can still be deleted
+            // Ignore read errors, so that a damaged file can still be deleted.
             let isManifest = (try? volume.isChunkManifest(id.key, cookie: cookie)) == true
             return LocalFile(cookie: cookie, isManifest: isManifest)
         }
@@ -138,13 +138,14 @@ extension VolumeRPCService {
         let id = FileID(volume: asked.volume, key: asked.key, cookie: file.cookie ?? asked.cookie)
         var mutation = Mutation(.delete, id)
         mutation.client = client
-        // Other releases would also delete the chunks of a manifest.
+        // Do not forward the delete of a manifest: other releases would also delete its chunks.
         let outcome =
             file.isKnown && !file.isManifest
             ? await service.writePath.deleteThroughFirstReplica(mutation, volume)
             : await service.writePath.submit(mutation)
         guard let size = try outcome.mapError(refusal).get().deletedSize else {
-            // SeaweedFS clients send the batch to every replica; being second is no error
+            // SeaweedFS clients send the batch to every replica, so a repeated delete is not an
+            // error.
             throw notFound(id, isError: !skipsCookie && !file.isKnown)
         }
         return UInt32(clamping: size)
@@ -153,11 +154,11 @@ extension VolumeRPCService {
     private func refusal(_ error: ChangeError) -> DeleteRefusal {
         switch error {
         case .local(.cookieMismatch): DeleteRefusal(status: 400, text: LegacyError.wrongCookie)
-        // in compatibility mode another replica may have another file under this key
+        // In compatibility mode, another replica may have a different file under this key.
         case .replicas(let text) where LegacyError.isWrongCookie(text):
             DeleteRefusal(status: 400, text: LegacyError.wrongCookie)
         case .local: DeleteRefusal(status: 500, text: "\(error)")
-        // filers retry errors that say "try again"
+        // Filers retry errors that contain "try again".
         default: DeleteRefusal(status: 500, text: "\(error); try again later")
         }
     }

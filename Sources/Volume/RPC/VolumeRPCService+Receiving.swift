@@ -3,11 +3,12 @@ import RPC
 import WireMessages
 
 extension VolumeRPCService {
-    /// Endings of the files that a volume consists of.
+    /// The extensions of a volume's core files.
     private static let ownEndings: Set<String> = [".dat", ".idx", ".vif"]
 
-    /// Takes a file of a volume that is to be mounted here, or one that is to lie beside those of another, in
-    /// pieces; what goes wrong is told in the answer.
+    /// Receives a core file of a new volume, or a companion (auxiliary) file of an existing one.
+    ///
+    /// Failures are reported in the response's `error` field.
     func receiveFile(
         pieces: RPCAsyncSequence<VolumeServerPb_ReceiveFileRequest>, context: ServerContext
     ) async throws -> VolumeServerPb_ReceiveFileResponse {
@@ -34,7 +35,7 @@ extension VolumeRPCService {
             return .with { $0.bytesWritten = length }
         } catch {
             if let file { await giveUp(file, of: id) }
-            // who went away hears nothing
+            // A caller that has disconnected gets no response.
             try Task.checkCancellation()
             return .with { $0.error = RPCError(thrown: error).message }
         }
@@ -43,7 +44,7 @@ extension VolumeRPCService {
     private func finish(
         _ file: IncomingCompanion, of id: UInt32, mounts: Bool
     ) async throws -> UInt64 {
-        // The task outlives a sender that is killed now, which would leave an unmounted volume.
+        // Use a separate task, so that a disconnect now cannot leave the volume unmounted.
         try await Task {
             let length = try await run(on: disk(id)) { _ in try file.finish() }
             if mounts { try await run { try $0.mount(id) } }
@@ -52,7 +53,7 @@ extension VolumeRPCService {
     }
 
     private func giveUp(_ file: IncomingCompanion, of id: UInt32) async {
-        // in a task of its own: this one may be cancelled, and then does not wait for threads
+        // Clean up in a new task, because a cancelled task does not wait for the worker pool.
         await Task {
             try? await run { store in
                 file.abandon()

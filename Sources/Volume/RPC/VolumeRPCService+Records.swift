@@ -6,7 +6,7 @@ import Replication
 import WireMessages
 
 extension VolumeRPCService {
-    /// The record at an offset, as it lies on disk.
+    /// Returns the raw record at an offset.
     func readNeedleBlob(
         request: VolumeServerPb_ReadNeedleBlobRequest, context: ServerContext
     ) async throws -> VolumeServerPb_ReadNeedleBlobResponse {
@@ -25,8 +25,10 @@ extension VolumeRPCService {
         return .with { $0.needleBlob = bytes }
     }
 
-    /// Cookie, times and checksum of the record at an offset; with a negative size of whatever record of
-    /// that key is there, as the index of the original names one for a deleted file.
+    /// Returns the cookie, timestamps and checksum of the record at an offset.
+    ///
+    /// A negative size, which marks a deleted file in a SeaweedFS index, matches any record with
+    /// the key.
     func readNeedleMeta(
         request: VolumeServerPb_ReadNeedleMetaRequest, context: ServerContext
     ) async throws -> VolumeServerPb_ReadNeedleMetaResponse {
@@ -57,7 +59,7 @@ extension VolumeRPCService {
         }
     }
 
-    /// The same of a file by its key.
+    /// Returns the metadata of a live file by its key.
     func volumeNeedleStatus(
         request: VolumeServerPb_VolumeNeedleStatusRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeNeedleStatusResponse {
@@ -83,10 +85,10 @@ extension VolumeRPCService {
         }
     }
 
-    /// Writes a file with the record that another server has of it; durable when it answers.
+    /// Writes a raw record from another server, and returns once it is durable.
     ///
-    /// Whether a record of the original without data is of a delete or of an empty file it does not say. So
-    /// a file that is here is deleted, and one that is not is empty.
+    /// A SeaweedFS record without data is ambiguous. It is treated as a delete if the file exists
+    /// here, and as an empty file otherwise.
     func writeNeedleBlob(
         request: VolumeServerPb_WriteNeedleBlobRequest, context: ServerContext
     ) async throws -> VolumeServerPb_WriteNeedleBlobResponse {
@@ -107,11 +109,11 @@ extension VolumeRPCService {
         var mutation = Mutation(
             .delete, FileID(volume: volume.id, key: key, cookie: record.cookie))
         if case .write(let content) = record.change { mutation.kind = .put(content) }
-        // A replica that has just opened learns soon whether it is a member.
+        // Wait until a newly opened replica knows whether it is a member.
         await withCheckedContinuation { continuation in
             service.replicas.awaitReadRule(of: volume) { _ in continuation.resume() }
         }
-        // SeaweedFS's tools repair one replica at a time, and merge into one of their own making.
+        // SeaweedFS tools repair one replica at a time, or merge into a replica that they created.
         if service.replicas.phase(of: volume) == .compatibility
             || !service.replicas.isMember(volume)
         {
@@ -155,7 +157,7 @@ extension VolumeRPCService {
 }
 
 extension Volume {
-    /// Makes the changes of records and waits until they are durable.
+    /// Applies records and waits until they are durable.
     func apply(_ records: [ReceivedRecord]) async throws(NeedleError) {
         let result = await withCheckedContinuation { continuation in
             apply(records) { continuation.resume(returning: $0) }

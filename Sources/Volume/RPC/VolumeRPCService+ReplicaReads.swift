@@ -4,7 +4,7 @@ import Replication
 import WireMessages
 
 extension VolumeRPCService {
-    /// Answers another replica that compares its files with those here, or copies them.
+    /// Serves another replica's request to compare or copy files.
     func readReplica(
         request: VolumeServerPb_ReadReplicaRequest, context: ServerContext
     ) async throws -> VolumeServerPb_ReadReplicaResponse {

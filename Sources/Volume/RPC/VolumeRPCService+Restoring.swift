@@ -6,7 +6,7 @@ import RPC
 import WireMessages
 
 extension VolumeRPCService {
-    /// Writes a record of a backup on all members, with its fields as they are.
+    /// Writes a record from a backup to all members, preserving its metadata.
     func restoreFile(
         pieces: RPCAsyncSequence<VolumeServerPb_RestoreFileRequest>, context: ServerContext
     ) async throws -> VolumeServerPb_RestoreFileResponse {

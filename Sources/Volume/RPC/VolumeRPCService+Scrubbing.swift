@@ -8,19 +8,19 @@ import WireMessages
 import Synchronization
 
 extension VolumeRPCService {
-    /// How thorough a check of volumes is, by the original's numbers.
+    /// The depth of a scrub; the raw values are those of SeaweedFS.
     private enum ScrubMode: UInt32 {
-        /// That the index names a record for every file.
+        /// Checks that every index entry points to a record.
         case index = 1
-        /// That every byte is what was written.
+        /// Reads and verifies all data.
         case full = 2
-        /// The same without asking other servers, which whole volumes never need.
+        /// A full scrub that contacts no other server; equivalent to `full` here.
         case local = 3
-        /// The same as clients read them.
+        /// A full scrub through the read path; equivalent to `full` here.
         case reads = 5
     }
 
-    /// Checks volumes, all when none is named, and tells which files are damaged.
+    /// Scrubs the given volumes, or all if none is given, and reports the damaged files.
     func scrubVolume(
         request: VolumeServerPb_ScrubVolumeRequest, context: ServerContext
     ) async throws -> VolumeServerPb_ScrubVolumeResponse {
@@ -37,7 +37,7 @@ extension VolumeRPCService {
                     id, store,
                     otherwise: RPCError(code: .unknown, message: "volume id \(id) not found"))
             }
-        // it takes a thread for hours that others need, too
+        // Allow one scrub at a time, because it occupies an admin thread for hours.
         let isFirst = service.state.withLock { state in
             defer { state.isScrubbing = true }
             return !state.isScrubbing
@@ -51,7 +51,7 @@ extension VolumeRPCService {
         defer { service.state.withLock { $0.isScrubbing = false } }
         var response = VolumeServerPb_ScrubVolumeResponse()
         for volume in volumes {
-            // a caller that went away needs no more
+            // Stop if the caller has disconnected.
             try Task.checkCancellation()
             let result = try await run(on: admin(volume.id)) { _ in
                 try volume.scrub(isReading: mode != .index)

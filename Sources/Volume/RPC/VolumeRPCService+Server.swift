@@ -4,14 +4,11 @@ import Platform
 import RPC
 import WireMessages
 
-/// A volume here that is to be taken out of writing, or back.
+/// A notification to the master that a local volume is marked read-only or writable.
 struct VolumeMark: Sendable, Hashable {
-    /// What the volume reports of itself.
     var volume: VolumeInfo
-    /// Whether it takes no writes.
     var isReadOnly: Bool
 
-    /// A mark.
     init(volume: VolumeInfo, isReadOnly: Bool) {
         self.volume = volume
         self.isReadOnly = isReadOnly
@@ -19,8 +16,8 @@ struct VolumeMark: Sendable, Hashable {
 }
 
 extension VolumeRPCService {
-    /// Takes a volume out of writing; the master hears of it first, so that no id is handed out for
-    /// it meanwhile.
+    /// Marks a volume read-only, notifying the master first so that it stops assigning file ids to
+    /// it.
     func volumeMarkReadonly(
         request: VolumeServerPb_VolumeMarkReadonlyRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeMarkReadonlyResponse {
@@ -32,13 +29,13 @@ extension VolumeRPCService {
             }
         }
         volume.setReadOnly("marked read only by an operator", canDelete: request.canDelete)
-        // who copies the volume now gets every change that was answered
+        // Wait for pending writes, so that a subsequent copy includes every acknowledged change.
         try await run(on: admin(volume.id)) { _ in try volume.settle() }
         try await announce?(VolumeMark(volume: volume.info, isReadOnly: true))
         return .init()
     }
 
-    /// Lets a volume take writes again.
+    /// Marks a volume writable, and notifies the master.
     func volumeMarkWritable(
         request: VolumeServerPb_VolumeMarkWritableRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeMarkWritableResponse {
@@ -63,7 +60,7 @@ extension VolumeRPCService {
             otherwise: RPCError(code: .unknown, message: "volume \(id) not found"))
     }
 
-    /// Version, place and disks of this server.
+    /// Returns the server's version, location, and disk and memory usage.
     func volumeServerStatus(
         request: VolumeServerPb_VolumeServerStatusRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeServerStatusResponse {
@@ -102,10 +99,10 @@ extension VolumeRPCService {
         }
     }
 
-    /// How long a pinged server may take.
+    /// The timeout for pinging another server.
     static let pingTimeout = Duration.seconds(5)
 
-    /// Tells the time; with a target, also that server's.
+    /// Returns this server's time, and the target's time if the request names one.
     func ping(
         request: VolumeServerPb_PingRequest, context: ServerContext
     ) async throws -> VolumeServerPb_PingResponse {

@@ -7,23 +7,21 @@ import ReplicaControl
 import WireMessages
 
 extension VolumeRPCService {
-    /// Refuses what changes volumes while an operator works on this server.
+    /// Throws if the server is in maintenance mode.
     func checkMaintenance() throws(RPCError) {
         guard service.serverState.value.maintenance else { return }
         throw RPCError(
             code: .unknown, message: "volume server \(service.url) is in maintenance mode")
     }
 
-    /// Whether the server is in maintenance, and the version that a change has to name.
+    /// Returns the maintenance flag, and the version that an update must carry.
     func getState(
         request: VolumeServerPb_GetStateRequest, context: ServerContext
     ) async throws -> VolumeServerPb_GetStateResponse {
         .with { $0.state = service.serverState.value }
     }
 
-    /// Begins or ends maintenance; without a state nothing changes.
-    ///
-    /// Remembered over restarts.
+    /// Durably enters or leaves maintenance mode; a request without a state changes nothing.
     func setState(
         request: VolumeServerPb_SetStateRequest, context: ServerContext
     ) async throws -> VolumeServerPb_SetStateResponse {
@@ -35,7 +33,7 @@ extension VolumeRPCService {
         return .with { $0.state = state.value }
     }
 
-    /// Has the changes of a volume wait, or go on, as it moves from one server to another.
+    /// Pauses, seals or resumes a volume that is being moved.
     func volumeHold(
         request: VolumeServerPb_VolumeHoldRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeHoldResponse {
@@ -47,7 +45,7 @@ extension VolumeRPCService {
         return .init()
     }
 
-    /// Leaves the cluster until the next start, and goes on answering clients.
+    /// Leaves the cluster until the next restart, but keeps serving clients.
     func volumeServerLeave(
         request: VolumeServerPb_VolumeServerLeaveRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeServerLeaveResponse {
@@ -57,7 +55,7 @@ extension VolumeRPCService {
         return .init()
     }
 
-    /// Serves a volume whose files are here.
+    /// Opens a volume from its local files.
     func volumeMount(
         request: VolumeServerPb_VolumeMountRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeMountResponse {
@@ -72,7 +70,7 @@ extension VolumeRPCService {
         return .init()
     }
 
-    /// Lets go of a volume's files until it is mounted again, or the next start.
+    /// Closes a volume until it is mounted again or the server restarts.
     func volumeUnmount(
         request: VolumeServerPb_VolumeUnmountRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeUnmountResponse {
@@ -84,7 +82,8 @@ extension VolumeRPCService {
         RPCError(code: .unknown, message: "volume \(id) not found on disk")
     }
 
-    /// Changes where copies of a volume are to be; what goes wrong is told in the answer.
+    /// Changes a volume's replication setting; failures are reported in the response's `error`
+    /// field.
     func volumeConfigure(
         request: VolumeServerPb_VolumeConfigureRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeConfigureResponse {
@@ -100,11 +99,11 @@ extension VolumeRPCService {
                 try volume.configure(replication)
                 replicas.configured(volume)
             }
-            // the cached replicas may include one that was just deleted
+            // The cached locations may include a replica that was just deleted.
             service.locationCache.forget(id)
         } catch let error as RPCError {
             var text = head + error.message
-            // whoever looks for the original's words finds them
+            // Keep SeaweedFS's wording for callers that match on it.
             if error == VolumeRPCService.notOnDisk(id) {
                 text += ". Also failed to restore mount: \(error.message)"
             }

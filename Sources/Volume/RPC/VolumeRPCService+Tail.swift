@@ -5,13 +5,13 @@ import RPC
 import WireMessages
 
 extension VolumeRPCService {
-    /// Time between two looks for new records.
+    /// The polling interval for new records.
     static let tailInterval = Duration.seconds(1)
 
-    /// Sends every record that was appended after a time, and what is appended meanwhile.
+    /// Streams the records appended after `sinceNs`, then follows new appends.
     ///
-    /// Ends when nothing was for as many seconds as the caller says, at once when the volume takes no
-    /// changes; with 0, when the caller goes.
+    /// The stream ends after the idle timeout, or once a read-only volume is fully sent. With a
+    /// timeout of 0, it continues until the caller disconnects.
     func volumeTailSender(
         request: VolumeServerPb_VolumeTailSenderRequest,
         response: RPCWriter<VolumeServerPb_VolumeTailSenderResponse>, context: ServerContext
@@ -31,7 +31,7 @@ extension VolumeRPCService {
             let isFrozen = if case .readOnly = volume.refusal() { true } else { false }
             let before = tail
             let (batch, after) = try await run(on: disk(volume.id)) { _ in
-                // what was taken before it took no more is to be seen
+                // Wait for writes that were accepted before the volume became read-only.
                 if isFrozen { try volume.settle() }
                 var tail = before
                 return (try tail.next(), tail)
@@ -42,7 +42,7 @@ extension VolumeRPCService {
             guard batch.isLast else { continue }
             if batch.records.isEmpty {
                 if limit > 0, idle >= limit { return }
-                // a sign of life
+                // Send a keepalive.
                 try await response.write(
                     .with {
                         $0.isLastChunk = true
@@ -55,7 +55,7 @@ extension VolumeRPCService {
         }
     }
 
-    /// Sends every record from an offset on, until there is no more.
+    /// Streams the records from `startOffset` to the end of the volume.
     private func sendRecords(
         of volume: Volume, _ request: VolumeServerPb_VolumeTailSenderRequest, version: UInt32,
         _ response: RPCWriter<VolumeServerPb_VolumeTailSenderResponse>
@@ -78,7 +78,7 @@ extension VolumeRPCService {
         }
     }
 
-    /// Sends records, which ascend; neighbours that fit into one piece are read together.
+    /// Sends records sorted by offset, reading neighbours together if they fit into one piece.
     private func send(
         _ records: [Range<UInt64>], of data: DataSnapshot, in volume: Volume, version: UInt32,
         _ response: RPCWriter<VolumeServerPb_VolumeTailSenderResponse>
@@ -107,7 +107,7 @@ extension VolumeRPCService {
         }
     }
 
-    /// Sends a large record: its header with every piece of the rest.
+    /// Sends a large record in pieces, repeating its header in each.
     private func send(
         _ record: Range<UInt64>, of data: DataSnapshot, in volume: Volume, version: UInt32,
         _ response: RPCWriter<VolumeServerPb_VolumeTailSenderResponse>

@@ -4,7 +4,7 @@ import RPC
 import WireMessages
 
 extension VolumeRPCService {
-    /// The share of garbage in a volume.
+    /// Returns the garbage ratio of a volume.
     func vacuumVolumeCheck(
         request: VolumeServerPb_VacuumVolumeCheckRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VacuumVolumeCheckResponse {
@@ -12,10 +12,9 @@ extension VolumeRPCService {
         return .with { $0.garbageRatio = ratio }
     }
 
-    /// Copies the live needles of a volume aside; the end of the answers says that it is done.
+    /// Writes a compacted copy of a volume; the stream ends when the copy is complete.
     ///
-    /// An answer every second says that it still goes on: a caller that hears nothing for minutes
-    /// may take this server for dead.
+    /// A keepalive is sent every second, so that the caller does not time out.
     func vacuumVolumeCompact(
         request: VolumeServerPb_VacuumVolumeCompactRequest,
         response: RPCWriter<VolumeServerPb_VacuumVolumeCompactResponse>, context: ServerContext
@@ -24,7 +23,7 @@ extension VolumeRPCService {
         let id = request.volumeID
         let size = service.store.volume(id)?.info.size ?? 0
         let peer = peer
-        // the copy goes on without a caller, until it is discarded
+        // If the caller disconnects, the compaction continues until it is discarded.
         try await VolumeRPCService.keepingInTouch(response) {
             .init()
         } while: {
@@ -33,10 +32,10 @@ extension VolumeRPCService {
         try await response.write(.with { $0.processedBytes = Int64(clamping: size) })
     }
 
-    /// Time between two signs of life of long work.
+    /// The interval between keepalives during long operations.
     static let progressInterval = Duration.seconds(1)
 
-    /// Does long work, and sends a sign of life now and then; a caller that went away cancels it.
+    /// Runs `work` while sending keepalives, and cancels it if the caller disconnects.
     static func keepingInTouch<Response: Sendable, Result: Sendable>(
         _ response: RPCWriter<Response>, _ sign: @escaping @Sendable () -> Response,
         while work: @escaping @Sendable () async throws -> Result
@@ -55,7 +54,7 @@ extension VolumeRPCService {
         }
     }
 
-    /// Switches the volume to the copy.
+    /// Replaces the volume with its compacted copy.
     func vacuumVolumeCommit(
         request: VolumeServerPb_VacuumVolumeCommitRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VacuumVolumeCommitResponse {
@@ -67,7 +66,7 @@ extension VolumeRPCService {
         }
     }
 
-    /// Discards the copy.
+    /// Discards the compacted copy.
     func vacuumVolumeCleanup(
         request: VolumeServerPb_VacuumVolumeCleanupRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VacuumVolumeCleanupResponse {

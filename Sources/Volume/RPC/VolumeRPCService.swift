@@ -8,28 +8,26 @@ import Synchronization
 import ReplicaControl
 import WireMessages
 
-/// What masters, filers and tools ask of a volume server over gRPC.
+/// The gRPC API of a volume server, used by masters, filers and tools.
 ///
-/// A method that is not here is answered `UNIMPLEMENTED` with its name.
+/// Unregistered methods fail with `UNIMPLEMENTED`.
 struct VolumeRPCService: RPCService {
     typealias Pb = VolumeServerPb_VolumeServer
 
     let service: VolumeService
     let peer: VolumePeer
-    /// Connections for pings of other servers.
+    /// The connections to other servers.
     let channels: PeerChannels?
-    /// Tells the master that a volume was marked, before and after it was.
     let announce: Announcement?
-    /// Whether this server has ever reported to masters of this project, also before its start.
+    /// Whether this server has ever reported to a weed master, including in earlier runs.
     let wasInCluster: @Sendable () -> Bool
     let joined = JoinedReplicas()
     /// The hosts of the masters, which may call without being admitted.
     var masterHosts: @Sendable () -> Set<String> = { [] }
 
-    /// Tells a master that the copy here of a volume is to be taken out of writing, or back.
+    /// Notifies the master that a local replica is marked read-only or writable.
     typealias Announcement = @Sendable (VolumeMark) async throws -> Void
 
-    /// The methods of a running server.
     init(
         service: VolumeService, channels: PeerChannels? = nil, announce: Announcement? = nil,
         wasInCluster: @escaping @Sendable () -> Bool = { false }
@@ -41,7 +39,6 @@ struct VolumeRPCService: RPCService {
         peer = VolumePeer(service: service)
     }
 
-    /// Names the methods.
     func register(in routes: inout RPCRoutes) {
         routes.gate = gate
         routes.requiring(.peer, registerMethods)
@@ -87,9 +84,8 @@ struct VolumeRPCService: RPCService {
         routes.serverStreaming(Pb.direct, direct)
     }
 
-    /// Runs `work` on a thread that may wait for the disk, and names errors as SeaweedFS does.
-    ///
-    /// Without a pool, the work may concern any directory.
+    /// Runs blocking `work` on `pool`, by default the shared one, and maps errors as SeaweedFS
+    /// does.
     func run<R: Sendable>(
         on pool: WorkerPool? = nil, _ work: @escaping @Sendable (VolumeStore) throws -> R
     ) async throws -> R {
@@ -118,7 +114,7 @@ struct VolumeRPCService: RPCService {
         }
     }
 
-    /// The volume, or `otherwise` as the error.
+    /// Returns an open volume, or throws `otherwise`.
     static func volume(
         _ id: VolumeID, _ store: VolumeStore, otherwise: RPCError
     ) throws -> Volume {
@@ -128,7 +124,7 @@ struct VolumeRPCService: RPCService {
 }
 
 extension VolumeRPCService {
-    /// Creates an empty volume; durable, directory entry included, when it answers.
+    /// Creates an empty volume, and returns once it and its directory entry are durable.
     func allocateVolume(
         request: VolumeServerPb_AllocateVolumeRequest, context: ServerContext
     ) async throws -> VolumeServerPb_AllocateVolumeResponse {
@@ -186,11 +182,11 @@ extension VolumeRPCService {
         return .init()
     }
 
-    /// Deletes the replica on this server without asking anybody.
+    /// Deletes the local replica without consulting the leader.
     func deleteHere(_ id: VolumeID, onlyEmpty mustBeEmpty: Bool, keepsDuplicate: Bool) async throws
     {
         let isMoving = service.store.volume(id)?.hold == .sealed
-        // before it is gone: what waits for it is passed on at once
+        // Record the move before deleting, so that waiting requests are forwarded immediately.
         if isMoving { service.locationCache.forget(id, hasLeft: true) }
         if !mustBeEmpty { await service.compatibility.replayer.replayBeforeDelete(id) }
         try await run(on: admin(id)) { store in
@@ -212,11 +208,11 @@ extension VolumeRPCService {
         if !isMoving { service.locationCache.forget(id) }
     }
 
-    /// Deletes every volume of a collection; of an unknown one, none.
+    /// Deletes every volume of a collection; an unknown collection is not an error.
     func deleteCollection(
         request: VolumeServerPb_DeleteCollectionRequest, context: ServerContext
     ) async throws -> VolumeServerPb_DeleteCollectionResponse {
-        // a request that lacks the name must not cost every volume without a collection
+        // An omitted name must not delete all volumes of the default collection.
         guard !request.collection.isEmpty else {
             throw RPCError(
                 code: .invalidArgument,
@@ -228,7 +224,7 @@ extension VolumeRPCService {
         return .init()
     }
 
-    /// Whether a volume takes writes, its size and its number of files.
+    /// Returns a volume's read-only flag, size and file counts.
     func volumeStatus(
         request: VolumeServerPb_VolumeStatusRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeStatusResponse {
@@ -245,7 +241,7 @@ extension VolumeRPCService {
         }
     }
 
-    /// Times, sizes and revision of a volume's files; of the index, as ``copyFile`` sends it.
+    /// Returns the timestamps, sizes and revision of a volume's files, as ``copyFile`` sends them.
     func readVolumeFileStatus(
         request: VolumeServerPb_ReadVolumeFileStatusRequest, context: ServerContext
     ) async throws -> VolumeServerPb_ReadVolumeFileStatusResponse {
@@ -254,7 +250,7 @@ extension VolumeRPCService {
             otherwise: RPCError(
                 code: .notFound, message: "not found volume id \(request.volumeID)"))
         await service.learnOffsetWidth()
-        // the index first: if the volume changes before the rest is read, its copy is refused
+        // Read the index size first, so that a concurrent change makes the later index copy fail.
         let index = try await run(on: disk(volume.id)) { _ in try volume.legacyIndex().length }
         let info = volume.info
         return .with {
