@@ -1,6 +1,6 @@
 import Synchronization
 
-/// How often requests of each kind came, for `/stats/counter`.
+/// Request counts by kind, for `/stats/counter`.
 final class Counters: Sendable {
     let reads = Atomic<UInt64>(0)
     let writes = Atomic<UInt64>(0)
@@ -8,7 +8,7 @@ final class Counters: Sendable {
     let failures = Atomic<UInt64>(0)
     let invalidTokens = Atomic<UInt64>(0)
 
-    /// Requests of clients for files.
+    /// The total number of reads, writes and deletes.
     var requests: UInt64 {
         [
             reads.load(ordering: .relaxed), writes.load(ordering: .relaxed),
@@ -16,7 +16,6 @@ final class Counters: Sendable {
         ].reduce(0, &+)
     }
 
-    /// Counts one.
     func count(_ counter: borrowing Atomic<UInt64>) {
         counter.wrappingAdd(1, ordering: .relaxed)
     }

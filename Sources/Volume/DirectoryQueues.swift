@@ -4,7 +4,7 @@ import Platform
 
 /// The threads and memory that requests for one directory use, so that a slow disk delays only its own volumes.
 final class DirectoryQueues: Sendable {
-    /// Reads and other short jobs that may wait for a thread; more are refused.
+    /// The maximum number of queued jobs per pool; further jobs are rejected.
     static let waitingLimit = 4096
 
     let path: String
@@ -31,7 +31,7 @@ final class DirectoryQueues: Sendable {
         }
     }
 
-    /// One for each directory of a store.
+    /// Creates the queues for each directory of a store.
     static func all(of store: VolumeStore, _ configuration: VolumeConfiguration)
         -> [DirectoryQueues]
     {
@@ -47,7 +47,7 @@ final class DirectoryQueues: Sendable {
     /// Why the directory is stalled; `nil` while it responds.
     var stall: String? { monitor?.stall }
 
-    /// Runs a job that changes nothing on ``disk``; throws if the directory stalls, also while the job runs.
+    /// Runs a read-only job on ``disk``, and throws if the directory stalls before the job ends.
     func read<R: Sendable>(_ job: @escaping @Sendable () throws -> R) async throws -> R {
         let work = Task { try await disk.run(job) }
         guard let result = await unlessStalled([self], { await work.result }) else {
@@ -59,22 +59,23 @@ final class DirectoryQueues: Sendable {
 
 /// The queues of all directories of a server.
 struct Directories: Sendable {
-    /// In the order of the configuration.
+    /// The queues of each directory, in configuration order.
     let all: [DirectoryQueues]
-    /// Threads for work that has no directory yet, or several; enough to outlast a disk that blocks some.
+    /// Threads for work that is not tied to one directory; sized so that a stalled disk can block
+    /// some.
     let shared: WorkerPool
     let store: VolumeStore
 
     subscript(volume: Volume) -> DirectoryQueues { all[volume.directory] }
 
-    /// A pool of the directory that a volume is in; the shared one if it is not here.
+    /// Returns a pool of the volume's directory, or the shared pool if the volume is not local.
     func pool(_ kind: KeyPath<DirectoryQueues, WorkerPool>, of id: VolumeID) -> WorkerPool {
         store.directory(of: id).map { all[$0][keyPath: kind] } ?? shared
     }
 }
 
 extension VolumeService {
-    /// Waits for `work`; after `grace` only as long as no directory has stalled.
+    /// Waits for `work`, but gives up if a directory is stalled after `grace` has passed.
     package func waitUnlessStalled(grace: Duration, _ work: @escaping @Sendable () async -> Void)
         async
     {
@@ -82,7 +83,9 @@ extension VolumeService {
     }
 }
 
-/// Waits for `work`, but only a second longer once one of the directories has stalled: then it goes on alone.
+/// Returns the result of `work`, or `nil` if one of the directories stalls first.
+///
+/// Stalls are checked every second after `grace`. Abandoned work keeps running.
 @discardableResult
 func unlessStalled<R: Sendable>(
     _ directories: [DirectoryQueues], grace: Duration = .zero,
@@ -98,6 +101,6 @@ func unlessStalled<R: Sendable>(
     }
     defer { timer.cancel() }
     Task { end.yield(await work()) }
-    // In a task of its own, so that a cancelled caller waits too.
+    // Wait in a separate task, so that cancelling the caller does not end the wait.
     return await Task { await results.first { _ in true } }.value
 }

@@ -2,28 +2,27 @@ import Model
 import Needles
 import Platform
 
-/// When a volume with a time to live is over.
+/// The expiry rules for volumes with a TTL.
 ///
-/// Times are unix seconds.
+/// Times are in Unix seconds.
 enum Expiry {
-    /// The longest time between a volume's end and its deletion, seconds.
+    /// The maximum grace period between a volume's expiry and its deletion, in seconds.
     static let longestDelay: UInt64 = 600
-    /// How long after its deletion a volume is still reported as expired, seconds.
+    /// How long heartbeats report a deleted volume as expired, in seconds.
     static let reportedSeconds: UInt64 = 3600
 
-    /// Now, unix seconds.
     static func now() -> UInt64 { WallClock.seconds }
 
-    /// Whether the last write is older than the volume's time to live.
+    /// Whether the last write is older than the volume's TTL.
     ///
-    /// An empty volume is never over.
+    /// An empty volume never expires.
     static func isOver(_ volume: VolumeInfo, now: UInt64) -> Bool {
         guard let end = end(of: volume) else { return false }
         return now > end
     }
 
-    /// Whether it has been over for a tenth of its time to live, or ten minutes: nobody reads it
-    /// any more.
+    /// Whether the grace period after expiry has passed: a tenth of the TTL, at most
+    /// ``longestDelay``.
     static func isDeletable(_ volume: VolumeInfo, now: UInt64) -> Bool {
         guard let end = end(of: volume) else { return false }
         return now > end + min(volume.ttl.seconds / 10, longestDelay)

@@ -41,12 +41,12 @@ enum Forwarding {
         "access-control-allow-origin", "access-control-allow-credentials",
     ])
 
-    /// The headers of a request for the next server.
+    /// Returns the request headers to forward to the next server.
     static func headers(of request: HTTPRequest) -> [(name: String, value: String)] {
         request.headers.filter { !own.contains($0.name.lowercased()) }
     }
 
-    /// The headers of an answer for the client.
+    /// Returns the response headers to relay to the client.
     static func headers(of head: ResponseHead) -> [(name: String, value: String)] {
         head.headers.filter { !own.contains($0.name.lowercased()) }
     }

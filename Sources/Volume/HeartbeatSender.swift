@@ -9,18 +9,18 @@ import Sockets
 import Synchronization
 import WireMessages
 
-/// Tells the master about this server: at start, when something changed, and every pulse.
+/// Schedules heartbeats: at startup, periodically, and whenever the server's state changes.
 ///
-/// Changes that come while a report is under way are told with the next one.
+/// Changes that occur while a heartbeat is in flight are coalesced into the next one.
 final class HeartbeatSender: Sendable {
     private let continuation: AsyncStream<Void>.Continuation
     private let task: Task<Void, Never>
     private let interval: Task<Void, Never>
     private let checks: Task<Void, Never>
-    /// What the last check has found wrong, by place; every report includes it.
+    /// The problems found by the last periodic check, by location; sent with every heartbeat.
     let findings = Mutex<[String: String]>([:])
 
-    /// `check` runs once a period too, and never delays a report.
+    /// Starts calling `report` and `check` every `period`; a slow check never delays a report.
     init(
         every period: Duration, _ report: @escaping @Sendable () async -> Void,
         check: (@Sendable () async -> Void)? = nil
@@ -36,10 +36,10 @@ final class HeartbeatSender: Sendable {
         continuation.yield()
     }
 
-    /// Reports soon.
+    /// Schedules an extra heartbeat.
     func changed() { continuation.yield() }
 
-    /// No more reports are begun.
+    /// Stops the heartbeats and checks.
     func stop() {
         interval.cancel()
         checks.cancel()
@@ -49,11 +49,12 @@ final class HeartbeatSender: Sendable {
 }
 
 extension VolumeService {
-    /// Starts the reports, and with every pulse the look for volumes whose time is over.
+    /// Starts the heartbeats, and the periodic checks for expired, missing and removed volumes.
     func beginReports() {
         let period = Duration.seconds(max(1, configuration.heartbeatSeconds))
         master?.observeCatalogAuthority { [replicas] in replicas.follow(.init(authority: $0)) }
-        // held until the stop: with a weak reference to it, each request's use of the service is slower
+        // Capture the service strongly: a weak reference would slow its reference counting in every
+        // request.
         let heartbeatSender = HeartbeatSender(every: period) {
             await self.sendReport()
         } check: {
@@ -65,10 +66,10 @@ extension VolumeService {
         store.onChange { heartbeatSender.changed() }
     }
 
-    /// Reports soon, beside the reports of every pulse.
+    /// Schedules a heartbeat in addition to the periodic ones.
     public func reportSoon() { state.withLock { $0.heartbeatSender }?.changed() }
 
-    /// What this server says of itself at a time, unix seconds.
+    /// Builds the content of a heartbeat; `now` is in Unix seconds.
     func makeReport(now: UInt64 = Expiry.now()) -> ServerReport {
         let port = self.port
         var problems = store.unservedProblems.merging(damagedVolumes) { "\($0); \($1)" }
@@ -76,7 +77,7 @@ extension VolumeService {
         problems.merge(store.missingVolumeProblems) { "\($0); \($1)" }
         let findings = state.withLock { $0.heartbeatSender }?.findings.withLock { $0 }
         problems.merge(findings ?? [:]) { "\($0); \($1)" }
-        // before the others: one that is open now is in one of the lists at least
+        // Read this list first, so that a volume that opens meanwhile appears in at least one list.
         let opening = store.openingVolumes
         let types = configuration.store.directories.map(\.diskType)
         let closed = store.closedDirectories
@@ -90,7 +91,7 @@ extension VolumeService {
         }
         let census = store.census
         var volumes = census.open.map(\.info)
-        // those whose time is over take up room until they are deleted, and a master does not see them
+        // Expired volumes are left out of the list, but occupy a slot until they are deleted.
         let expired = volumes.filter { Expiry.isOver($0, now: now) }
         for volume in expired {
             let number = Int(volume.diskID)
@@ -117,13 +118,14 @@ extension VolumeService {
         return report
     }
 
-    /// Gives each volume that is or was here a status or an absence, never both.
+    /// Adds either a status or a reason for absence, never both, for each known volume.
     private func addReplicas(
         to report: inout ServerReport, _ census: VolumeCensus, expired: [VolumeID]
     ) {
         let statuses = replicas.statuses(of: census.open)
         var absences: [VolumeID: Absence] = [:]
-        // One without a status has been closed since the census; the next report says why.
+        // A volume without a status was closed after the census; the next heartbeat gives the
+        // reason.
         let closing = report.volumes.map(\.id).filter { statuses[$0] == nil }
         for id in census.opening + closing { absences[id] = .opening }
         for id in census.unmounted { absences[id] = .unmounted }
@@ -142,7 +144,8 @@ extension VolumeService {
         report.hasFailedReload = configuration.access.hasFailedReload
     }
 
-    /// The bytes of each disk type; a file system counts once, however many directories it has.
+    /// Returns the space by disk type, counting a file system once even if it has several
+    /// directories.
     private func diskSpace(_ statuses: [DirectoryStatus], closed: Set<String>) -> [String:
         DiskSpace]
     {
@@ -150,7 +153,7 @@ extension VolumeService {
         var space: [String: DiskSpace] = [:]
         for members in store.fileSystems {
             var counted: Set<String> = []
-            // no move is to count on room that it would not get
+            // Skip closed directories, because a move cannot use their space.
             for number in members
             where !closed.contains(store.directoryIDs[number])
                 && counted.insert(types[number]).inserted
@@ -163,7 +166,7 @@ extension VolumeService {
         return space
     }
 
-    /// Missing volumes that are looked up in one period.
+    /// The maximum number of missing volumes that are looked up per heartbeat period.
     private static let missingLookups = 256
 
     /// Stops reporting the missing volumes that have all their replicas on other servers again.
@@ -183,19 +186,21 @@ extension VolumeService {
         }
     }
 
-    /// Reports the volumes as missing that, as masters remember, earlier directories here held.
+    /// Marks as missing the volumes that the masters recorded for earlier directories of this
+    /// server.
     package func recall(_ records: [DirectoryRecord]) async {
         guard !records.isEmpty, !isStopping else { return }
         try? await directories.shared.run { [store] in store.recall(records) }
     }
 
-    /// With the largest key that a master can have given out, where a client chose a larger one.
+    /// Returns `info` with `maxKey` ignoring client-chosen keys above the range that masters
+    /// assign.
     private func withMasterKey(_ info: VolumeInfo) -> VolumeInfo {
         guard info.maxKey >= ServerReport.masterKeyLimit, let volume = store.volume(info.id) else {
             return info
         }
         var info = info
-        // an index that cannot be read says nothing; the volume is reported all the same
+        // If the index is slow or unreadable, report the volume with a maximum key of 0.
         info.maxKey = 0
         guard volume.monitor?.isSlow != true else { return info }
         info.maxKey = (try? volume.largestKey(below: ServerReport.masterKeyLimit)) ?? 0
@@ -224,14 +229,14 @@ extension VolumeService {
         }
         if reply.volumeSizeLimit > 0, reply.volumeSizeLimit != store.volumeSizeLimit {
             store.volumeSizeLimit = reply.volumeSizeLimit
-            // how many volumes there is room for follows from it
+            // The number of volume slots depends on the size limit.
             reportSoon()
         }
     }
 }
 
 extension ReplicaHost.Masters {
-    /// What the catalog authority of a heartbeat response means.
+    /// Interprets the catalog authority of a heartbeat response, where 0 means no catalog.
     fileprivate init(authority: UInt64) {
         self = authority == 0 ? .withoutCatalog : .catalog(authority: authority)
     }

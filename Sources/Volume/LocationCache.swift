@@ -3,14 +3,14 @@ import Sockets
 import Synchronization
 import ReplicaControl
 
-/// Why the other replicas of a volume are not known well enough to change it.
+/// The reason why a lookup did not yield enough replicas of a volume.
 enum LocationError: Error, Sendable, Equatable {
-    /// Fewer servers hold the volume than it has copies, this one included.
+    /// Fewer replicas were found than the replication setting requires.
     case tooFew(Int)
-    /// The master did not say.
+    /// The lookup at the master failed.
     case unknown(String)
 
-    /// The message as clients know it.
+    /// Returns the error message for clients.
     func message(for volume: VolumeID, copies: Int) -> String {
         switch self {
         case .tooFew(let found):
@@ -21,52 +21,55 @@ enum LocationError: Error, Sendable, Equatable {
     }
 }
 
-/// Which other servers hold a volume, as the master last said.
+/// A cache of the master's lookup results: the other servers that hold each volume.
 ///
-/// What it said is used for ``freshTime``, then asked for again in the background while the old
-/// answer still serves, and after ``usableTime`` not used any more. Questions for one volume at the
-/// same time share one call.
+/// An entry is refreshed in the background after ``freshTime`` and expires after ``usableTime``.
+/// Concurrent lookups of one volume share a single call.
 final class LocationCache: Sendable {
-    /// How long an answer is used without another question.
+    /// The age at which using an entry triggers a background refresh.
     static let freshTime = Duration.seconds(5)
-    /// How long an answer is used while another is asked for.
+    /// The age at which an entry expires.
     static let usableTime = Duration.seconds(30)
-    /// How long an answer that names too few replicas, or nobody, is believed.
+    /// The lifetime of an entry that lists too few replicas, or none.
     static let shortageTime = Duration.milliseconds(200)
-    /// How long an answer is used although a replica failed: a master that does not know yet is not
-    /// asked for every request that fails.
+    /// The lifetime of an invalidated entry; it limits the lookup rate while a replica keeps
+    /// failing.
     static let invalidatedTime = Duration.milliseconds(50)
-    /// How long an answer is used when no master gives another one: later the volume may have got a new copy
-    /// for the one here, which would miss the change.
+    /// The maximum age of an entry that is used when lookups fail.
+    ///
+    /// After that, the local replica may have been replaced, and its replacement would miss the
+    /// change.
     static let lastTime = Duration.seconds(60)
-    /// How long another server may use what it was told of a volume before that left.
+    /// How long other servers may still list this server for a volume that has moved away.
     static let leftTime = lastTime + usableTime
-    /// Volumes remembered; beyond that all are forgotten.
+    /// The maximum number of entries; a full cache is cleared.
     static let limit = 65_536
 
     private struct Entry {
         var others: [String]
-        /// The addresses that clients reach them by, in the same order.
+        /// The public URLs of `others`, in the same order.
         var publicURLs: [String]
-        /// The master named this server too.
+        /// Whether the master listed this server too.
         var isNamed: Bool
         var learnt: ContinuousClock.Instant
-        /// A replica failed since.
+        /// Whether a replica has failed since the lookup.
         var isInvalidated = false
 
-        /// Replicas that count for a change: not this server if the master names others instead.
+        /// Returns the replica count; this server is excluded if a replicated volume lists only
+        /// others.
         func count(for copies: Int) -> Int {
             others.count + (isNamed || others.isEmpty || copies < 2 ? 1 : 0)
         }
 
-        /// How long it is used: a volume that nobody has may be back in a moment.
+        /// The lifetime of the entry; short without locations, because the volume may reappear
+        /// soon.
         var usableTime: Duration {
             if others.isEmpty { return LocationCache.shortageTime }
             return isInvalidated ? LocationCache.invalidatedTime : LocationCache.usableTime
         }
     }
 
-    /// A question to the master that is under way.
+    /// A lookup in flight.
     private struct Question {
         let number: Int
         let response: Task<Result<Entry, PeerError>, Never>
@@ -76,7 +79,7 @@ final class LocationCache: Sendable {
         var entries: [VolumeID: Entry] = [:]
         var questions: [VolumeID: Question] = [:]
         var lastQuestion = 0
-        /// Volumes that went from here to other servers, and when.
+        /// The volumes that moved away from this server, and when.
         var left: [VolumeID: ContinuousClock.Instant] = [:]
     }
 
@@ -85,7 +88,7 @@ final class LocationCache: Sendable {
     private let ownAddress: @Sendable () -> String
     private let state = Mutex(State())
 
-    /// A table that leaves out `ownAddress`.
+    /// Creates a cache whose results exclude `ownAddress`.
     init(
         master: (any MasterPeer)?,
         now: @escaping @Sendable () -> ContinuousClock.Instant = { .now },
@@ -96,9 +99,10 @@ final class LocationCache: Sendable {
         self.ownAddress = ownAddress
     }
 
-    /// The other replicas, if enough are known to make `copies` with this server.
+    /// Returns the cached other replicas, or `nil` if they have expired or are too few for
+    /// `copies`.
     ///
-    /// `nil`: ``find(_:copies:)`` has to ask. Asks by itself when the answer grows old.
+    /// Starts a background refresh if the entry is no longer fresh.
     func known(_ volume: VolumeID, copies: Int) -> [String]? {
         let now = now()
         let (others, isOld) = state.withLock { state -> ([String]?, Bool) in
@@ -112,7 +116,7 @@ final class LocationCache: Sendable {
         return others
     }
 
-    /// The other replicas; asks the master unless it just answered.
+    /// Returns the other replicas, asking the master on a cache miss.
     func find(_ volume: VolumeID, copies: Int) async -> Result<[String], LocationError> {
         if let others = known(volume, copies: copies) { return .success(others) }
         let now = now()
@@ -126,7 +130,7 @@ final class LocationCache: Sendable {
         if let shortage { return .failure(.tooFew(shortage)) }
         switch await question(volume).value {
         case .failure(let error):
-            // Better old than none: a server that does not hold it any more will say so.
+            // Fall back to a stale entry: a server that no longer has the volume will report that.
             if let old = state.withLock({ $0.entries[volume] }), !old.others.isEmpty,
                 old.count(for: copies) >= copies, now < old.learnt + LocationCache.lastTime
             {
@@ -139,9 +143,9 @@ final class LocationCache: Sendable {
         }
     }
 
-    /// Calls `completion` on `loop` with what ``find(_:copies:)`` says, at once when it is known.
+    /// Calls `completion` with the result of ``find(_:copies:)``, synchronously on a cache hit.
     ///
-    /// Called on `loop`.
+    /// Both the call and the completion run on `loop`.
     func find(
         _ volume: VolumeID, copies: Int, on loop: Loop,
         _ completion: @escaping (Result<[String], LocationError>) -> Void
@@ -151,8 +155,9 @@ final class LocationCache: Sendable {
         Task { finish(await find(volume, copies: copies)) }
     }
 
-    /// Looks a volume up again after the servers `tried` failed, since it may have moved; calls `completion`
-    /// on `loop` with the other ones.
+    /// Repeats a lookup after the servers in `tried` failed, because the volume may have moved.
+    ///
+    /// Calls `completion` on `loop` with the untried servers.
     func find(
         _ volume: VolumeID, besides tried: [String], on loop: Loop,
         _ completion: @escaping ([String]) -> Void
@@ -163,7 +168,7 @@ final class LocationCache: Sendable {
         }
     }
 
-    /// Whether the master's last answer named this server.
+    /// Whether the last lookup listed this server.
     func isNamed(_ volume: VolumeID) -> Bool {
         state.withLock { $0.entries[volume]?.isNamed == true }
     }
@@ -175,46 +180,46 @@ final class LocationCache: Sendable {
         return others.isEmpty && !isNamed(volume)
     }
 
-    /// The addresses that clients reach the other replicas by, as they are known now.
+    /// Returns the cached public URLs of the other replicas.
     func publicURLs(_ volume: VolumeID) -> [String] {
         state.withLock { $0.entries[volume]?.publicURLs ?? [] }
     }
 
-    /// Whether the master named other replicas and not this server: it takes the copy here for an old one, or
-    /// does not know of it yet.
+    /// Whether the master listed only other replicas, so the local one is stale or not yet
+    /// registered.
     func isLeftOut(_ volume: VolumeID) -> Bool {
         state.withLock { state in
             state.entries[volume].map { !$0.isNamed && !$0.others.isEmpty } ?? false
         }
     }
 
-    /// The other replicas as they are known now, for a change that asked for them a while ago.
+    /// Returns the currently cached other replicas, or `old` if that list is longer.
     func newest(_ volume: VolumeID, since old: [String]) -> [String] {
         let others = state.withLock { $0.entries[volume]?.others } ?? []
         return others.count < old.count ? old : others
     }
 
-    /// A replica failed: the master is asked before the next change.
+    /// Makes an entry expire early, after a replica has failed.
     func invalidate(_ volume: VolumeID) {
         state.withLock { $0.entries[volume]?.isInvalidated = true }
     }
 
-    /// The volume moves: what was known counts no more.
+    /// Removes the entry of a volume whose locations are changing.
     ///
-    /// `hasLeft`: it is not here any more. Others may send requests for it here until they ask the master again.
+    /// Set `hasLeft` if the volume moved away: peers may send requests here until their caches
+    /// expire.
     func forget(_ volume: VolumeID, hasLeft: Bool = false) {
         let now = now()
         state.withLock { state in
             state.left = state.left.filter { now - $0.value < LocationCache.leftTime }
             state.left[volume] = hasLeft ? now : nil
             state.entries[volume] = nil
-            // what is answered to it is not kept
+            // Do not cache the result of a lookup that is already in flight.
             state.questions[volume] = nil
         }
     }
 
-    /// Whether a volume went from here to another server a short time ago: also what other servers send is passed
-    /// on then.
+    /// Whether a volume recently moved away, in which case requests from peers are forwarded too.
     func hasLeft(_ volume: VolumeID) -> Bool {
         let now = now()
         return state.withLock { state in
@@ -222,7 +227,7 @@ final class LocationCache: Sendable {
         }
     }
 
-    /// The question under way for a volume, or a new one.
+    /// Returns the lookup in flight for a volume, starting one if needed.
     private func question(_ volume: VolumeID) -> Task<Result<Entry, PeerError>, Never> {
         state.withLock { state in
             if let question = state.questions[volume] { return question.response }

@@ -2,16 +2,18 @@ import Needles
 import ReplicaControl
 
 extension VolumeService {
-    /// Finds out which build of the original there is in the cluster, if the volumes here do not tell: index
-    /// rows for its servers and tools have the width that they read.
+    /// Asks the cluster which index offset width its SeaweedFS build uses, unless the store knows.
     ///
-    /// Takes some seconds at most.
+    /// Index files for SeaweedFS servers and tools must use that width. Takes a few seconds at
+    /// most.
     public func learnOffsetWidth() async {
         guard !store.knowsOffsetWidth, let master else { return }
         if let width = await master.firstVersion({ OffsetWidth(version: $0) }) { store.tell(width) }
     }
 
-    /// Asks again and again until somebody tells: those who know may be gone before this server stops.
+    /// Retries with backoff until the offset width is known.
+    ///
+    /// Asking at shutdown could be too late, because the SeaweedFS servers may be gone by then.
     public func awaitOffsetWidth() async {
         var pause = Duration.seconds(10)
         while !store.knowsOffsetWidth, (try? await Task.sleep(for: pause)) != nil {

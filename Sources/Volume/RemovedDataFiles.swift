@@ -7,9 +7,11 @@ import Synchronization
 import ReplicaControl
 
 extension VolumeService {
-    /// Reports open volumes whose data file has been removed: they work until they are closed, and are gone then.
+    /// Reports open volumes whose data file was unlinked, and which will be lost when they are
+    /// closed.
     ///
-    /// The same look at each directory finds second copies that were taken away, and gives volumes their replica files.
+    /// The same pass forgets duplicate volumes that were removed, and creates missing replica
+    /// files.
     func checkDataFiles() async {
         for (number, queues) in directories.all.enumerated() where queues.stall == nil {
             await unlessStalled([queues]) { [self] in
@@ -31,14 +33,14 @@ extension VolumeService {
         }
     }
 
-    /// A line for each such volume of a directory.
+    /// Returns a message for each open volume in a directory whose data file is gone.
     ///
-    /// Blocks.
+    /// Blocks on disk I/O.
     private func removedDataFiles(in number: Int) -> [String] {
         let settings = configuration.store
         return store.volumes(inDirectory: number).compactMap { volume in
             let name = VolumeName(collection: volume.collection, id: volume.id)
-            // The second look rules out a volume that was deleted meanwhile.
+            // Check the store again to rule out a volume that was deleted meanwhile.
             guard !settings.disk.exists("\(settings.directories[number].path)/\(name).dat"),
                 store.volume(volume.id) === volume
             else { return nil }

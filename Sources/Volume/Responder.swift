@@ -14,7 +14,7 @@ protocol Responder {
 extension VolumeService: Responder {}
 
 extension Responder {
-    /// Adds the header lines that every answer of a volume server carries.
+    /// Adds the headers that every response carries.
     func addCommonHeaders(_ headers: inout HeaderWriter, for request: HTTPRequest) {
         headers.add("Server", serverHeader)
         let hasOrigin = request.withHeader("origin") { $0 != nil }
@@ -24,7 +24,7 @@ extension Responder {
         }
     }
 
-    /// Sends a JSON answer; HEAD gets its length alone.
+    /// Sends a JSON response, omitting the body for HEAD.
     func respond(
         _ exchange: Exchange, to request: HTTPRequest, _ status: HTTPStatus, json: JSONWriter,
         headers extra: (inout HeaderWriter) -> Void = { _ in }
@@ -52,7 +52,7 @@ extension Responder {
         }
     }
 
-    /// Sends a body of a given type; HEAD gets its length alone.
+    /// Sends a response with the given content type, omitting the body for HEAD.
     func respond(
         _ exchange: Exchange, to request: HTTPRequest, _ status: HTTPStatus, type: String,
         body: ByteBuffer, headers extra: (inout HeaderWriter) -> Void = { _ in }
@@ -67,7 +67,7 @@ extension Responder {
         }
     }
 
-    /// Sends a head and nothing else.
+    /// Sends a response with an empty body.
     func respondEmpty(
         _ exchange: Exchange, to request: HTTPRequest, _ status: HTTPStatus,
         headers extra: (inout HeaderWriter) -> Void = { _ in }
@@ -88,6 +88,6 @@ extension Exchange {
 }
 
 extension HTTPRequest {
-    /// Whether JSON shall be indented: `pretty` with any value but the empty one.
+    /// Whether the request asks for indented JSON with a non-empty `pretty` parameter.
     var wantsPretty: Bool { hasQuery && !(query["pretty"] ?? "").isEmpty }
 }

@@ -3,22 +3,22 @@ import Platform
 import Synchronization
 import WireMessages
 
-/// What an operator told a volume server to be, in the file in which the original keeps it.
+/// The persistent maintenance flag of a volume server.
 ///
-/// `state.pb` lies where the indexes of the first directory lie.
+/// As in SeaweedFS, it is stored in `state.pb`, next to the indexes of the first directory.
 final class ServerState: Sendable {
     typealias Value = VolumeServerPb_VolumeServerState
 
-    /// Bytes that are read at most.
+    /// The maximum size of the file, in bytes.
     private static let fileBytes = 4096
 
     private let directory: String
     private let disk: any Disk
     private let current: Mutex<Value>
-    /// Held while the file is written: changes come one after the other.
+    /// Serializes updates; held while the file is written.
     private let changing = Mutex(())
 
-    /// Reads the file; one that is not there says nothing.
+    /// Loads the state, or uses the default if the file does not exist.
     init(_ configuration: StoreConfiguration) throws(NeedleError) {
         let first = configuration.directories.first
         directory = first?.indexPath ?? first?.path ?? "."
@@ -40,12 +40,9 @@ final class ServerState: Sendable {
 
     private static func path(in directory: String) -> String { "\(directory)/state.pb" }
 
-    /// What the server is.
     var value: Value { current.withLock { $0 } }
 
-    /// Changes it if `wanted` has the version that counts now; durable when it returns.
-    ///
-    /// Blocks.
+    /// Updates the state if `wanted` carries the current version, and blocks until it is durable.
     func change(to wanted: Value) throws(NeedleError) {
         let result = changing.withLock { _ in
             Result { () throws(NeedleError) in

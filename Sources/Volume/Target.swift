@@ -1,18 +1,19 @@
 import HTTPServer
 import Model
 
-/// What a request's path names.
+/// The parsed path of a file request.
 enum Target: Equatable {
-    /// A stored file. `name` is the last part of the slash form, where it stands in the path.
+    /// A file id; `name` is the byte range of the file name in a path like
+    /// `/3/01637037d6/name.jpg`.
     case file(FileID, name: Range<Int>?, isCommaForm: Bool)
-    /// A path that starts like a file id but is none.
+    /// A malformed file id.
     case bad(FileIDError)
-    /// A number without a key, or some other text.
+    /// A volume id without a key, or any other path.
     case other
 
-    /// Takes `/3,01637037d6[.ext]`, `/3/01637037d6[.ext]` or `/3/01637037d6/name.jpg` apart.
+    /// Parses `/3,01637037d6[.ext]`, `/3/01637037d6[.ext]` or `/3/01637037d6/name.jpg`.
     ///
-    /// Allocates nothing for a good path.
+    /// Does not allocate for a valid path.
     init(path: Span<UInt8>) {
         guard let slashes = Target.slashes(in: path) else {
             self = .other
@@ -53,9 +54,7 @@ enum Target: Equatable {
         }
     }
 
-    /// Where the last dot is; the end without one.
-    ///
-    /// A dot at the very start is no extension.
+    /// Returns the length of `part` without its extension; a leading dot does not start one.
     private static func withoutExtension(_ part: Span<UInt8>) -> Int {
         var i = part.count - 1
         while i > 0 {
@@ -71,7 +70,8 @@ enum Target: Equatable {
         var third = 0
     }
 
-    /// The path's slashes; `nil` without one at the start or with more than three.
+    /// Locates the slashes; returns `nil` if there is no leading slash or there are more than
+    /// three.
     private static func slashes(in path: Span<UInt8>) -> Slashes? {
         guard !path.isEmpty, path[0] == 0x2f else { return nil }
         var found = Slashes()

@@ -4,7 +4,7 @@ public import Needles
 
 /// What a volume server does with a read of a volume it does not hold.
 package enum ReadMode: String, Sendable, CaseIterable {
-    /// Answers 404.
+    /// Responds with 404.
     case local
     /// Fetches the file from a server that holds the volume and passes it on.
     case proxy
@@ -12,13 +12,13 @@ package enum ReadMode: String, Sendable, CaseIterable {
     case redirect
 }
 
-/// Everything a volume server is told at start.
+/// The startup settings of a volume server.
 public struct VolumeConfiguration: Sendable {
     /// Address to listen on.
     public var bindHost = "127.0.0.1"
     /// Port to listen on; 0 picks a free one.
     public var port = 8080
-    /// Port that only answers reads; `nil` for none.
+    /// An additional read-only port; `nil` for none.
     public var publicPort: Int?
     /// Host by which peers reach this server.
     public var ip = "127.0.0.1"
@@ -26,46 +26,46 @@ public struct VolumeConfiguration: Sendable {
     public var publicURL = ""
     /// Port of the gRPC service, as reported to masters; 0 for the port + 10000.
     public var grpcPort = 0
-    /// Where the server stands; empty for the default.
+    /// The server's data center; empty for the default.
     public var dataCenter = ""
-    /// Where the server stands; empty for the default.
+    /// The server's rack; empty for the default.
     public var rack = ""
-    /// Bytes of one file, as received; larger uploads are refused.
+    /// The maximum size of an upload as received, in bytes.
     public var fileSizeLimit: UInt64 = 256 << 20
-    /// What happens to reads of volumes that are elsewhere.
+    /// How reads of volumes on other servers are handled.
     package var readMode = ReadMode.proxy
-    /// Who may do what.
+    /// The access control for requests.
     public var access = AccessControl()
     /// Addresses of the masters, for messages and pages.
     public var masters: [String] = []
-    /// Seconds between reports to the master.
+    /// The interval between heartbeats, in seconds.
     public var heartbeatSeconds = 5
-    /// Seconds between looks for files whose copies on other servers may differ.
+    /// The interval between hint replays, which repair files that may differ between replicas.
     public var hintReplaySeconds = 1.0
     /// Seconds within which every record is read from the disk and verified; 0 disables that.
     public var scrubPeriodSeconds = 14 * 86_400
-    /// The version that headers and pages tell.
+    /// The version shown in headers and status pages.
     public var version = "0.1"
-    /// Threads that may wait for the disk on behalf of reads and uploads, in each directory.
+    /// The maximum number of threads per directory for the disk I/O of reads and uploads.
     public var diskThreads = 8
     /// Processes that resize images; with 0, image parameters are ignored.
     package var imageWorkers = 0
-    /// Whether uploaded JPEG files are turned as their EXIF orientation says.
+    /// Whether uploaded JPEG files are rotated according to their EXIF orientation.
     package var fixesOrientation = false
     /// How long a call may wait for a disk before its directory refuses requests.
     public var stallTimeout = Duration.seconds(10)
-    /// Bounds on what clients can make the server do.
+    /// The resource limits of the HTTP server.
     public var limits = Limits()
     /// Whether requests are counted for ``VolumeService/write(to:)``.
     public var isMeasured = false
-    /// Where the volumes are.
+    /// The data directories and storage settings.
     public var store: StoreConfiguration
 
-    /// The defaults, for volumes in the directories of `store`.
+    /// Creates the default configuration for a store.
     public init(store: StoreConfiguration) {
         self.store = store
-        // clients that read only after they have sent everything still get to see why it was too
-        // large
+        // Drain oversized uploads, so that clients that read only after sending still see the
+        // error.
         limits.drainBytes = 1 << 30
     }
 }

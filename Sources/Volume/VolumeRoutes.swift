@@ -4,13 +4,13 @@ import Model
 import Needles
 import ReplicaControl
 
-/// Sends every request of the server's own port where it belongs.
+/// Routes the requests on a volume server's main port.
 struct VolumeRoutes: RequestHandler {
     let service: VolumeService
 
     func handle(_ request: HTTPRequest, _ exchange: Exchange) {
-        // File ids start with a digit, fixed paths with a letter: the usual request needs no
-        // string.
+        // File ids start with a digit and fixed paths with a letter, so file requests need no
+        // `String`.
         let target = request.withPath { path -> Target? in
             guard path.count > 1, path[1] >= 0x30, path[1] <= 0x39 else { return nil }
             return Target(path: path)
@@ -20,7 +20,7 @@ struct VolumeRoutes: RequestHandler {
         } else if request.method == .get, request.path == "/",
             request.header("accept")?.contains("text/html") == true
         {
-            // Only for browsers: programs get 400 here, as from SeaweedFS.
+            // Redirect browsers only. Other clients get 400, as from SeaweedFS.
             service.respondEmpty(exchange, to: request, 302) { $0.add("Location", "ui/index.html") }
         } else if !service.page(request, exchange) {
             route(request, exchange, request.withPath { Target(path: $0) })
@@ -72,7 +72,7 @@ struct VolumeRoutes: RequestHandler {
     }
 }
 
-/// Answers on the public port: reads, and nothing else.
+/// Routes the requests on the public port, which is read-only.
 struct PublicRoutes: RequestHandler {
     let routes: VolumeRoutes
 
@@ -91,7 +91,7 @@ struct PublicRoutes: RequestHandler {
 }
 
 extension HTTPRequest {
-    /// What is wrong with a path that names no file.
+    /// The error message for a path that is not a file id.
     fileprivate var pathError: String {
         let text = path.dropFirst()
         guard !text.isEmpty, text.utf8.allSatisfy({ $0 >= 0x30 && $0 <= 0x39 }) else {
@@ -102,7 +102,7 @@ extension HTTPRequest {
 }
 
 extension VolumeService {
-    /// Answers GET and HEAD of a file.
+    /// Handles GET and HEAD of a file.
     func read(_ request: HTTPRequest, _ exchange: Exchange, _ target: Target) {
         guard case .file(let id, let name, _) = target else {
             guard let clean = request.cleanedPath else {
@@ -123,7 +123,7 @@ extension VolumeService {
         ReadPath.serve(request, exchange, fileID: id, urlName: urlName, context: reads)
     }
 
-    /// Answers OPTIONS.
+    /// Handles a CORS preflight request.
     func options(_ request: HTTPRequest, _ exchange: Exchange, methods: String) {
         respondEmpty(exchange, to: request, 200) {
             $0.add("Access-Control-Allow-Methods", methods)
@@ -133,7 +133,7 @@ extension VolumeService {
 }
 
 extension HTTPRequest {
-    /// The path without empty, `.` and `..` elements, with the query; `nil` if it has none.
+    /// The path with empty, `.` and `..` elements resolved, plus the query; `nil` if already clean.
     var cleanedPath: String? {
         let path = self.path
         var elements: [Substring] = []

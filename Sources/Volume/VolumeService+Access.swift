@@ -8,7 +8,7 @@ extension VolumeService {
     /// The policy in effect.
     var policy: AccessPolicy { configuration.access.policy }
 
-    /// Whether a request has a permission; answers it with 401 if not.
+    /// Returns whether a request has a permission, and responds with 401 if not.
     ///
     /// A token must name `fileID`, by default the file in the path.
     func authorize(
@@ -42,7 +42,7 @@ extension VolumeService {
         }
     }
 
-    /// Answers a caller that is not admitted; returns false.
+    /// Responds with 401 and returns `false`.
     private func refuse(
         _ caller: Caller, _ policy: AccessPolicy, _ request: HTTPRequest, _ exchange: Exchange
     ) -> Bool {

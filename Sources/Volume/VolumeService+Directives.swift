@@ -5,7 +5,7 @@ extension VolumeService {
     /// How long a request waits for the first response to a heartbeat.
     static let firstResponseTimeout = Duration.seconds(3)
 
-    /// What is known of the masters, after waiting briefly if none has responded yet.
+    /// Returns whether the masters keep a catalog, waiting briefly if none has responded yet.
     func knownMasters() async -> ReplicaHost.Masters {
         let deadline = ContinuousClock.now + VolumeService.firstResponseTimeout
         while replicas.masters == .unknown, ContinuousClock.now < deadline {
@@ -19,7 +19,8 @@ extension VolumeService {
         count: Int, _ directive: @escaping @Sendable (Int) throws(StepError) -> Directive,
         receive: @escaping @Sendable (Int, DirectiveResult) -> Void
     ) async {
-        // A directive can overtake the response that names the authority, which an activation needs.
+        // Activation needs the catalog authority from a heartbeat response, which may arrive after
+        // the directive.
         let isKnown = await knownMasters() != .unknown
         await withDiscardingTaskGroup { group in
             for index in 0..<count {

@@ -12,16 +12,16 @@ public import Sockets
 import Synchronization
 public import ReplicaControl
 
-/// A volume server: the HTTP front of a ``Needles/VolumeStore``, and its reports to the master.
+/// A volume server: serves a ``Needles/VolumeStore`` over HTTP and sends heartbeats to the master.
 ///
-/// One instance answers on every event loop of the group it was started with. What may wait for the
-/// disk runs on threads of its own, never on an event loop and never on the cooperative pool.
+/// One instance is shared by all event loops. Blocking disk I/O runs on worker pools, never on an
+/// event loop or the cooperative pool.
 public final class VolumeService: Sendable {
-    /// What the server was told at start.
+    /// The startup settings.
     public let configuration: VolumeConfiguration
-    /// The volumes.
+    /// The local volumes.
     public let store: VolumeStore
-    /// The threads that may wait for each disk.
+    /// The worker pools of each data directory.
     let directories: Directories
     /// The event loops that requests run on.
     let loops: Loops
@@ -35,44 +35,43 @@ public final class VolumeService: Sendable {
     let expiredVolumes: ExpiredVolumes
     let instruments = Instruments()
     private let address: OwnAddress
-    /// The gate in front of every volume: changes, directives and reads between replicas pass through it.
+    /// The replication layer, through which changes, directives and reads between replicas pass.
     let replicas: ReplicaHost
     private let replicaEnvironment: ServerEnvironment
-    /// Whether an operator works on this server.
+    /// The persistent maintenance flag.
     let serverState: ServerState
     let logger: Logger
-    /// What the log said last.
+    /// Recent log events, for the status page.
     let events: EventLog
     /// Callers whose token was missing or invalid.
     let invalidTokenCallers = RecentCallers()
     let counters = Counters()
     /// The value of the `Server` header.
     let serverHeader: String
-    /// What reads need.
     let reads: ReadContext
     let state = Mutex(RunState())
 
-    /// What changes while the service runs.
+    /// The mutable state of the service, protected by the `state` mutex.
     struct RunState {
         var server: HTTPServer?
         var publicServer: HTTPServer?
         var heartbeatSender: HeartbeatSender?
         var scrub: BackgroundScrub?
         var isStopping = false
-        /// Volumes are being checked for damage.
+        /// Whether a `ScrubVolume` call is running.
         var isScrubbing = false
-        /// Health checks fail: no more clients are to be sent here.
+        /// Whether health checks fail on purpose, to divert new clients.
         var isDraining = false
         var volumeSizeLimit: UInt64 = 0
         var masters: [String] = []
-        /// Since when no master takes this server's reports, and why.
+        /// When heartbeats began to fail, and the last error.
         var unheard: (since: ContinuousClock.Instant, why: String)?
     }
 
-    /// Opens the store, binds, and begins to report to `master`.
+    /// Opens the store, binds the ports, and starts sending heartbeats to `master`.
     ///
-    /// Returns when requests are being answered. Throws ``Needles/NeedleError`` when no directory
-    /// can be used, and what the server throws when the port is taken.
+    /// Returns once requests are served. Throws ``Needles/NeedleError`` if no directory is usable,
+    /// or the HTTP server's error if a port is taken.
     public static func start(
         _ configuration: VolumeConfiguration, loops: Loops, master: (any MasterPeer)?,
         logger: Logger
@@ -124,7 +123,7 @@ public final class VolumeService: Sendable {
         }
     }
 
-    /// The most threads of ``Directories/shared``.
+    /// The maximum number of threads in ``Directories/shared``.
     private static let sharedThreads = 64
 
     private init(
@@ -203,10 +202,10 @@ public final class VolumeService: Sendable {
         }
     }
 
-    /// Stops: answers 503 to health checks, tells the master, lets requests under way finish for
-    /// at most `grace`, and closes the store.
+    /// Shuts the server down; further calls have no effect.
     ///
-    /// Calling it twice does no harm.
+    /// Fails health checks, notifies the master, gives requests in flight `grace` to finish, and
+    /// closes the store.
     public func shutdown(grace: Duration) async {
         let parts = state.withLock { state -> RunState? in
             guard !state.isStopping else { return nil }
@@ -236,7 +235,7 @@ public final class VolumeService: Sendable {
         }
     }
 
-    /// The port requests are answered on.
+    /// The main HTTP port.
     public var port: Int { state.withLock { $0.server?.port } ?? configuration.port }
 
     /// `host:port` as peers reach this server.
@@ -249,11 +248,10 @@ public final class VolumeService: Sendable {
         return configuration.address(port: port)
     }
 
-    /// Answers 503 to health checks from here on, and goes on serving: whoever spreads requests over
-    /// servers sends them elsewhere.
+    /// Fails health checks with 503 so that load balancers divert traffic, but keeps serving.
     public func drain() { state.withLock { $0.isDraining = true } }
 
-    /// Serves volumes that were put into its directories while it ran; one line for each.
+    /// Mounts volumes added to the data directories since startup, and returns a message for each.
     public func loadNewVolumes() async throws -> [String] {
         try await directories.shared.run { [store] in try store.mountNew() }
     }
@@ -264,26 +262,25 @@ public final class VolumeService: Sendable {
         try await compatibility.pause.hold(id, step, term: term, server: server)
     }
 
-    /// Whether health checks are answered with success.
+    /// Whether health checks succeed.
     var isHealthy: Bool {
         state.withLock { !$0.isDraining && !$0.isStopping }
             && zip(directories.all, store.directoryIDs).contains { $0.stall == nil && !$1.isEmpty }
     }
 
-    /// Whether the server is going down.
     var isStopping: Bool { state.withLock { $0.isStopping } }
 
 }
 
 extension VolumeConfiguration {
-    /// Where others reach this server at a port; an IPv6 address stands in brackets.
+    /// Returns `ip:port`, with an IPv6 address in brackets.
     fileprivate func address(port: Int) -> String {
         ip.contains(":") ? "[\(ip)]:\(port)" : "\(ip):\(port)"
     }
 }
 
 extension WorkerPool {
-    /// Runs what is queued and ends the threads; waits for that without holding one of Swift's own.
+    /// Finishes the queued jobs and stops the threads, without blocking the cooperative pool.
     fileprivate func end() async {
         await withCheckedContinuation { continuation in
             SystemThread.detach(name: "pool-end") {
