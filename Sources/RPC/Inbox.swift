@@ -1,22 +1,22 @@
 internal import Synchronization
 
-/// The messages of a call that have come, for whoever reads them on any thread.
+/// A thread-safe queue of a call's received messages, with flow control.
 final class Inbox: Sendable {
-    /// Bytes that nobody has read before the other side is told to wait.
+    /// The number of unread bytes above which window updates are withheld.
     static let unreadBytes = 4 << 20
-    /// Bytes that a message takes beside its own: without them there could be any number of empty ones.
+    /// The overhead charged per message, which bounds the number of empty messages.
     private static let messageBytes = 32
 
     private struct State {
         var unread = 0
-        /// Bytes that the other side may not replace by new ones yet.
+        /// The received bytes for which the window update is withheld.
         var held = 0
     }
 
     let messages: AsyncThrowingStream<[UInt8], any Error>
     private let input: AsyncThrowingStream<[UInt8], any Error>.Continuation
     private let state = Mutex(State())
-    /// Lets the other side send so much more.
+    /// Returns bytes to the peer's flow-control window.
     private let release: @Sendable (Int) -> Void
 
     init(_ release: @escaping @Sendable (Int) -> Void) {
@@ -24,16 +24,15 @@ final class Inbox: Sendable {
         self.release = release
     }
 
-    /// A message has come.
     func add(_ message: [UInt8]) {
         state.withLock { $0.unread += message.count + Inbox.messageBytes }
         input.yield(message)
     }
 
-    /// No more messages come.
     func finish(_ error: (any Error)? = nil) { input.finish(throwing: error) }
 
-    /// Whether the other side may send as much again; if not, it may later.
+    /// Returns whether the window may reopen by `count` bytes now; otherwise `release` does so
+    /// later.
     func mayReplace(_ count: Int) -> Bool {
         state.withLock { state in
             guard state.unread > Inbox.unreadBytes else { return true }
@@ -42,7 +41,7 @@ final class Inbox: Sendable {
         }
     }
 
-    /// A message was read.
+    /// Records that a message was read, and reopens the window if the backlog is small enough.
     func read(_ message: [UInt8]) {
         let count = state.withLock { state in
             state.unread -= message.count + Inbox.messageBytes

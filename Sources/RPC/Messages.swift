@@ -1,6 +1,6 @@
 public import WireMessages
 
-/// The messages of the other side, in the order in which they were sent.
+/// The messages received on a call, in order.
 public struct RPCAsyncSequence<Element: WireMessage>: AsyncSequence, Sendable {
     let inbox: Inbox
     var limit: FieldLimit?
@@ -10,15 +10,15 @@ public struct RPCAsyncSequence<Element: WireMessage>: AsyncSequence, Sendable {
         fileprivate var messages: AsyncThrowingStream<[UInt8], any Error>.Iterator
         fileprivate let sequence: RPCAsyncSequence
 
-        /// The next message; `nil` when the other side has ended its part of the call.
+        /// Returns the next message, or `nil` once the peer has finished sending.
         public mutating func next() async throws -> Element? {
             try await nextEncoded()?.decode()
         }
 
-        /// The same for a reader that chooses when to decode.
+        /// Returns the next message without decoding it.
         package mutating func nextEncoded() async throws -> EncodedMessage<Element>? {
             guard let bytes = try await messages.next() else {
-                // a cancelled task gets no more, whether there was more or not
+                // Cancellation also yields `nil`, and must not look like a complete stream.
                 try Task.checkCancellation()
                 return nil
             }
@@ -27,13 +27,13 @@ public struct RPCAsyncSequence<Element: WireMessage>: AsyncSequence, Sendable {
         }
     }
 
-    /// For one reader only.
+    /// Returns an iterator; the sequence supports only one reader.
     public func makeAsyncIterator() -> AsyncIterator {
         AsyncIterator(messages: inbox.messages.makeAsyncIterator(), sequence: self)
     }
 }
 
-/// A message as it came, which takes a fraction of the memory that it will once it is decoded.
+/// A received message that is not decoded yet, and so uses much less memory.
 package struct EncodedMessage<Element: WireMessage>: Sendable {
     fileprivate let bytes: [UInt8]
     fileprivate let limit: FieldLimit?
@@ -43,17 +43,17 @@ package struct EncodedMessage<Element: WireMessage>: Sendable {
     package func decode() throws(RPCError) -> Element { try Element(call: bytes, limit: limit) }
 }
 
-/// Where messages to the other side are written.
+/// Sends the messages of a streaming call.
 public struct RPCWriter<Element: WireMessage>: Sendable {
     let outbox: Outbox
 
-    /// Sends a message; returns when there is room for the next.
+    /// Sends a message, suspending while the send buffer is full.
     ///
-    /// Throws when the other side has gone.
+    /// Throws if the call has ended.
     public func write(_ message: Element) async throws { try await outbox.write(message.framed) }
 }
 
-/// How many fields a message may have, and what its sender hears beyond that.
+/// The maximum number of fields in a message, and the error text for exceeding it.
 public struct FieldLimit: Sendable {
     let count: Int
     let refusal: String
@@ -66,10 +66,10 @@ public struct FieldLimit: Sendable {
 }
 
 extension WireMessage {
-    /// The bytes behind room for a flag and their length.
+    /// The serialized message, preceded by space for the gRPC length prefix.
     var framed: [UInt8] { serializedBytes(behind: Framing.prefixBytes) }
 
-    /// Reads a message that came with a call.
+    /// Decodes a received message, mapping failures to gRPC statuses.
     init(call bytes: [UInt8], limit: FieldLimit? = nil) throws(RPCError) {
         do throws(WireError) {
             try self.init(

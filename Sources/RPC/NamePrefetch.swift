@@ -2,19 +2,20 @@ internal import Model
 internal import Sockets
 internal import Synchronization
 
-/// Resolves the names of servers before the first connection to them, which may fall in a DNS outage.
+/// Resolves server names in advance, so that a first connection can succeed during a DNS outage.
 package final class NamePrefetch: Sendable {
-    /// The one that fills the resolver of this process.
+    /// The process-wide instance.
     package static let shared = NamePrefetch()
 
-    /// Names that wait; further ones are resolved when they are dialed.
+    /// The maximum number of queued names; further ones are resolved when they are dialed.
     private static let queueLimit = 4096
-    /// Lookups at once: few, so that the resolver has room for those that a connection waits for.
+    /// The maximum number of concurrent lookups, kept low so as not to delay those of connections.
     private static let workerLimit = 8
 
     private let state = Mutex<(waiting: Set<String>, workers: Int)>(([], 0))
 
-    /// Resolves the host of `host:port` in the background; one with known addresses only on `refresh`.
+    /// Resolves the host of `host:port` in the background; skips a cached host unless `refresh` is
+    /// set.
     package func add(_ address: String, refresh: Bool) {
         guard let host = HostPort(address)?.host, IPAddress(host) == nil,
             refresh || Resolver.shared.known(host).isEmpty
@@ -29,7 +30,7 @@ package final class NamePrefetch: Sendable {
         Task { while let host = next() { _ = await Resolver.shared.addresses(of: host) } }
     }
 
-    /// A waiting name; without one the calling worker ends.
+    /// Dequeues a name; if there is none, the calling worker must exit.
     private func next() -> String? {
         state.withLock { state in
             if state.waiting.isEmpty { state.workers -= 1 }

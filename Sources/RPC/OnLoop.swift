@@ -1,8 +1,8 @@
 internal import Sockets
 
-/// Something that lives on a loop, for those who are elsewhere: they can only hand work to it.
+/// A sendable handle to a value that is confined to an event loop.
 struct OnLoop<Value>: @unchecked Sendable {
-    // `@unchecked`: jobs of the loop are the only ones that see the value.
+    // `@unchecked`: the value is accessed only on the loop's thread.
     let loop: Loop
     private let value: Value
 
@@ -11,12 +11,12 @@ struct OnLoop<Value>: @unchecked Sendable {
         self.loop = loop
     }
 
-    /// The value, for who is on its loop.
+    /// The value; traps unless accessed on the loop.
     var here: Value {
         loop.preconditionCurrent()
         return value
     }
 
-    /// Does `work` with the value, on its loop, after what was handed in before.
+    /// Schedules `work` on the loop, in submission order.
     func run(_ work: @escaping @Sendable (Value) -> Void) { loop.execute { work(value) } }
 }

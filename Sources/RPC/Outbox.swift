@@ -1,16 +1,17 @@
 internal import Synchronization
 
-/// The sending side of a call, for any thread: messages wait here until the loop fetches them, and writers
-/// until the other side reads.
+/// A thread-safe queue of a call's outgoing messages.
+///
+/// The event loop drains the queue. Writers are suspended while too many bytes are unsent.
 final class Outbox: Sendable {
-    /// Bytes of a call that may wait before its writers do.
+    /// The number of unsent bytes above which writers are suspended.
     static let waitingBytes = 256 << 10
 
     private struct State {
         var messages: [[UInt8]] = []
-        /// Bytes that have not left, those that were fetched included.
+        /// The bytes not sent yet, including those that the loop has fetched.
         var unsent = 0
-        /// Whether the loop knows that there is something to fetch.
+        /// Whether a fetch is already scheduled.
         var isCalled = false
         var end: RPCError?
         var waiters: [UInt64: CheckedContinuation<Void, any Error>] = [:]
@@ -18,15 +19,15 @@ final class Outbox: Sendable {
     }
 
     private let state = Mutex(State())
-    /// Has the loop fetch what waits.
+    /// Schedules ``fetch()`` on the loop.
     private let call: @Sendable () -> Void
 
     init(_ call: @escaping @Sendable () -> Void) { self.call = call }
 
-    /// Sends the head of an answer, so that the caller need not wait for a message to know that it is heard.
+    /// Sends the response headers without waiting for the first message.
     func open() { call() }
 
-    /// Sends a message whose first five bytes are for its length; returns when there is room for the next.
+    /// Queues a message with space for its length prefix, and suspends while the queue is full.
     func write(_ message: [UInt8]) async throws {
         let (mustCall, isFull) = try state.withLock { state in
             if let end = state.end { throw end }
@@ -49,7 +50,7 @@ final class Outbox: Sendable {
                 let result = state.withLock { state -> Result<Void, any Error>? in
                     if let end = state.end { return .failure(end) }
                     if state.unsent <= Outbox.waitingBytes { return .success(()) }
-                    // a cancellation that came before has found nobody
+                    // The cancellation handler may have run before this waiter was registered.
                     if Task.isCancelled { return .failure(CancellationError()) }
                     state.waiters[number] = continuation
                     return nil
@@ -62,9 +63,9 @@ final class Outbox: Sendable {
         }
     }
 
-    // MARK: For the loop
+    // MARK: Event loop side
 
-    /// Takes what waits.
+    /// Removes and returns the queued messages.
     func fetch() -> [[UInt8]] {
         state.withLock { state in
             state.isCalled = false
@@ -73,7 +74,7 @@ final class Outbox: Sendable {
         }
     }
 
-    /// So many bytes have left.
+    /// Records that `count` bytes were sent, and resumes writers if there is room.
     func sent(_ count: Int) {
         let waiters = state.withLock { state in
             state.unsent -= count
@@ -86,7 +87,7 @@ final class Outbox: Sendable {
         for waiter in waiters.values { waiter.resume() }
     }
 
-    /// Nothing more can be sent.
+    /// Drops the queued messages, and fails current and future writers with `error`.
     func end(_ error: RPCError) {
         let waiters = state.withLock { state in
             if state.end == nil { state.end = error }

@@ -3,9 +3,9 @@ package import ReplicaControl
 internal import WireMessages
 
 extension PeerChannels {
-    /// Hands on the rows of the `.idx` of a replica, on a server of this release, an earlier one or SeaweedFS.
+    /// Streams the `.idx` rows of a replica on any weed or SeaweedFS server to `body`.
     ///
-    /// The last row of a key counts. `timeout` limits the transfer.
+    /// A later row for a key supersedes earlier ones. `timeout` limits the transfer.
     package func readIndex(
         of volume: VolumeName, on server: PeerAddress, timeout: Duration?,
         _ body: (IndexRow) throws -> Void
@@ -32,9 +32,9 @@ extension PeerChannels {
     }
 }
 
-/// Cuts an `.idx` that arrives in pieces into rows; the stream does not say how wide they are.
+/// Splits a streamed `.idx` file into rows, inferring whether they are 16 or 17 bytes wide.
 struct IndexRowStream {
-    /// Bytes by which the width is told: 256 rows.
+    /// The number of bytes sampled to infer the width.
     private static let sample = 17 * 256
 
     /// The widths that are still possible, the likelier one first.
@@ -42,7 +42,7 @@ struct IndexRowStream {
     private let dataBytes: UInt64
     private var rest: [UInt8] = []
 
-    /// Takes the lengths of the files a moment ago, and the bytes of an offset if the server names them.
+    /// Creates a parser from recent file sizes and the offset width, if the server reports one.
     init(indexBytes: UInt64, dataBytes: UInt64, offsetBytes: UInt32) {
         let likely = offsetBytes == 5 ? [17, 16] : [16, 17]
         let dividing = likely.filter { indexBytes % UInt64($0) == 0 }
@@ -50,7 +50,7 @@ struct IndexRowStream {
         self.dataBytes = dataBytes
     }
 
-    /// Hands on the rows that are complete.
+    /// Appends `bytes`, and passes each complete row to `body`.
     mutating func take(
         _ bytes: [UInt8], isLast: Bool = false, _ body: (IndexRow) throws -> Void
     ) rethrows {

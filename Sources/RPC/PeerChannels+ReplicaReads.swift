@@ -3,7 +3,7 @@ package import ReplicaControl
 package import WireMessages
 
 extension PeerChannels {
-    /// How long one read of another replica may take: it verifies a record of up to 2 GiB first.
+    /// The timeout of one read, which is long because the peer may first verify a record of 2 GiB.
     private static let replicaReadTimeout = Duration.seconds(300)
 
     /// Reads from the replica on another volume server.
@@ -53,7 +53,7 @@ extension VolumeServerPb_ReadReplicaRequest {
         }
     }
 
-    /// The read that the message asks for.
+    /// Validates and decodes the request.
     package func peerRead() throws(StepError) -> PeerRead {
         guard ranges.allSatisfy({ $0.first <= $0.last }) else {
             throw StepError(.refused, "volume \(volumeID): a range of keys ends before it begins")
@@ -116,7 +116,7 @@ extension VolumeServerPb_ReadReplicaResponse {
         }
     }
 
-    /// The reply that the message holds; throws the error that it holds instead.
+    /// Decodes the reply, or throws the error that the peer returned.
     package func reply(from address: PeerAddress) throws(StepError) -> PeerReadReply {
         guard !hasErrorKind else {
             let kind = StepError.Kind(rawValue: UInt8(clamping: errorKind)) ?? .failed

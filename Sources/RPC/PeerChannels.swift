@@ -4,14 +4,15 @@ internal import Synchronization
 public import ReplicaControl
 public import WireMessages
 
-/// Connections to other servers: one per address for calls, and one of its own for each stream that carries
-/// much.
+/// A thread-safe pool of gRPC connections to other servers.
 ///
-/// A connection that was lost is opened anew with the next call, without a pause.
+/// Calls share one connection per address, while each bulk stream gets its own. The next call
+/// reopens a lost connection, without backoff.
 public final class PeerChannels: Sendable {
-    /// Addresses with a connection; beyond it the one that was used least recently is closed.
+    /// The default limit of shared connections, above which the least recently used idle one is
+    /// closed.
     public static let usualConnectionLimit = 512
-    /// Long streams at once.
+    /// The maximum number of concurrent bulk streams.
     public static let streamLimit = 1024
 
     private struct Shared {
@@ -33,7 +34,7 @@ public final class PeerChannels: Sendable {
     private let tls: TLSEndpoint
     private let state = Mutex(State())
 
-    /// No connections yet; they run on `loops`, secured as `tls` says.
+    /// Creates an empty pool whose connections run on `loops`.
     public convenience init(
         loops: Loops, connectionLimit: Int = PeerChannels.usualConnectionLimit,
         tls: TLSEndpoint = .grpcClient
@@ -41,7 +42,7 @@ public final class PeerChannels: Sendable {
         self.init(loops: loops, connectionLimit: connectionLimit, silence: Silence(), tls: tls)
     }
 
-    /// No connections yet; those that fall silent are given up as `silence` says.
+    /// Creates an empty pool with custom keepalive settings.
     init(loops: Loops, connectionLimit: Int, silence: Silence, tls: TLSEndpoint = .grpcClient) {
         self.tls = tls
         self.loops = loops
@@ -49,7 +50,7 @@ public final class PeerChannels: Sendable {
         self.silence = silence
     }
 
-    /// Makes a call of one message that may take `timeout`.
+    /// Makes a unary call.
     public func call<Request, Response>(
         _ address: PeerAddress, timeout: Duration, _ method: UnaryMethod<Request, Response>,
         _ request: Request
@@ -57,7 +58,7 @@ public final class PeerChannels: Sendable {
         try await call(address, timeout: timeout) { try await $0.unary(method, request) }
     }
 
-    /// Makes calls that may take `timeout` each; `nil` for a stream without an end.
+    /// Runs `body` with a client on the shared connection; `timeout`, if any, applies to each call.
     ///
     /// A server that cannot be reached is an error at once. Any error `body` throws is thrown as a
     /// ``ReplicaControl/PeerError`` that names the address.
@@ -74,8 +75,8 @@ public final class PeerChannels: Sendable {
         }
     }
 
-    /// Makes calls on a connection of their own, which is closed when `body` returns; for streams
-    /// that would hold others up.
+    /// Runs `body` with a client on a dedicated connection, so that a bulk stream delays no other
+    /// calls.
     public func stream<R: Sendable>(
         _ address: PeerAddress, timeout: Duration? = nil,
         _ body: (RPCClient) async throws -> R
@@ -102,7 +103,7 @@ public final class PeerChannels: Sendable {
         }
     }
 
-    /// Closes every connection; calls under way fail, later ones too.
+    /// Closes every connection, failing current and future calls.
     public func close() async {
         let channels = state.withLock { state in
             state.isClosed = true
@@ -141,7 +142,8 @@ public final class PeerChannels: Sendable {
         return channel
     }
 
-    /// The channel to an address, and one that has to make room for it.
+    /// Acquires the shared channel to `address`; also returns any evicted channel for the caller to
+    /// close.
     private func use(
         _ address: PeerAddress, _ made: OnLoop<ClientChannel>?, _ state: inout State
     ) -> (OnLoop<ClientChannel>?, leftOver: OnLoop<ClientChannel>?) {

@@ -2,9 +2,9 @@ public import Model
 public import ReplicaControl
 
 extension PeerError: RPCErrorConvertible {
-    /// The status another server sees.
+    /// The gRPC status code for this error.
     ///
-    /// Never `INTERNAL`: that costs a Go caller its connection.
+    /// It is never `INTERNAL`, which makes a SeaweedFS client drop its connection.
     public var rpcErrorCode: RPCError.Code {
         switch kind {
         case .notFound: .notFound
@@ -14,10 +14,10 @@ extension PeerError: RPCErrorConvertible {
         }
     }
 
-    /// The text another server sees.
+    /// The gRPC status message.
     public var rpcErrorMessage: String { description }
 
-    /// What a failed call to `peer` means.
+    /// Classifies the error of a failed call to `peer`.
     public init(_ error: any Error, from peer: PeerAddress) {
         switch error {
         case let error as PeerError: self = error

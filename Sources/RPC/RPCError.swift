@@ -1,47 +1,47 @@
-/// How a call failed, as gRPC names it.
+/// The gRPC status of a failed call.
 public struct RPCError: Error, Sendable, Hashable, CustomStringConvertible {
     /// The kind of failure; the numbers are those on the wire.
     public enum Code: Int, Sendable {
-        /// The caller gave up.
+        /// The caller cancelled the call.
         case cancelled = 1
-        /// Anything that has no kind of its own.
+        /// No other code applies.
         case unknown = 2
-        /// The request makes no sense, whatever the state of the server.
+        /// The request is invalid, regardless of the server's state.
         case invalidArgument = 3
-        /// Time ran out.
+        /// The call timed out.
         case deadlineExceeded = 4
-        /// What was asked for does not exist.
+        /// The requested entity does not exist.
         case notFound = 5
-        /// What was to be made exists.
+        /// The entity to be created already exists.
         case alreadyExists = 6
-        /// The caller may not do this.
+        /// The caller lacks the required permission.
         case permissionDenied = 7
-        /// Something is used up: memory, places, time.
+        /// A resource limit was exceeded.
         case resourceExhausted = 8
-        /// The state of the server does not allow it.
+        /// The server's state does not allow the operation.
         case failedPrecondition = 9
-        /// Somebody else was faster.
+        /// The operation conflicted with a concurrent one.
         case aborted = 10
-        /// Beyond the end.
+        /// An argument is outside the valid range.
         case outOfRange = 11
         /// The server does not have this method.
         case unimplemented = 12
-        /// Something is broken; a Go caller gives the connection up.
+        /// An internal error, on which a SeaweedFS client drops its connection.
         case internalError = 13
-        /// Nobody answers; trying again may help.
+        /// The service is unavailable; a retry may succeed.
         case unavailable = 14
         /// Bytes are lost or damaged.
         case dataLoss = 15
-        /// Nobody knows who calls.
+        /// The caller has no valid credentials.
         case unauthenticated = 16
     }
 
     /// The kind of failure.
     public var code: Code
-    /// What happened, for people.
+    /// The human-readable reason.
     public var message: String
 
-    /// A failure with its reason.
+    /// Creates an error.
     public init(code: Code, message: String) {
         self.code = code
         self.message = message
@@ -51,7 +51,7 @@ public struct RPCError: Error, Sendable, Hashable, CustomStringConvertible {
     public var description: String { "\(code): \(message)" }
 }
 
-/// An error that knows what a caller is to hear of it.
+/// An error that maps to a gRPC status.
 public protocol RPCErrorConvertible: Error {
     /// The kind of failure.
     var rpcErrorCode: RPCError.Code { get }
@@ -60,12 +60,12 @@ public protocol RPCErrorConvertible: Error {
 }
 
 extension RPCError {
-    /// What a caller hears of an error.
+    /// Creates the status that `error` maps to.
     public init(_ error: some RPCErrorConvertible) {
         self.init(code: error.rpcErrorCode, message: error.rpcErrorMessage)
     }
 
-    /// What a caller hears of any error that a method throws.
+    /// Creates the status for any error thrown by a handler.
     public init(thrown error: any Error) {
         switch error {
         case let error as RPCError: self = error

@@ -1,7 +1,7 @@
 public import WireMessages
 
 extension VolumeServerPb_ReadAllNeedlesResponse {
-    /// Bytes of the file as clients get it; what is packed with gzip says so in its last four bytes.
+    /// The file's uncompressed size, read from the gzip trailer if necessary.
     public var fileSize: UInt64 {
         guard dataSize == 0 else { return dataSize }
         guard needleBlobCompressed, needleBlob.count >= 4 else { return UInt64(needleBlob.count) }

@@ -2,13 +2,15 @@ internal import Model
 internal import WireMessages
 
 extension RemoteMaster {
-    /// How long one question about versions may take.
+    /// The timeout of each version query.
     private static let versionTime = Duration.seconds(1)
-    /// Volume servers that are asked at most.
+    /// The maximum number of volume servers to query.
     private static let askedServers = 32
 
-    /// The first version for which `body` has something, among those that filers, gateways and volume servers
-    /// of the cluster give; `nil` when none is found soon.
+    /// Passes the versions of the cluster's filers, gateways and volume servers to `body`.
+    ///
+    /// Returns the first result that is not `nil`, or `nil` if there is none within a short
+    /// timeout.
     public func firstVersion<Found: Sendable>(
         _ body: @Sendable (String) -> Found?
     ) async -> Found? {
@@ -48,7 +50,7 @@ extension RemoteMaster {
 }
 
 extension MasterPb_DataNodeInfo {
-    /// Where the volume server is; older masters put its address into its id.
+    /// The volume server's address, which older masters send in `id`.
     fileprivate var place: PeerAddress? {
         PeerAddress(address.isEmpty ? id : address).map {
             PeerAddress(host: $0.host, port: $0.port, grpcPort: Int(grpcPort))

@@ -3,15 +3,15 @@ public import Model
 public import ReplicaControl
 internal import WireMessages
 
-/// The masters of a cluster, as a volume server sees them, over gRPC.
+/// The gRPC client through which a volume server calls the masters.
 public struct RemoteMaster: MasterPeer {
     /// How long a report waits for a leader before it fails.
     static let joinTime = Duration.seconds(3)
-    /// How long the farewell may take.
+    /// The timeout of the final heartbeat at shutdown.
     static let finalHeartbeatTimeout = Duration.seconds(2)
-    /// How long a question to the leader may take.
+    /// The timeout of a short call to the leader.
     static let questionTime = Duration.seconds(5)
-    /// How long one of several masters may take to say where a volume is, before another is asked.
+    /// The timeout of a volume lookup when there are other masters to try.
     static let lookupTime = Duration.seconds(1)
     /// How long adding or removing a replica may take; both read the whole volume.
     static let replicaChangeTimeout = Duration.seconds(6 * 3600)
@@ -21,7 +21,7 @@ public struct RemoteMaster: MasterPeer {
     let channels: PeerChannels
     private let replicas = ReplicaPrefetch()
 
-    /// Reports as the configuration says, from the first report on.
+    /// Creates a client; heartbeats start with the first report.
     public init(
         _ configuration: HeartbeatConfiguration, channels: PeerChannels, logger: Logger
     ) {
@@ -29,7 +29,7 @@ public struct RemoteMaster: MasterPeer {
         heartbeat = HeartbeatClient(configuration, channels: channels, logger: logger)
     }
 
-    /// Hands the report to the stream; throws when no master takes reports.
+    /// Passes the report to the heartbeat stream; throws if no leader accepts heartbeats in time.
     public func report(_ report: ServerReport) async throws(PeerError) -> ReportReply {
         heartbeat.update(report)
         guard let membership = await heartbeat.joined(within: RemoteMaster.joinTime) else {
@@ -43,7 +43,7 @@ public struct RemoteMaster: MasterPeer {
             closedDirectories: membership.closedDirectories)
     }
 
-    /// Has `observer` called with the catalog authority of every heartbeat response, in order.
+    /// Registers `observer` to receive the catalog authority of every heartbeat response, in order.
     public func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) {
         heartbeat.observeCatalogAuthority(observer)
     }
@@ -58,7 +58,7 @@ public struct RemoteMaster: MasterPeer {
             MasterPb_Seaweed.requestReplicaChange, change.message)
     }
 
-    /// Tells the leader that this server goes, and reports no more.
+    /// Notifies the leader that this server is leaving, and stops heartbeats.
     public func disconnected(_ serverID: String) async {
         replicas.stop()
         await heartbeat.stop(within: RemoteMaster.finalHeartbeatTimeout)
@@ -76,9 +76,9 @@ public struct RemoteMaster: MasterPeer {
         }
     }
 
-    /// The servers that hold a volume; empty when none is known.
+    /// Returns the servers that have a replica of the volume; empty if the volume is unknown.
     ///
-    /// The leader is asked first; every other master answers too.
+    /// The leader is tried first, then the other masters.
     public func places(of volume: VolumeID) async throws(PeerError) -> [VolumePlace] {
         var problem = PeerError(.unreachable, heartbeat.problem)
         let masters = heartbeat.mastersToAsk
@@ -89,7 +89,8 @@ public struct RemoteMaster: MasterPeer {
                     master, timeout: limit, MasterPb_Seaweed.lookupVolume,
                     .with { $0.volumeOrFileIds = ["\(volume)"] })
                 let found = response.volumeIDLocations.first { $0.volumeOrFileID == "\(volume)" }
-                // A new leader does not know yet, or the volume's servers are down: not "no such volume".
+                // With a new leader or unreachable replicas, an empty result is not "no such
+                // volume".
                 if let found, found.locations.isEmpty,
                     LegacyError.isTemporaryLookupFailure(found.error)
                 {
@@ -107,7 +108,7 @@ public struct RemoteMaster: MasterPeer {
         throw problem
     }
 
-    /// Takes the copy of a volume here out of writing, or back: the leader hears of it at once.
+    /// Notifies the leader immediately that the replica at `url` became read-only or writable.
     public func mark(
         _ volume: VolumeInfo, isReadOnly: Bool, at url: String
     ) async throws(PeerError) {

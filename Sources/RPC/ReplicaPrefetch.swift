@@ -3,10 +3,10 @@ internal import Synchronization
 
 /// Asks the master where the other replicas of a server's volumes are, and resolves those names.
 final class ReplicaPrefetch: Sendable {
-    /// The addresses of each volume's replicas; `nil` if no master answers.
+    /// Returns the addresses of each volume's replicas, or `nil` if the lookup fails.
     typealias Lookup = @Sendable ([VolumeID]) async -> [VolumeID: [String]]?
 
-    /// Volumes that are looked up in one call.
+    /// The maximum number of volumes in one lookup.
     private static let batchLimit = 256
     /// The wait before a pass; the other replicas of a new volume register meanwhile.
     private static let pause = Duration.milliseconds(500)
@@ -16,7 +16,7 @@ final class ReplicaPrefetch: Sendable {
     private struct Entry {
         var copies: Int
         var dueAt: ContinuousClock.Instant
-        /// Doubles while the master names too few replicas.
+        /// The retry delay, which doubles while the master returns too few replicas.
         var retry = ReplicaPrefetch.pause
     }
 
@@ -47,7 +47,7 @@ final class ReplicaPrefetch: Sendable {
         }
     }
 
-    /// Ends the lookups for good.
+    /// Stops the lookups permanently.
     func stop() {
         let task = state.withLock { state in
             state.isStopped = true
@@ -68,7 +68,7 @@ final class ReplicaPrefetch: Sendable {
         }
     }
 
-    /// The volumes of the next pass; without any the task ends.
+    /// Returns the next batch of volumes to look up; if it is empty, the task must exit.
     private func takeDue() -> [VolumeID] {
         let now = ContinuousClock.now
         return state.withLock { state in

@@ -2,12 +2,12 @@ public import Model
 public import WireMessages
 
 extension VolumeInfo {
-    /// No file was written later, and differences of two times do not overflow.
+    /// The upper bound of modification times, which keeps time arithmetic from overflowing.
     private static let latestSecond: Int64 = 1 << 40
 
-    /// What another server says of a volume.
+    /// Decodes an entry of a full volume list.
     ///
-    /// A value that does not fit is cut down to the nearest that does; the caller checks names.
+    /// Out-of-range numbers are clamped or truncated. The caller must validate names.
     public init(_ message: MasterPb_VolumeInformationMessage) {
         let reason =
             message.readOnlyReason.isEmpty
@@ -26,7 +26,7 @@ extension VolumeInfo {
             readOnlyCanDelete: message.readOnlyCanDelete)
     }
 
-    /// What another server says of a volume that came or went; sizes and counts are not known.
+    /// Decodes an entry for an added or removed volume, which has no sizes or counts.
     public init(_ message: MasterPb_VolumeShortInformationMessage) {
         self.init(
             id: message.id, collection: message.collection,
@@ -37,7 +37,7 @@ extension VolumeInfo {
             readOnlyCanDelete: message.readOnlyCanDelete)
     }
 
-    /// The volume in a full list.
+    /// The volume's entry in a full list.
     public var message: MasterPb_VolumeInformationMessage {
         .with {
             $0.id = id
@@ -59,7 +59,7 @@ extension VolumeInfo {
         }
     }
 
-    /// The volume in a delta.
+    /// The volume's entry in a delta.
     public var shortMessage: MasterPb_VolumeShortInformationMessage {
         .with {
             $0.id = id
@@ -76,12 +76,12 @@ extension VolumeInfo {
 }
 
 extension TimeToLive {
-    /// count · 256 + unit; anything else is none.
+    /// Decodes `count << 8 | unit`; an invalid value means no TTL.
     public init(message: UInt32) {
         self.init(
             stored: UInt8(exactly: message >> 8) ?? 0, UInt8(truncatingIfNeeded: message))
     }
 
-    /// count · 256 + unit.
+    /// The wire encoding, `count << 8 | unit`.
     public var message: UInt32 { UInt32(count) << 8 | UInt32(unit.rawValue) }
 }

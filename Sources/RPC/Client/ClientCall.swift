@@ -1,12 +1,14 @@
 internal import CNGHTTP2
 internal import Sockets
 
-/// A call to another server, from before it has a connection until it is over; on its loop.
+/// The client side of one gRPC call, including its wait for a connection.
+///
+/// Confined to its event loop.
 final class ClientCall {
     let path: String
     private let timeout: Duration?
     private let isForwarded: Bool
-    /// Whether the request is one message.
+    /// The single request message; `nil` if requests are streamed.
     private let request: [UInt8]?
     private let loop: Loop
     private(set) var inbox: Inbox?
@@ -26,13 +28,13 @@ final class ClientCall {
         self.loop = loop
     }
 
-    /// Who reads the answers, and writes what is not sent at once.
+    /// Sets the queues for responses and for streamed requests.
     func attach(_ inbox: Inbox, _ outbox: Outbox?) {
         self.inbox = inbox
         self.outbox = outbox
     }
 
-    /// Begins to wait.
+    /// Starts the deadline timer.
     func start() {
         guard let timeout else { return }
         deadline = loop.after(timeout) { [weak self] in
@@ -65,7 +67,7 @@ final class ClientCall {
         fetch()
     }
 
-    /// Sends what was written.
+    /// Sends the messages queued in the outbox.
     func fetch() {
         guard let stream else { return }
         for message in outbox?.fetch() ?? [] { stream.send(message) }
@@ -74,20 +76,20 @@ final class ClientCall {
         stream.session?.flush()
     }
 
-    /// Nothing more will be written.
+    /// Half-closes the stream after the queued messages.
     func finish() {
         hasFinished = true
         fetch()
     }
 
-    /// Lets the other side send so much more.
+    /// Returns `count` bytes to the server's flow-control window.
     func release(_ count: Int) {
         guard let stream else { return }
         stream.session?.consume(count, of: stream)
         stream.session?.flush()
     }
 
-    /// Ends the call here; the other side is told, if it does not know.
+    /// Ends the call, and resets its stream if that is still open.
     func end(_ error: (any Error)?) {
         guard !isOver else { return }
         isOver = true
@@ -95,10 +97,10 @@ final class ClientCall {
         inbox?.finish(error)
         outbox?.end(
             error as? RPCError ?? RPCError(code: .unavailable, message: "the call has ended"))
-        // those hold this call
+        // Break the reference cycles.
         (inbox, outbox) = (nil, nil)
         if let stream, let session = stream.session {
-            // what both sides have ended needs no end: servers take few of them in a second
+            // Servers rate-limit resets, so do not reset a stream that both sides have finished.
             if !stream.hasInputEnded || !stream.isFinished || stream.outgoing.count > 0 {
                 session.reset(stream.id)
             }
@@ -108,9 +110,9 @@ final class ClientCall {
     }
 }
 
-/// The stream of a call that was sent.
+/// The HTTP/2 stream of a ``ClientCall``.
 final class ClientStream: HTTP2Stream {
-    /// The server has not looked at the call: it may be sent again.
+    /// The error for a call that the server did not process, which is safe to retry.
     static let refused = RPCError(
         code: .unavailable, message: "the server has too many concurrent calls")
 

@@ -1,7 +1,9 @@
 internal import Bytes
 internal import Sockets
 
-/// The way to one server: a connection that is opened with the first call, and anew when it was lost.
+/// Manages the connection to one server, connecting and reconnecting on demand.
+///
+/// Confined to its event loop.
 final class ClientChannel {
     private let host: String
     private let port: Int
@@ -58,12 +60,12 @@ final class ClientChannel {
         }
     }
 
-    /// A connection takes no more calls: the next opens another.
+    /// Stops using `connection` for new calls.
     func forget(_ connection: ClientConnection) {
         if self.connection === connection { self.connection = nil }
     }
 
-    /// Ends all calls, and takes no others.
+    /// Fails current and future calls.
     func close() {
         isClosed = true
         let calls = waiting
@@ -78,14 +80,14 @@ final class ClientChannel {
 
 /// A connection to another server.
 final class ClientConnection: HTTP2Connection {
-    /// Whom calls are for, as their heads say.
+    /// The value of the `:authority` header.
     let authority: String
     private var channel: ClientChannel?
-    /// What calls are told when the connection ends under them.
+    /// The error message for calls that are in flight when the connection closes.
     private(set) var lossReason = "the connection was lost"
     private var hasReceived = false
 
-    /// Ends the streams that would keep an outdated connection open forever; their callers reconnect.
+    /// The error that ends long-lived streams after a TLS change, so that their callers reconnect.
     static let outdatedError = RPCError(code: .unavailable, message: "the TLS settings changed")
 
     init(

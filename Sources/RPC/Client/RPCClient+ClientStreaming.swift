@@ -1,7 +1,7 @@
 package import WireMessages
 
 extension RPCClient {
-    /// Sends the messages that `requests` writes, and returns the answer.
+    /// Sends the messages that `requests` writes, and returns the response.
     package func clientStreaming<Request, Response>(
         _ method: ClientStreamingMethod<Request, Response>,
         requests: @escaping @Sendable (RPCWriter<Request>) async throws -> Void

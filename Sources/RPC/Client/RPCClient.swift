@@ -4,15 +4,15 @@ public import WireMessages
 /// Makes calls to one server.
 public struct RPCClient: Sendable {
     let channel: OnLoop<ClientChannel>
-    /// How long each call may take; `nil` for streams without an end.
+    /// The timeout of each call; `nil` for long-lived streams.
     let timeout: Duration?
 
-    /// How often a call is sent that a server with too many of them has not looked at.
+    /// The maximum number of attempts at a unary call that fails with `REFUSED_STREAM`.
     private static let attempts = 8
 
-    /// Sends a message and returns the answer.
+    /// Sends a request and returns the response.
     ///
-    /// `isForwarded` marks a call that another server was asked: it is not passed on again.
+    /// `isForwarded` marks a forwarded call, which the receiver must not forward again.
     public func unary<Request, Response>(
         _ method: UnaryMethod<Request, Response>, _ request: Request, isForwarded: Bool = false
     ) async throws -> Response {
@@ -45,7 +45,7 @@ public struct RPCClient: Sendable {
         }
     }
 
-    /// Sends a message and lends the answers to `body`; the call is over when that returns.
+    /// Sends a request and passes the responses to `body`; the call ends when `body` returns.
     public func serverStreaming<Request, Response, R: Sendable>(
         _ method: ServerStreamingMethod<Request, Response>, _ request: Request,
         _ body: (RPCAsyncSequence<Response>) async throws -> R
@@ -54,10 +54,11 @@ public struct RPCClient: Sendable {
         return try await call.whileOpen { try await body(RPCAsyncSequence(inbox: call.inbox)) }
     }
 
-    /// Opens a call whose both sides send any number of messages.
+    /// Makes a bidirectional streaming call, running `requests` and `responses` concurrently.
     ///
-    /// `requests` runs beside `responses`; our side ends when it returns, the call when `responses` does. What
-    /// `requests` throws ends the answers. `isForwarded` is that of ``unary(_:_:isForwarded:)``.
+    /// The stream is half-closed when `requests` returns, and the call ends when `responses`
+    /// returns. If `requests` throws, the response sequence throws that error. For `isForwarded`,
+    /// see ``unary(_:_:isForwarded:)``.
     public func bidirectional<Request, Response, R: Sendable>(
         _ method: BidirectionalMethod<Request, Response>, isForwarded: Bool = false,
         requests: @escaping @Sendable (RPCWriter<Request>) async throws -> Void,
@@ -81,7 +82,7 @@ public struct RPCClient: Sendable {
     }
 }
 
-/// A call for whoever makes it, on any thread.
+/// A thread-safe handle to a ``ClientCall``.
 private struct OpenCall: Sendable {
     let inbox: Inbox
     let outbox: Outbox
@@ -103,7 +104,7 @@ private struct OpenCall: Sendable {
         }
     }
 
-    /// Our side sends no more.
+    /// Half-closes the stream.
     func finish() { call.run { $0.finish() } }
 
     func end(_ error: any Error) { call.run { $0.end(error) } }

@@ -1,9 +1,11 @@
 internal import Bytes
 internal import Sockets
 
-/// An HTTP/2 session on a socket: sends what it makes, and finds out when the other side is gone.
+/// Connects an HTTP/2 session to a socket, and detects dead peers with keepalive pings.
+///
+/// Confined to the socket's event loop.
 class HTTP2Connection: HTTP2Session, ConnectionEvents {
-    /// What a browser or `curl` hears.
+    /// The response to a client that does not speak HTTP/2, such as a browser.
     private static let otherProtocol =
         "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nthis port "
         + "serves only gRPC: by default the HTTP port is 10000 lower\n"
@@ -12,9 +14,9 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
     private let silence: Silence
     private var ticking: LoopTimer?
     private var silentTicks = 0
-    /// Looks in a row that found no call.
+    /// The number of consecutive ticks without an open stream.
     private var idleTicks = 0
-    /// Whether bytes are being taken: what is made meanwhile is sent behind them.
+    /// Whether nghttp2 is processing input, during which flushes are deferred.
     private var isReceiving = false
     private var secondBegan: ContinuousClock.Instant
 
@@ -28,12 +30,12 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
 
     var loop: Loop { connection.loop }
 
-    /// Bytes were taken, and what they led to was sent.
+    /// Called after each socket read has been processed, before the output is flushed.
     func receivedAll() {}
-    /// The connection is gone, and every call with it: the last call.
+    /// Called last, after the connection has closed and all streams have ended.
     func lost(_ error: SocketError?) {}
 
-    // MARK: Events of the socket
+    // MARK: Socket events
 
     func received(_ bytes: ByteBuffer) {
         silentTicks = 0
@@ -67,7 +69,7 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
         lost(error)
     }
 
-    /// Sends what there is to send.
+    /// Writes pending frames while the socket is writable.
     override func flush() {
         guard !isReceiving else { return }
         while connection.isWritable, let bytes = takeOutput() { connection.write(bytes) }
@@ -86,19 +88,19 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
         ticked()
     }
 
-    /// Called from time to time.
+    /// Called on every tick of the keepalive timer.
     func ticked() {}
 
-    /// Whether there was no call for so long.
+    /// Returns whether no tick has found an open stream for at least `time`.
     func isIdle(for time: Duration) -> Bool { silence.interval * idleTicks >= time }
 }
 
-/// When a silent peer is asked for a sign of life, and when it is given up.
+/// The keepalive settings of a connection.
 struct Silence: Sendable {
-    /// Time between two looks.
+    /// The interval between ticks.
     var interval = RPCSettings.keepaliveTimeout
-    /// Looks in a row that found silence, before it is pinged.
+    /// The number of ticks without input after which the peer is pinged.
     var pingAfter = 3
-    /// The same, before its connection is closed.
+    /// The number of ticks without input after which the connection is closed.
     var closeAfter = 4
 }

@@ -1,42 +1,44 @@
 internal import Bytes
 internal import CNGHTTP2
 
-/// The protocol of one HTTP/2 connection, by nghttp2: bytes in, bytes out, no socket and no clock.
+/// Wraps the nghttp2 state machine of one HTTP/2 connection, without I/O or timers.
 ///
-/// Confined to one loop. Within its callbacks nghttp2 takes new frames, but no call that sends or receives.
+/// Confined to one event loop. Callbacks may submit frames, but must not call nghttp2's send or
+/// receive functions.
 @safe
 class HTTP2Session {
-    /// Calls at once that the other side may begin.
+    /// The maximum number of concurrent streams that the peer may open.
     static let streamLimit: UInt32 = 1000
-    /// Bytes that the other side may send of a message before they are read.
+    /// The flow-control window of the connection and of each stream.
     static let windowBytes: Int32 = 16 << 20
-    /// Bytes of the largest frame, either way; 16 KiB cost a fifth more time.
+    /// The maximum frame size in either direction; 16 KiB frames take 20% more time.
     static let frameBytes = 256 << 10
-    /// Bytes of a call's head, counted as HTTP/2 does.
+    /// The maximum header list size, as HTTP/2 defines it.
     static let headBytes = 16 << 10
-    /// What ends a call with more.
     private static let tooLargeHead = RPCError(
         code: .resourceExhausted,
         message: "request headers exceed \(headBytes) bytes: send less metadata")
-    /// Bytes that wait for the socket before no more frames are made.
+    /// The amount of buffered output at which serializing frames pauses.
     static let outputBytes = 512 << 10
-    /// Frames without use that the other side may send in a second, and ten times as many now and then:
-    /// clients of the original ping while data arrives, once in a round trip.
+    /// The rate limit of idle frames: PING, SETTINGS, PRIORITY and empty DATA.
+    ///
+    /// Bursts may be ten times as large. SeaweedFS clients ping once per round trip while receiving
+    /// data.
     static let idleFramesPerSecond = 10_000
-    /// For how many such frames a call counts that is given up: 1000 a second may be.
+    /// The cost of a RST_STREAM in idle frames, which allows 1,000 resets per second.
     static let idleFramesPerReset = 10
 
     private var handle: OpaquePointer?
-    /// The calls under way.
+    /// The open streams by id.
     private(set) var streams: [Int32: HTTP2Stream] = [:]
-    /// The one that was looked for last.
+    /// Caches the last lookup in `streams`.
     private var latest: HTTP2Stream?
-    /// What is to be sent.
+    /// The serialized frames that are waiting to be sent.
     private var output = ByteBuffer()
-    /// Frames without use that may still come.
+    /// The token bucket for idle frames.
     private var idleFramesLeft = 10 * HTTP2Session.idleFramesPerSecond
     private let isServer: Bool
-    /// Whether the other side speaks this protocol, as far as is known.
+    /// Becomes false if the client sends an invalid connection preface.
     private(set) var isHTTP2 = true
 
     init(isServer: Bool) {
@@ -50,11 +52,11 @@ class HTTP2Session {
             unsafe nghttp2_option_del(options)
         }
         unsafe HTTP2Session.setCallbacks(callbacks)
-        // a service that is slow slows its callers
+        // Manual window updates let a slow reader apply back-pressure.
         unsafe nghttp2_option_set_no_auto_window_update(options, 1)
-        // heads are checked where they are read
+        // The streams validate headers themselves.
         unsafe nghttp2_option_set_no_http_messaging(options, 1)
-        // these are counted here, with the other frames without use
+        // Disable nghttp2's reset limit, because resets count against `idleFramesLeft`.
         unsafe nghttp2_option_set_stream_reset_rate_limit(options, 1 << 60, 1)
         let own = unsafe Unmanaged.passUnretained(self).toOpaque()
         if isServer {
@@ -88,23 +90,23 @@ class HTTP2Session {
 
     deinit { unsafe nghttp2_session_del(handle) }
 
-    // MARK: For those who build on it
+    // MARK: Subclass hooks
 
-    /// The other side begins a call.
+    /// Returns the object for a stream that the peer has opened.
     func accept(_ id: Int32) -> HTTP2Stream? { nil }
 
-    /// The other side takes no more calls.
+    /// Called when the peer sends GOAWAY.
     func goingAway() {}
 
-    /// The other side has answered a ping.
+    /// Called when the peer acknowledges a ping.
     func pingAcknowledged() {}
 
-    /// There is something to send.
+    /// Writes pending frames to the transport.
     func flush() {}
 
-    // MARK: What comes
+    // MARK: Input
 
-    /// Takes bytes that came; `false` when the connection cannot go on.
+    /// Processes received bytes; returns `false` if the connection must be closed.
     func receive(_ bytes: ByteBuffer) -> Bool {
         let taken = unsafe bytes.withUnsafeReadableBytes {
             unsafe nghttp2_session_mem_recv(
@@ -124,19 +126,19 @@ class HTTP2Session {
         return false
     }
 
-    /// Lets more frames without use come, as so many seconds have gone by.
+    /// Refills the token bucket for idle frames after `seconds` have elapsed.
     func allowIdleFrames(after seconds: Int64) {
         let more = Int(clamping: min(seconds, 10)) * HTTP2Session.idleFramesPerSecond
         idleFramesLeft = min(idleFramesLeft + more, 10 * HTTP2Session.idleFramesPerSecond)
     }
 
-    /// Whether both sides have said all they will.
+    /// Whether the session has finished both reading and writing.
     var isOver: Bool {
         unsafe nghttp2_session_want_read(handle) == 0
             && nghttp2_session_want_write(handle) == 0
     }
 
-    /// Lets the other side send more of a stream.
+    /// Returns `count` bytes to a stream's flow-control window.
     func consume(_ count: Int, of stream: HTTP2Stream) {
         unsafe nghttp2_session_consume_stream(handle, stream.id, count)
     }
@@ -152,11 +154,9 @@ class HTTP2Session {
         latest = stream
     }
 
-    // MARK: What goes
+    // MARK: Output
 
-    /// Frames to send, as far as the peer takes them and there is room; `nil` when there are none.
-    ///
-    /// To be asked again once they have left.
+    /// Returns the next batch of serialized frames, or `nil` if nothing can be sent now.
     func takeOutput() -> ByteBuffer? {
         guard unsafe nghttp2_session_send(handle) == 0 else { return nil }
         guard output.readableBytes > 0 else { return nil }
@@ -164,7 +164,7 @@ class HTTP2Session {
         return output
     }
 
-    /// Begins a call; gives its stream's number, `nil` when there can be none.
+    /// Submits a request, and returns its stream id, or `nil` if no stream can be opened.
     func request(_ head: HeaderList) -> Int32? {
         var body = unsafe HTTP2Session.body
         let id = unsafe head.withFields { fields, count in
@@ -173,7 +173,7 @@ class HTTP2Session {
         return id > 0 ? id : nil
     }
 
-    /// Begins an answer; one without a body is over with its head.
+    /// Submits response headers, which end the stream unless `hasBody` is set.
     func respond(_ id: Int32, _ head: HeaderList, hasBody: Bool) {
         var body = unsafe HTTP2Session.body
         _ = unsafe withUnsafePointer(to: &body) { body in
@@ -183,24 +183,23 @@ class HTTP2Session {
         }
     }
 
-    /// Goes on with a body that had nothing to send.
+    /// Resumes a body that was deferred for lack of data.
     func resume(_ id: Int32) { unsafe nghttp2_session_resume_data(handle, id) }
 
-    /// Ends a stream at once, both ways.
+    /// Aborts a stream with RST_STREAM.
     func reset(_ id: Int32, _ code: nghttp2_error_code = NGHTTP2_CANCEL) {
         unsafe nghttp2_submit_rst_stream(
             handle, UInt8(NGHTTP2_FLAG_NONE.rawValue), id, code.rawValue)
     }
 
-    /// Asks for a sign of life.
     func ping() {
         unsafe nghttp2_submit_ping(handle, UInt8(NGHTTP2_FLAG_NONE.rawValue), nil)
     }
 
-    /// Says that no more calls will be taken soon; those that cross with it are.
+    /// Submits the first GOAWAY of a graceful shutdown; new streams are still accepted.
     func announceEnd() { unsafe nghttp2_submit_shutdown_notice(handle) }
 
-    /// Takes no more calls from here on; the other side is told why if it is at fault.
+    /// Submits the final GOAWAY, after which no new streams are accepted.
     func takeNoMore(_ code: nghttp2_error_code = NGHTTP2_NO_ERROR, _ reason: String = "") {
         let reason = Array(reason.utf8)
         unsafe nghttp2_submit_goaway(
@@ -208,7 +207,7 @@ class HTTP2Session {
             nghttp2_session_get_last_proc_stream_id(handle), code.rawValue, reason, reason.count)
     }
 
-    /// The connection is gone, and with it every call.
+    /// Fails all streams after the connection has closed.
     func end() {
         let rest = streams.values
         (streams, latest) = ([:], nil)
@@ -219,7 +218,7 @@ class HTTP2Session {
 // MARK: - Callbacks
 
 extension HTTP2Session {
-    /// Bodies are the streams' own business.
+    /// The data provider that reads a body from its stream's outgoing queue.
     private static var body: nghttp2_data_provider {
         unsafe nghttp2_data_provider(
             source: nghttp2_data_source(fd: 0),
@@ -283,7 +282,7 @@ extension HTTP2Session {
             guard head.flags & UInt8(NGHTTP2_FLAG_END_STREAM.rawValue) != 0,
                 let stream = session.stream(head.stream_id)
             else { return 0 }
-            // an answer before the end of the request: the caller need not send the rest
+            // The response ended before the request did, so tell the client to stop sending.
             if stream.isResponse, !stream.hasInputEnded {
                 unsafe nghttp2_submit_rst_stream(
                     handle, UInt8(NGHTTP2_FLAG_NONE.rawValue), head.stream_id,
@@ -309,7 +308,7 @@ extension HTTP2Session {
             else { return 0 }
             stream.headBytes += nameCount + valueCount + 32
             guard stream.headBytes <= HTTP2Session.headBytes else {
-                // the call is refused when its head is over, one without an end costs the connection
+                // Oversized headers fail only the call, unless they are far above the limit.
                 return stream.headBytes <= 8 * HTTP2Session.headBytes
                     ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
             }

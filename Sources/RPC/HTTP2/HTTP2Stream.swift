@@ -1,30 +1,29 @@
 internal import Bytes
 internal import CNGHTTP2
 
-/// One call on a connection, seen from the loop: finds messages in what comes, and keeps what goes.
+/// The HTTP/2 stream of one gRPC call: splits input into messages, and queues output.
+///
+/// Confined to the session's event loop.
 class HTTP2Stream {
-    /// Its number on the connection.
     let id: Int32
     /// The connection; `nil` once the stream is over.
     private(set) var session: HTTP2Session?
-    /// Whether the other side made the call.
+    /// Whether this is the server side of the call.
     let isResponse: Bool
 
-    /// The method, as it stands in `:path`.
+    /// The method's `:path`.
     var path = ""
-    /// Bytes of the head that have come.
+    /// The size of the headers received so far.
     var headBytes = 0
-    /// The other side sends no more.
+    /// Whether the peer has finished sending.
     private(set) var hasInputEnded = false
-    /// Bytes of the largest message that is taken.
+    /// The maximum size of a received message.
     var messageLimit = Int.max
     private(set) var incoming = IncomingMessage()
 
-    /// Messages that have not left.
     var outgoing = OutgoingMessages()
-    /// Whether nothing follows what waits in ``outgoing``.
+    /// Whether the local side ends once ``outgoing`` is drained.
     private(set) var isFinished = false
-    /// What is sent last.
     private(set) var trailers: HeaderList?
 
     init(id: Int32, session: HTTP2Session, isResponse: Bool) {
@@ -33,26 +32,26 @@ class HTTP2Stream {
         self.isResponse = isResponse
     }
 
-    // MARK: For those who build on it
+    // MARK: Subclass hooks
 
-    /// A field of the head or of trailers.
+    /// Called for each header or trailer field.
     func field(_ name: UnsafeBufferPointer<UInt8>, _ value: UnsafeBufferPointer<UInt8>) {}
-    /// All fields of the head or of the trailers have come.
+    /// Called at the end of the headers or trailers.
     func headEnded(isLast: Bool) {}
-    /// A whole message.
+    /// Called for each complete message.
     func received(_ message: [UInt8]) {}
-    /// A part of a message has come, or something that must not be.
+    /// Called when the input so far ends within a message.
     func receivedPart() {}
-    /// The bytes are no messages, or one is too long.
+    /// Fails the call, for example because a message is malformed or too large.
     func refuse(_ error: RPCError) {}
-    /// The other side sends no more.
+    /// Called when the peer has finished sending.
     func inputEnded() {}
-    /// Bytes have left.
+    /// Called when `count` bytes of ``outgoing`` have been written to frames.
     func sent(_ count: Int) {}
-    /// The stream is over, for a reason of the other side if it is not `NO_ERROR`: the last call.
+    /// Called last, when the stream has closed.
     func closed(_ code: nghttp2_error_code) {}
 
-    // MARK: What comes
+    // MARK: Input
 
     final func receive(_ bytes: UnsafeBufferPointer<UInt8>) {
         var rest = unsafe bytes[...]
@@ -73,7 +72,7 @@ class HTTP2Stream {
         consumed(bytes.count)
     }
 
-    /// Bytes were taken: unless a service is slow, more may come.
+    /// Reopens the flow-control window; subclasses defer this while their reader is behind.
     func consumed(_ count: Int) { session?.consume(count, of: self) }
 
     final func endInput() {
@@ -82,15 +81,15 @@ class HTTP2Stream {
         inputEnded()
     }
 
-    // MARK: What goes
+    // MARK: Output
 
-    /// Sends a message; its first five bytes are for its length.
+    /// Queues a message whose first five bytes are reserved for the length prefix.
     final func send(_ message: [UInt8]) {
         guard session != nil, !isFinished else { return }
         outgoing.append(message)
     }
 
-    /// Ends our side behind what waits.
+    /// Ends the local side after the queued messages.
     final func finish(_ trailers: HeaderList? = nil) {
         guard !isFinished else { return }
         isFinished = true
@@ -104,22 +103,22 @@ class HTTP2Stream {
     }
 }
 
-/// A message of which a part has come.
+/// Reassembles a length-prefixed gRPC message.
 struct IncomingMessage {
-    /// Bytes that are reserved when a length is announced: memory follows what comes, not what is promised.
+    /// The maximum initial allocation, so that a peer cannot use up memory just by announcing a
+    /// length.
     private static let firstBytes = 64 << 10
 
-    /// Bytes of the prefix that have come.
+    /// The number of prefix bytes received.
     private var prefix = 0
     private(set) var length = 0
     private var bytes: [UInt8] = []
 
-    /// Whether a part of a message has come.
     var hasBegun: Bool { prefix > 0 }
-    /// Bytes that have come.
+    /// The number of payload bytes received.
     var count: Int { bytes.count }
 
-    /// Takes the bytes up to a message's end; `nil` when more are needed.
+    /// Consumes input up to the end of the message, and returns the message if it is complete.
     mutating func take(
         _ rest: inout Slice<UnsafeBufferPointer<UInt8>>, limit: Int, to path: String
     ) throws(RPCError) -> [UInt8]? {
@@ -154,13 +153,13 @@ struct IncomingMessage {
     }
 }
 
-/// Messages that wait to be sent, one behind the other.
+/// A FIFO queue of serialized messages.
 struct OutgoingMessages {
     private var messages: [[UInt8]] = []
     private var first = 0
-    /// Bytes of the first message that have left.
+    /// The number of bytes already taken from `messages[first]`.
     private var offset = 0
-    /// Bytes that have not left.
+    /// The number of queued bytes.
     private(set) var count = 0
 
     /// Adds a message, and writes its length into its first five bytes.
@@ -191,7 +190,7 @@ struct OutgoingMessages {
             guard offset == messages[first].count else { return }
             messages[first] = []
             (first, offset) = (first + 1, 0)
-            // one that always has something to send must not keep what has left
+            // Compact periodically, or a queue that never drains would grow without bound.
             guard first == messages.count || first == 64 else { continue }
             messages.removeFirst(first)
             first = 0

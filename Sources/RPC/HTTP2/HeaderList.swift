@@ -1,6 +1,6 @@
 internal import CNGHTTP2
 
-/// Names and values of a head or of trailers that are to be sent.
+/// The fields of outgoing headers or trailers.
 struct HeaderList {
     private var bytes: [UInt8] = []
     /// Where each name and its value end.
@@ -14,7 +14,7 @@ struct HeaderList {
         ends.append((end, bytes.count))
     }
 
-    /// Lends the fields in the form that nghttp2 wants; it copies them.
+    /// Calls `body` with the fields as an nghttp2 array, which is valid only during the call.
     func withFields<R>(_ body: (UnsafePointer<nghttp2_nv>?, Int) -> R) -> R {
         unsafe bytes.withUnsafeBufferPointer { bytes in
             let base = unsafe UnsafeMutablePointer(mutating: bytes.baseAddress)
@@ -37,18 +37,17 @@ struct HeaderList {
     }
 }
 
-/// How gRPC puts statuses and times into HTTP/2.
+/// The encoding of gRPC statuses and timeouts in HTTP/2.
 enum Framing {
-    /// A flag for compression and the length of the message.
+    /// The size of a message's prefix: a compression flag and a 32-bit length.
     static let prefixBytes = 5
-    /// Before the first message of an answer.
     static let responseHead: HeaderList = [":status": "200", "content-type": "application/grpc"]
-    /// After the last one.
+    /// The trailers of a successful call.
     static let success: HeaderList = ["grpc-status": "0"]
-    /// To what is no gRPC.
+    /// The response to a request whose content type is not gRPC.
     static let unsupported: HeaderList = [":status": "415"]
 
-    /// What ends an answer that failed; with an answer's head if none was sent.
+    /// Returns the trailers of a failed call, preceded by the response headers if `isFirst` is set.
     static func trailers(_ error: RPCError, isFirst: Bool) -> HeaderList {
         var fields = isFirst ? responseHead : HeaderList()
         fields.add("grpc-status", String(error.code.rawValue))
@@ -56,7 +55,7 @@ enum Framing {
         return fields
     }
 
-    /// A text for `grpc-message`: bytes that are not printable ASCII, and `%`, become `%XX`.
+    /// Encodes a `grpc-message`, escaping `%` and all bytes outside printable ASCII as `%XX`.
     ///
     /// It is cut at 2 KiB: a message may echo a request, and clients drop trailers above 8 KiB.
     static func percentEncoded(_ text: String) -> String {
@@ -79,7 +78,7 @@ enum Framing {
         return String(decoding: bytes, as: UTF8.self)
     }
 
-    /// The text in a `grpc-message`; what is no valid escape stands for itself.
+    /// Decodes a `grpc-message`, leaving invalid escapes unchanged.
     static func percentDecoded(_ text: String) -> String {
         guard text.utf8.contains(UInt8(ascii: "%")) else { return text }
         func digit(_ byte: UInt8) -> UInt8? {
@@ -100,7 +99,7 @@ enum Framing {
         return String(decoding: bytes, as: UTF8.self)
     }
 
-    /// A duration as `grpc-timeout`: at most eight digits and a unit, rounded up.
+    /// Formats a `grpc-timeout`: at most eight digits and a unit, rounded up.
     static func timeout(_ duration: Duration) -> String {
         let (seconds, attoseconds) = duration.components
         guard seconds < 99_999 else { return "\(min(seconds / 60 + 1, 99_999_999))M" }
@@ -108,7 +107,7 @@ enum Framing {
             "\(max(0, seconds * 1000 + (attoseconds + 999_999_999_999_999) / 1_000_000_000_000_000))m"
     }
 
-    /// What a `grpc-timeout` says; `nil` when it is none.
+    /// Parses a `grpc-timeout`; returns `nil` if it is malformed.
     static func duration(_ timeout: String) -> Duration? {
         let digits = timeout.utf8.dropLast()
         guard (1...8).contains(digits.count), digits.allSatisfy({ (0x30...0x39).contains($0) }),

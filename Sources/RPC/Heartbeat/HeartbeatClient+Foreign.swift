@@ -4,16 +4,16 @@ internal import Synchronization
 internal import ReplicaControl
 internal import WireMessages
 
-/// A master that a volume server was told of, and that is of another cluster than the server.
+/// A configured master that belongs to a different cluster than this volume server.
 public struct ForeignMaster: Sendable, Equatable {
-    /// The master.
+    /// The master's address.
     public var master: PeerAddress
-    /// Its cluster.
+    /// The id of the master's cluster.
     public var cluster: String
-    /// What the server remembers of its own.
+    /// The volume server's persisted record of its own cluster.
     public var own: ClusterMemory
 
-    /// What was found.
+    /// Creates a description of the mismatch.
     public init(master: PeerAddress, cluster: String, own: ClusterMemory) {
         self.master = master
         self.cluster = cluster
@@ -22,27 +22,29 @@ public struct ForeignMaster: Sendable, Equatable {
 }
 
 extension HeartbeatClient {
-    /// How long the first report waits to hear whose the masters are that this server was told of.
+    /// The timeout for asking a master for its cluster id at startup.
     private static let checkTime = Duration.seconds(1)
-    /// Time between two looks at them while nobody takes reports.
+    /// The interval between cluster checks while no leader accepts heartbeats.
     private static let checkPause = Duration.seconds(5)
 
-    /// What came of a look.
+    /// The result of asking the configured masters for their cluster ids.
     private struct Look: Sendable {
         var foreign: ForeignMaster?
-        /// Where the cluster of that one is led.
+        /// The leader of the foreign cluster.
         var leader: PeerAddress?
-        /// Every master that was asked is foreign.
+        /// Whether every configured master responded.
         var isSure = true
     }
 
-    /// How often a master is asked that took the place of lost ones: it may not lead yet.
+    /// The maximum number of attempts to join a replacement cluster, which may have no leader yet.
     private static let orphanTries = 5
-    /// What is waited in between.
+    /// The delay between those attempts.
     private static let orphanPause = Duration.milliseconds(500)
 
-    /// Whether reports may begin; not when all masters that this server was told of are of another cluster
-    /// than the one it remembers, and do not take it in.
+    /// Returns whether heartbeats may start.
+    ///
+    /// They may not if all configured masters belong to a different cluster than the persisted one,
+    /// and that cluster does not adopt this server.
     func acceptsMasters() async -> Bool {
         for attempt in 0..<HeartbeatClient.orphanTries {
             if attempt > 0 { try? await Task.sleep(for: HeartbeatClient.orphanPause) }
@@ -61,8 +63,10 @@ extension HeartbeatClient {
         return true
     }
 
-    /// Looks at the masters it was told of while nobody takes reports: those of another cluster are told
-    /// whose this server is, so that they can say why it does not come, or take it in.
+    /// Checks the configured masters periodically while no leader accepts heartbeats.
+    ///
+    /// A foreign cluster gets one heartbeat, so that it can either adopt this server or report the
+    /// mismatch.
     func watchMasters() async {
         var isTold = false
         while (try? await Task.sleep(for: HeartbeatClient.checkPause)) != nil {
@@ -79,9 +83,10 @@ extension HeartbeatClient {
         }
     }
 
-    /// Lets a server without volumes follow its masters into another cluster; returns whether it does.
+    /// Clears the persisted cluster if this server has no volumes, and returns whether it did.
     ///
-    /// A lone master that has allocated nothing joins another cluster by itself.
+    /// This lets the server follow a single master that has allocated nothing and joined another
+    /// cluster.
     private func forgetClusterIfEmpty(for found: ForeignMaster) -> Bool {
         guard let report = state.withLock({ $0.report }), report.volumes.isEmpty,
             report.openingVolumes.isEmpty, report.heldVolumes.isEmpty,
@@ -96,8 +101,7 @@ extension HeartbeatClient {
         return true
     }
 
-    /// Whether no master of this server's cluster is left as far as it can know: wherever one was, one of
-    /// another cluster answers.
+    /// Returns whether every persisted master address now belongs to the foreign cluster.
     private func isOrphaned(by found: ForeignMaster) async -> Bool {
         for name in found.own.masters {
             guard let master = PeerAddress(name),
@@ -110,7 +114,9 @@ extension HeartbeatClient {
         return !found.own.masters.isEmpty
     }
 
-    /// Asks the masters it was told of for their cluster; `nil` when one is of its own, or none answers.
+    /// Asks the configured masters for their cluster ids.
+    ///
+    /// Returns `nil` if this server has no cluster yet, or if any master may belong to its cluster.
     private func look(within limit: Duration) async -> Look? {
         let own = memory
         guard !own.topologyID.isEmpty else { return nil }
@@ -131,7 +137,7 @@ extension HeartbeatClient {
                     look.isSure = false
                     continue
                 }
-                // the original does not tell
+                // SeaweedFS sends no cluster id, so an empty id is not foreign.
                 if ["", own.topologyID].contains(response.topologyID) { return nil }
                 look.foreign = ForeignMaster(
                     master: master, cluster: String(response.topologyID.prefix(64)), own: own)
@@ -141,17 +147,17 @@ extension HeartbeatClient {
         }
     }
 
-    /// Reports once to a master of another cluster.
+    /// Sends one heartbeat to a foreign master, and returns whether it adopted this server.
     ///
-    /// That refuses it, and its log and its clients say why from then on. But a new one that took the place of
-    /// all masters of this server's cluster may take it in: then this server belongs there. Returns whether it does;
-    /// `nil` when that master does not answer, or not lead yet.
+    /// Normally the master rejects the heartbeat, and reports the mismatch in its log and to its
+    /// clients. A cluster that replaced all of this server's masters may adopt the server instead.
+    /// The result is `nil` if the master is unreachable, denies access or is not the leader yet.
     private func introduce(to look: Look, isOrphaned: Bool) async -> Bool? {
         guard let found = look.foreign, var report = state.withLock({ $0.report }) else {
             return nil
         }
         let master = look.leader ?? found.master
-        // what is here is no business of others
+        // Do not disclose volumes or disks to a foreign cluster.
         (report.volumes, report.diskSpace, report.directoryProblems) = ([], [:], [:])
         let id = memory.topologyID
         var composer = HeartbeatComposer(

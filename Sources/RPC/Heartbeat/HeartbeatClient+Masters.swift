@@ -4,26 +4,24 @@ internal import Synchronization
 internal import ReplicaControl
 internal import WireMessages
 
-/// A leader that was found.
+/// A leader, as reported by a master.
 struct FoundLeader: Sendable {
     var address: PeerAddress
-    /// Its cluster; empty for the Go original, which does not tell.
+    /// The cluster id; empty for SeaweedFS, which sends none.
     var topologyID: String
-    /// The epoch of its cluster.
+    /// The cluster's epoch, which increases when the cluster is recovered.
     var epoch: UInt64 = 0
 }
 
-/// What a look for the leader gave.
+/// The result of a search for the leader.
 private enum LeaderSearch: Sendable {
     case found(FoundLeader)
-    /// Nobody names one.
-    ///
-    /// While a master answers, one is soon elected.
+    /// No master named a leader; if any responded, an election is probably in progress.
     case none(why: String, hasResponded: Bool)
 }
 
 extension HeartbeatClient {
-    /// Finds the leader and reports to it, again and again, until the server stops.
+    /// Finds the leader and sends it heartbeats, reconnecting until the server stops.
     func run() async {
         guard await acceptsMasters() else { return }
         let watch = Task { await watchMasters() }
@@ -58,7 +56,7 @@ extension HeartbeatClient {
             }
             redirections = 0
             left(end.problem)
-            // Its stream broke: another may lead already.
+            // An established stream broke. Retry at once, as there may be a new leader.
             if end.wasMember, !end.isDuplicate { continue }
             if end.isDuplicate {
                 logger.error("\(end.problem)")
@@ -71,12 +69,12 @@ extension HeartbeatClient {
 
     private var isOver: Bool { Task.isCancelled || state.withLock { $0.isStopping } }
 
-    /// What is waited between two looks for a leader.
+    /// The backoff between searches for the leader.
     private struct Pauses {
         private var short = 0
         private var long = 0
 
-        /// Waits: a short while when a leader is expected soon, else longer from time to time.
+        /// Sleeps briefly if a leader is expected soon, and otherwise with exponential backoff.
         mutating func take(isShort: Bool) async {
             var pause: Duration
             if isShort {
@@ -93,7 +91,7 @@ extension HeartbeatClient {
         }
     }
 
-    /// The masters it was told of, then those it remembers.
+    /// The configured masters, followed by the persisted ones.
     var candidates: [PeerAddress] {
         var seen: Set<PeerAddress> = []
         let remembered = memory.masters.compactMap { PeerAddress($0) }
@@ -101,23 +99,24 @@ extension HeartbeatClient {
             .prefix(HeartbeatClient.masterLimit).map { $0 }
     }
 
-    /// The leader first, then every other master: those pass the question on.
+    /// The leader, followed by the other masters, which forward requests to it.
     var mastersToAsk: [PeerAddress] {
         let candidates = candidates
         guard let leader = membership?.master else { return candidates }
         return [leader] + candidates.filter { $0 != leader }
     }
 
-    /// The hosts of all masters it knows, by name or number; that of whom it reports to, too.
+    /// The host names or IP addresses of all known masters, including the heartbeat's target.
     public var masterHosts: Set<String> {
         let target = state.withLock { $0.target }
         return Set((candidates + [target].compactMap(\.self)).map(\.host))
     }
 
-    /// Asks every master at once who leads; the first that knows is believed.
+    /// Asks all masters concurrently for the leader, and returns the first usable result.
     ///
-    /// One that has just failed is taken only when nobody names another for a while, and so is one that no master
-    /// names which this server was told of: those may be of the original, which does not say whose it is.
+    /// Two results are used only if no better one arrives shortly: the leader that just `failed`,
+    /// and a leader named only by persisted masters. The configured masters take precedence,
+    /// because they may run SeaweedFS, which sends no cluster id to compare.
     private func findLeader(otherThan failed: PeerAddress?) async -> LeaderSearch {
         let candidates = candidates
         let told = configuration.masters
@@ -162,8 +161,10 @@ extension HeartbeatClient {
         }
     }
 
-    /// Returns when another master leads in place of the one that takes the reports, or should: a
-    /// leader that has stopped answering does not end its streams.
+    /// Polls the other masters until `leader` has been replaced, and returns the new leader.
+    ///
+    /// Polling is needed because a hung leader does not close its streams. Returns `nil` if
+    /// cancelled.
     func findSuccessor(of leader: PeerAddress, _ isMember: @Sendable () -> Bool) async
         -> PeerAddress?
     {
@@ -176,7 +177,7 @@ extension HeartbeatClient {
             }
             var others = candidates.filter { $0 != leader }
             if isMember(), !others.isEmpty {
-                // One after the other, so that connections to all of them stay open.
+                // Rotate through the masters to keep all their connections open.
                 turn += 1
                 others = [others[turn % others.count]]
             }
@@ -184,12 +185,13 @@ extension HeartbeatClient {
                 guard let named = try? await askForLeader(other, within: HeartbeatClient.lifeTime),
                     named.address != leader
                 else { continue }
-                // Not believed before the one has confirmed it, and the other has not denied it.
+                // Switch only if the new leader confirms, and the old one no longer claims to lead.
                 async let new = try? askForLeader(named.address, within: HeartbeatClient.lifeTime)
                 async let old = try? askForLeader(leader, within: HeartbeatClient.lifeTime)
                 let (found, denied) = await (new, old)
                 guard let found, found.address == named.address else { continue }
-                // A leader that was left behind when its cluster was recovered does not know it.
+                // The exception is a leader from before a recovery, which is unaware that it is
+                // stale.
                 let known = memory
                 let isNewer = found.topologyID == known.topologyID && found.epoch > known.epoch
                 if isNewer || denied?.address != leader { return named.address }
@@ -205,8 +207,8 @@ extension HeartbeatClient {
             master, timeout: limit, MasterPb_Seaweed.getMasterConfiguration, .init())
         let topologyID = response.topologyID
         if let foreign = foreign(topologyID, response.topologyEpoch, master) { throw foreign }
-        // The masters that one names are believed when its cluster is this server's, or has no id. Before that
-        // an address may lead to another cluster from here, and whoever answers there would do.
+        // Trust the master list only if the cluster id matches or is absent. Until this server
+        // knows its cluster, it cannot detect that a listed address leads to a different one.
         if topologyID.isEmpty || topologyID == memory.topologyID {
             remember(learn(masters: response.masters, topologyID: "", isLeading: false))
         }
@@ -217,14 +219,14 @@ extension HeartbeatClient {
             address: leader, topologyID: topologyID, epoch: response.topologyEpoch)
     }
 
-    /// The cluster that this server is in, or joins through a master that was asked: another one is not
-    /// taken for it, whoever sends it there.
+    /// Returns the expected cluster id: the persisted one, or else that of the master which named
+    /// `leader`.
     func cluster(_ leader: FoundLeader) -> String {
         let known = memory.topologyID
         return known.isEmpty ? leader.topologyID : known
     }
 
-    /// Why a master is not one of this server's cluster; `nil` when it is, or does not tell.
+    /// Returns an error if `master` belongs to another cluster or to a stale epoch of this one.
     func foreign(
         _ id: String, _ epoch: UInt64, _ master: PeerAddress, sentBy leader: FoundLeader? = nil
     ) -> PeerError? {

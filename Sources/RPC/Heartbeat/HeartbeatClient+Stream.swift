@@ -3,21 +3,21 @@ internal import Synchronization
 internal import ReplicaControl
 internal import WireMessages
 
-/// How a stream of reports ended.
+/// The reason why a heartbeat stream ended.
 struct HeartbeatEnd: Sendable {
     var problem: String
-    /// The leader took at least one report.
+    /// Whether the leader accepted at least one heartbeat.
     var wasMember = false
-    /// Where the leader is said to be.
+    /// The leader to connect to next, if known.
     var redirection: PeerAddress?
-    /// Another server is said to have the same directories.
+    /// Whether the master knows another server with the same directory ids.
     var isDuplicate = false
-    /// It is gone, or does not lead: another is expected soon.
+    /// Whether the master is down or not the leader, so that a new leader is expected soon.
     var isUnreachable = false
 }
 
 extension HeartbeatClient {
-    /// Reports to one master for as long as the stream lasts and no other leads.
+    /// Sends heartbeats to `leader` until the stream ends or another master takes over.
     func report(to leader: FoundLeader) async -> HeartbeatEnd {
         let responded = ResponseFlag()
         return await withTaskGroup(of: HeartbeatEnd?.self) { group in
@@ -45,7 +45,7 @@ extension HeartbeatClient {
             state.target = master
             return state.isStopping
         }
-        // a stop that came before it could wake this stream
+        // A stop that was requested before `wake` was installed cannot wake this stream.
         guard !isStopping else { return HeartbeatEnd(problem: "this server is stopping") }
         defer {
             state.withLock { state in
@@ -55,7 +55,7 @@ extension HeartbeatClient {
             wake.finish()
         }
         let interval = Task { [interval = configuration.interval] in
-            // The first time to see whether the first report was answered.
+            // The first tick comes early, to detect a timeout of the first heartbeat.
             var pause = min(interval, HeartbeatClient.responseTimeout * 1.1)
             while (try? await Task.sleep(for: pause)) != nil {
                 wake.yield()
@@ -64,7 +64,7 @@ extension HeartbeatClient {
         }
         defer { interval.cancel() }
         do {
-            // The connection on which masters are asked who leads is open already.
+            // Reuse the shared connection, which the search for the leader has already opened.
             return try await channels.call(master, timeout: nil) { client in
                 do {
                     return try await client.bidirectional(
@@ -84,10 +84,12 @@ extension HeartbeatClient {
         }
     }
 
-    /// Whether the master answered on this stream.
+    /// The state that a stream's receiving task shares with its sending task.
+    ///
+    /// `isSet` becomes true when the master has accepted a heartbeat.
     final class ResponseFlag: Sendable {
         private let flag = Atomic(false)
-        /// A response has named a cluster.
+        /// Whether a response has carried a cluster id.
         let namedCluster = Atomic(false)
         /// The master checks digests, so it needs the whole list only when it asks for it.
         let acceptsDeltas = Atomic(false)
@@ -112,7 +114,7 @@ extension HeartbeatClient {
             let (report, isStopping) = state.withLock { ($0.report, $0.isStopping) }
             guard let report else { return }
             if isStopping {
-                // the end of the requests ends the stream
+                // Returning closes the request side, which ends the stream.
                 return try await writer.write(composer.finalHeartbeat(report))
             }
             if !responded.isSet, clock.now - begun > timeout {

@@ -3,25 +3,25 @@ public import Model
 internal import Synchronization
 public import ReplicaControl
 
-/// How a volume server finds its master and reports to it.
+/// The settings of a ``HeartbeatClient``.
 public struct HeartbeatConfiguration: Sendable {
-    /// The masters it was told of.
+    /// The configured masters.
     public var masters: [PeerAddress]
-    /// What it remembers from earlier.
+    /// The cluster id and masters that an earlier run persisted.
     public var memory: ClusterMemory
-    /// The id it was given; empty for the report's id, and for `ip:port` to masters of the original.
+    /// The server's configured id; if empty, the report's id is used, or `ip:port` with SeaweedFS.
     public var id = ""
     /// Time between two heartbeats while nothing changes.
     public var interval = Duration.seconds(5)
-    /// Is called when the masters it was told of are all of another cluster than the one it remembers; then
-    /// it reports to nobody.
+    /// Called if all configured masters belong to another cluster, in which case no heartbeats are
+    /// sent.
     ///
-    /// `nil`: it goes on with the masters that it remembers.
+    /// If `nil`, the client continues with the persisted masters instead.
     public var refuse: (@Sendable (ForeignMaster) -> Void)?
-    /// Is called, never twice at once, when there is something new to remember; may block.
+    /// Persists a changed ``memory``; may block, and is never called concurrently.
     public var remember: @Sendable (ClusterMemory) -> Void
 
-    /// Reports to the masters it was told of and those it remembers.
+    /// Creates a configuration.
     public init(
         masters: [PeerAddress], memory: ClusterMemory = ClusterMemory(),
         remember: @escaping @Sendable (ClusterMemory) -> Void = { _ in }
@@ -32,50 +32,53 @@ public struct HeartbeatConfiguration: Sendable {
     }
 }
 
-/// Reports a volume server's state to whichever master leads, for as long as the server runs.
+/// Sends a volume server's heartbeats to the current leader.
 ///
-/// It finds the leader through any master it knows, sends the whole list first, a delta as soon as
-/// a volume changes, and with every pulse a digest of the list, or the whole list if the master checks no
-/// digests. When the stream breaks, or the leader
-/// names another, or another leads in place of one that no longer answers, it goes on elsewhere at once.
-/// While masters answer and have no leader it looks again and again, else with growing pauses.
+/// The client finds the leader through any known master and opens a stream to it. It sends the full
+/// volume list first, then a delta whenever a volume changes, and a digest of the list at every
+/// interval. A master that does not check digests gets the full list instead.
+///
+/// When the stream breaks or the leader changes, the client reconnects immediately. It polls during
+/// an election, and backs off exponentially while no master responds. A mutex guards all mutable
+/// state.
 public final class HeartbeatClient: Sendable {
-    /// The longest pause between two attempts; shorter by up to a half, so that servers do not come
-    /// all at once.
+    /// The maximum backoff; jitter shortens each delay by up to half, to spread out reconnects.
     public static let longestPause = Duration.seconds(2)
-    /// The first pause while no master answers; the next are longer.
+    /// The initial backoff while no master responds.
     static let firstPause = Duration.milliseconds(100)
-    /// The pause while masters answer and name no leader: an election takes less than a second.
+    /// The polling interval during an election, which normally takes less than a second.
     static let quickPause = Duration.milliseconds(50)
-    /// Such pauses in a row, before the election takes too long for that.
+    /// The number of polls at ``quickPause`` before polling slows down.
     static let quickLooks = 100
-    /// The pause from then on.
+    /// The polling interval during a prolonged election.
     static let steadyPause = Duration.milliseconds(250)
-    /// How long others get to name another leader than the one that has just failed.
+    /// How long a search waits for an alternative to the leader that just failed.
     static let otherTime = Duration.milliseconds(100)
-    /// Time between two looks whether another master leads.
+    /// The interval between checks for a change of leader.
     static let successorPause = Duration.milliseconds(300)
-    /// Time a living master takes to say who leads, at most.
+    /// The timeout of each query in a check for a change of leader.
     static let lifeTime = Duration.milliseconds(250)
-    /// Pause after a master said that another server has the same directories: it may not have
-    /// noticed yet that the last stream is over.
+    /// The delay after a master reports duplicate directory ids.
+    ///
+    /// The master may not have noticed yet that this server's previous stream has ended.
     static let duplicatePause = Duration.seconds(2)
-    /// Time a master may take to answer a question or the first report.
+    /// The timeout of a query, and the initial timeout of a stream's first heartbeat.
     static let responseTimeout = Duration.seconds(2)
-    /// The first report's time grows to this: a new leader that is busy with many lists is not helped by more.
+    /// The limit to which the first heartbeat's timeout grows; retries only add load to a busy new
+    /// leader.
     static let maxResponseTimeout = Duration.seconds(18)
-    /// Masters that are asked.
+    /// The maximum number of masters that are tracked.
     static let masterLimit = 32
-    /// Bytes of an address or id that a master sends; longer ones are not kept.
+    /// The maximum size of an address or id from a master; longer ones are ignored.
     static let nameBytes = 255
-    /// Redirections in a row that are followed without a pause.
+    /// The maximum number of consecutive redirects that are followed without a delay.
     static let quickRedirections = 3
 
-    /// Where it stands with its master.
+    /// The server's registration with a leader, and the settings received from that leader.
     public struct Membership: Sendable, Hashable {
         /// The leader.
         public var master: PeerAddress
-        /// Bytes above which a volume is full; 0 before the leader told.
+        /// The size in bytes above which a volume is full; 0 until the leader sends it.
         public var volumeSizeLimit: UInt64
         /// Where the leader wants metrics to be sent.
         public var metrics: MetricsGateway?
@@ -89,13 +92,13 @@ public final class HeartbeatClient: Sendable {
         var authorityObserver: (@Sendable (UInt64) -> Void)?
         var report: ServerReport?
         var memory: ClusterMemory
-        /// Somebody tells what is to be remembered, and goes on until there is nothing new.
+        /// Whether a task is persisting `memory`; that task also picks up later changes.
         var isRemembering = false
         var membership: Membership?
-        /// Why there is no membership.
+        /// The reason why `membership` is `nil`.
         var problem = "not connected to a master yet"
         var wake: AsyncStream<Void>.Continuation?
-        /// Who is reported to, also before it answered: it may ask for volumes at once.
+        /// The stream's master, set before it responds because it may request volumes at once.
         var target: PeerAddress?
         var waiters: [UInt64: CheckedContinuation<Void, Never>] = [:]
         var nextWaiter: UInt64 = 0
@@ -105,13 +108,13 @@ public final class HeartbeatClient: Sendable {
         var task: Task<Void, Never>?
     }
 
-    /// What it was told at start.
+    /// The client's settings.
     public let configuration: HeartbeatConfiguration
     let channels: PeerChannels
     let logger: Logger
     let state: Mutex<State>
 
-    /// Does nothing before the first ``update(_:)``.
+    /// Creates a client, which stays idle until the first ``update(_:)``.
     public init(
         _ configuration: HeartbeatConfiguration, channels: PeerChannels, logger: Logger
     ) {
@@ -121,7 +124,7 @@ public final class HeartbeatClient: Sendable {
         state = Mutex(State(memory: configuration.memory))
     }
 
-    /// What is to be reported from here on; what changed is told at once.
+    /// Replaces the reported state, and sends any changes immediately.
     public func update(_ report: ServerReport) {
         let wake = state.withLock { state -> AsyncStream<Void>.Continuation? in
             guard !state.isStopping else { return nil }
@@ -132,22 +135,22 @@ public final class HeartbeatClient: Sendable {
         wake?.yield()
     }
 
-    /// Has `observer` called with the catalog authority of every response of a leader, before anything else
-    /// learns of that response.
+    /// Registers `observer` to receive each response's catalog authority before ``membership`` is
+    /// updated.
     public func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) {
         state.withLock { $0.authorityObserver = observer }
     }
 
-    /// The leader that takes the reports; `nil` while there is none.
+    /// The current registration; `nil` while no leader accepts heartbeats.
     public var membership: Membership? { state.withLock { $0.membership } }
 
-    /// Why there is no membership.
+    /// The reason why ``membership`` is `nil`.
     public var problem: String { state.withLock { $0.problem } }
 
-    /// What is remembered.
+    /// The cluster's id, epoch and masters, as last learned.
     public var memory: ClusterMemory { state.withLock { $0.memory } }
 
-    /// Waits until a leader takes the reports, at most so long.
+    /// Waits up to `limit` for a leader to accept heartbeats.
     public func joined(within limit: Duration) async -> Membership? {
         let id = state.withLock { state in
             state.nextWaiter += 1
@@ -168,7 +171,7 @@ public final class HeartbeatClient: Sendable {
         return membership
     }
 
-    /// Tells the master that this server goes, waits until it was told, at most so long, and ends.
+    /// Sends a final heartbeat and stops the client, waiting at most `limit`.
     public func stop(within limit: Duration) async {
         let (task, wake, waiters) = state.withLock { state in
             state.isStopping = true
@@ -181,7 +184,7 @@ public final class HeartbeatClient: Sendable {
         if let wake {
             wake.yield()
         } else {
-            // it looks for a master: nobody has to be told
+            // No stream is open, so there is no master to notify.
             task.cancel()
         }
         let timer = Task {
@@ -192,11 +195,12 @@ public final class HeartbeatClient: Sendable {
         timer.cancel()
     }
 
-    /// Notes what a master said of its cluster; returns what ``remember(_:)`` is to be given.
+    /// Merges a master's cluster information into ``memory``, and returns the value for
+    /// ``remember(_:)``.
     ///
-    /// Whoever takes the reports, `isLeading`, knows who the masters are. What others say is of use only
-    /// while nobody does, and then beside what is known: one that was removed may still name the masters
-    /// of its time.
+    /// The leader's list of masters (`isLeading`) replaces the known list. Any other master may
+    /// have been removed and be stale, so its list is only merged, and only while no leader accepts
+    /// heartbeats.
     func learn(masters: [String], topologyID: String, epoch: UInt64 = 0, isLeading: Bool)
         -> ClusterMemory?
     {
@@ -227,9 +231,9 @@ public final class HeartbeatClient: Sendable {
         }
     }
 
-    /// Tells what is known of the cluster to be remembered, until nothing is newer.
+    /// Persists `update`, and any changes that are made meanwhile.
     ///
-    /// That waits for the disk, so it comes after all that is waited for.
+    /// This blocks on disk I/O, so call it after resuming waiters.
     func remember(_ update: ClusterMemory?) {
         var new = update
         while let told = new {
@@ -241,7 +245,7 @@ public final class HeartbeatClient: Sendable {
         }
     }
 
-    /// The master answered: reports are taken.
+    /// Records that `master` accepted a heartbeat, and resumes the waiters.
     func joined(
         _ master: PeerAddress, volumeSizeLimit: UInt64, metrics: MetricsGateway? = nil,
         closed: Set<String> = [], catalogAuthority: UInt64 = 0
@@ -250,7 +254,7 @@ public final class HeartbeatClient: Sendable {
         let (isNew, waiters) = state.withLock { state in
             let isNew = state.membership?.master != master
             state.firstResponseTimeout = HeartbeatClient.responseTimeout
-            // only the first answer tells it
+            // Not every response repeats the settings.
             if isNew || volumeSizeLimit > 0 {
                 state.membership = Membership(
                     master: master, volumeSizeLimit: volumeSizeLimit, metrics: metrics,
@@ -269,11 +273,11 @@ public final class HeartbeatClient: Sendable {
         state.withLock { $0.disconnections }.sorted { $0.key < $1.key }
     }
 
-    /// Reports are no longer taken.
+    /// Records that no leader accepts heartbeats.
     func left(_ problem: String) {
         let wasMember = state.withLock { state in
             state.problem = problem
-            // a stop is no news to whoever asked for it
+            // A requested stop is not counted or logged as a failure.
             guard let master = state.membership.take()?.master, !state.isStopping else {
                 return false
             }

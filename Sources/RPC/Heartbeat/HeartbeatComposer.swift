@@ -2,14 +2,16 @@ internal import Model
 internal import ReplicaControl
 internal import WireMessages
 
-/// Makes the messages of one stream of reports, and knows what the master was told on it.
+/// Builds the messages of one heartbeat stream, and tracks the state already sent on it.
 struct HeartbeatComposer {
-    /// Volumes above which a change is told with the whole list.
+    /// The number of changed volumes above which the full list may replace a delta.
     static let deltaLimit = 1000
 
     private let id: String
     private let isSeaweedFS: Bool
-    /// The master has named a cluster, so it is no SeaweedFS; a new cluster's leader may only do so in its response.
+    /// Whether the master has sent a cluster id, which SeaweedFS never does.
+    ///
+    /// The leader of a new cluster may not send it until its heartbeat response.
     var hasClusterID: Bool
     private var told: [VolumeID: VolumeInfo] = [:]
     private var toldSlots: [DirectorySlots] = []
@@ -23,7 +25,8 @@ struct HeartbeatComposer {
     private var toldAbsences: [VolumeID: Absence] = [:]
     private var toldMarks: Set<VolumeID> = []
     private var toldClosed: Set<String> = []
-    /// What a master that checks digests has; `nil` if the next message to it must be the whole list.
+    /// The list last sent to a master that checks digests; `nil` if the full list must be sent
+    /// next.
     private var list: ReplicaList?
 
     init(id: String, leader: FoundLeader) {
@@ -32,7 +35,7 @@ struct HeartbeatComposer {
         hasClusterID = !isSeaweedFS
     }
 
-    /// What every message says: who this is.
+    /// Returns a message with only the fields that identify this server.
     private func head(_ report: ServerReport) -> MasterPb_Heartbeat {
         let address = PeerAddress(report.url)
         return .with {
@@ -40,7 +43,7 @@ struct HeartbeatComposer {
             $0.port = UInt32(clamping: address?.port ?? 0)
             $0.dataCenter = report.dataCenter
             $0.rack = report.rack
-            // tools of the original expect ip:port, which is what an empty id means
+            // SeaweedFS tools expect `ip:port`, which an empty id selects.
             $0.id = !id.isEmpty ? id : isSeaweedFS ? "" : report.id
             $0.takesDirectives = report.takesDirectives
         }
@@ -65,7 +68,7 @@ struct HeartbeatComposer {
         toldMarks = report.markedReadOnly
     }
 
-    /// Everything but the volumes.
+    /// Returns a message with all server-wide fields and no volume list.
     private mutating func summary(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat
     {
         toldSlots = report.directorySlots
@@ -87,7 +90,7 @@ struct HeartbeatComposer {
                 $0.maxVolumeCount = Int64(slots.maxVolumes)
             }
         }
-        // a master passes over keys that are none of its own: one such must not hide the others
+        // Masters ignore client-chosen keys, so those must not mask the largest assigned key.
         message.maxFileKey =
             report.volumes.lazy.map(\.maxKey).filter { $0 < ServerReport.masterKeyLimit }.max()
             ?? 0
@@ -95,7 +98,7 @@ struct HeartbeatComposer {
         message.diskFreeBytes = report.diskSpace.mapValues(\.free)
         message.hasNoEcShards_p = true
         let directories = report.directoryIDs.isEmpty ? [report.id] : report.directoryIDs
-        // the original would take two empty ones for one directory
+        // SeaweedFS would treat two empty ids as a duplicate directory.
         message.locationUuids = isSeaweedFS ? directories.filter { !$0.isEmpty } : directories
         message.heldVolumes = report.heldVolumes
         message.closedDirectories = report.closedDirectories.sorted()
@@ -119,7 +122,7 @@ struct HeartbeatComposer {
             || report.keyMarks != toldKeyMarks || report.hasFailedReload != toldFailedReload
     }
 
-    /// The whole list.
+    /// Returns a heartbeat with the full volume list.
     mutating func full(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat {
         told = Dictionary(report.volumes.map { ($0.id, $0) }) { first, _ in first }
         noteReplicas(report)
@@ -135,7 +138,9 @@ struct HeartbeatComposer {
         return message
     }
 
-    /// Every change and the digest, for a master that accepts deltas; `nil` if there is none, and nothing is due.
+    /// Returns the changes and the new digest, for a master that checks digests.
+    ///
+    /// Returns `nil` if nothing changed and no periodic heartbeat is due.
     mutating func changes(_ report: ServerReport, topologyID: String, isDue: Bool)
         -> MasterPb_Heartbeat?
     {
@@ -151,7 +156,8 @@ struct HeartbeatComposer {
         return message
     }
 
-    /// Whether something changed that other masters learn only from the whole list.
+    /// Returns whether a master that does not check digests needs the full list to learn of a
+    /// change.
     func needsFull(_ report: ServerReport) -> Bool {
         if hasNewSummary(report) { return true }
         // A delta ends an absence only by listing the volume.
@@ -163,7 +169,7 @@ struct HeartbeatComposer {
             guard let before = told[volume.id] else {
                 if reportsReplicas(report) { continue }
                 new += 1
-                // one that was copied here; without its number of files it looks like a stranger's
+                // A delta omits the file count, without which a copied volume looks unrelated.
                 if volume.fileCount > 0 { return true }
                 continue
             }
@@ -178,7 +184,8 @@ struct HeartbeatComposer {
         return new > HeartbeatComposer.deltaLimit
     }
 
-    /// For other masters: volumes that came, went, or changed their status; `nil` when none did.
+    /// Returns the added, removed and changed volumes, if any, for a master that does not check
+    /// digests.
     mutating func delta(_ report: ServerReport) -> MasterPb_Heartbeat? {
         let now = Dictionary(report.volumes.map { ($0.id, $0) }) { first, _ in first }
         let hasStatuses = reportsReplicas(report)
@@ -205,7 +212,7 @@ struct HeartbeatComposer {
         return message
     }
 
-    /// The last message: nothing is here any more.
+    /// Returns the heartbeat that announces shutdown and withdraws all volumes.
     func finalHeartbeat(_ report: ServerReport) -> MasterPb_Heartbeat {
         var message = head(report)
         message.hasNoVolumes_p = true
@@ -215,7 +222,7 @@ struct HeartbeatComposer {
 }
 
 extension ServerReport {
-    /// The replicas as a master reads them from a message.
+    /// The replicas as the master will decode them, so that both sides compute the same digest.
     fileprivate var listedReplicas: [ListedReplica] {
         volumes.map {
             ListedReplica(

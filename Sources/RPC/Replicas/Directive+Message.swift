@@ -8,7 +8,8 @@ extension Directive {
         case activate, standBy, reconcile, prepare, heal, compare, remove, audit
     }
 
-    /// Refuses values that it does not know: a guess could overwrite or delete a replica.
+    /// Decodes a directive, rejecting unknown values because a guess could overwrite or delete a
+    /// replica.
     package init(_ message: VolumeServerPb_Directive) throws(StepError) {
         func known<T>(_ value: T?, _ field: String) throws(StepError) -> T {
             if let value { return value }

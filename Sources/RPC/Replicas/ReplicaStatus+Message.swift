@@ -3,7 +3,7 @@ package import ReplicaControl
 package import WireMessages
 
 extension ReplicaStatus {
-    /// A phase of a later release counts as inactive.
+    /// Decodes a status; an unknown phase from a later release becomes `inactive`.
     package init(_ message: VolumeServerPb_ReplicaStatus) {
         self.init(openID: message.openID)
         epoch = message.epoch
@@ -58,14 +58,14 @@ extension MasterPb_Heartbeat {
         return statuses
     }
 
-    /// The absences that the message lists; a reason of a later release counts as a failure.
+    /// The listed absences; an unknown reason from a later release becomes `failed`.
     package var volumeAbsences: [VolumeID: Absence] {
         absences.mapValues { Absence(message: $0) ?? .failed }
     }
 }
 
 extension ReplicaChange {
-    /// `nil` for an unknown kind.
+    /// Decodes a request; fails if its kind is unknown.
     package init?(_ message: MasterPb_ReplicaChangeRequest) {
         guard let kind = Kind(rawValue: message.kind) else { return nil }
         self.init(
@@ -85,7 +85,7 @@ extension ReplicaChange {
 }
 
 extension RawRepresentable<UInt8> {
-    /// The case that a field names; `nil` for an unknown one.
+    /// Decodes an enum from a protobuf field; fails if the value is unknown.
     init?(message: UInt32) {
         guard let value = UInt8(exactly: message) else { return nil }
         self.init(rawValue: value)

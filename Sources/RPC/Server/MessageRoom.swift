@@ -1,14 +1,14 @@
 internal import Synchronization
 
-/// Bytes of all buffered requests of one server: a message of a stream until it is complete, the request
-/// of any other method until it is answered.
+/// The memory budget for all buffered requests of one server.
 ///
-/// When they are too many, the connection that holds the most loses its calls.
+/// A streamed message counts until it is complete, and any other request until its call has
+/// responded. When the budget is exceeded, calls fail on the connection that uses the most memory.
 final class MessageRoom: Sendable {
-    /// Bytes at most.
+    /// The budget in bytes.
     static let limit = 256 << 20
 
-    /// What whoever loses a message hears.
+    /// The error for a call that is rejected or evicted.
     static let refusal = RPCError(
         code: .resourceExhausted,
         message:
@@ -28,9 +28,9 @@ final class MessageRoom: Sendable {
 
     private let state = Mutex(State())
 
-    /// Notes that a message has so many bytes by now; `false` when they are too many.
+    /// Records a message's current size; returns `false` if the caller must reject the message.
     ///
-    /// `end` is called when the message has to go later, for one of another connection.
+    /// `end` is called if the message is later evicted in favour of another connection.
     func hold(
         _ bytes: Int, of message: ObjectIdentifier, on connection: ObjectIdentifier,
         end: @escaping @Sendable () -> Void
@@ -52,7 +52,7 @@ final class MessageRoom: Sendable {
         return victims != nil
     }
 
-    /// The message is whole, or given up.
+    /// Returns a message's bytes to the budget.
     func release(_ message: ObjectIdentifier, on connection: ObjectIdentifier) {
         state.withLock { state in
             guard let holder = state.holders[connection]?.removeValue(forKey: message)

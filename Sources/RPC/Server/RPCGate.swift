@@ -1,13 +1,14 @@
 public import Access
 
-/// Decides who may call the methods of a server.
+/// Authorizes the calls to a server.
 public struct RPCGate: Sendable {
     let refusal: @Sendable (Permission, Caller) -> RPCError?
     let admitsAfterLookup: @Sendable (Permission, Caller) async -> Bool
 
-    /// A gate whose `refusal` is `nil` for a caller with the permission; it must not block.
+    /// Creates a gate.
     ///
-    /// `admitsAfterLookup` may wait for name resolution, and overrule a refusal.
+    /// `refusal` returns `nil` if the caller has the permission, and must not block.
+    /// `admitsAfterLookup` runs after a refusal, and may resolve host names to overrule it.
     public init(
         refusal: @escaping @Sendable (Permission, Caller) -> RPCError?,
         admitsAfterLookup: @escaping @Sendable (Permission, Caller) async -> Bool = { _, _ in false
@@ -19,13 +20,13 @@ public struct RPCGate: Sendable {
 }
 
 extension ServerRules {
-    /// Whether a caller is known to be allowed a method, without waiting.
+    /// Returns whether `caller` can be authorized for a method without resolving names.
     func admits(_ caller: Caller, to path: String) -> Bool {
         guard let gate = routes.gate else { return true }
         return routes.permissions[path].map { gate.refusal($0, caller) == nil } ?? false
     }
 
-    /// Throws unless a caller is allowed a method; one that declares no permission is denied.
+    /// Throws unless `caller` is authorized; a method that declares no permission is always denied.
     func admit(_ caller: Caller, to path: String) async throws(RPCError) {
         guard let gate = routes.gate else { return }
         guard let permission = routes.permissions[path] else {

@@ -7,7 +7,7 @@ public enum RPCServerError: Error, Sendable, Equatable, CustomStringConvertible 
     /// The host has no address, or the port is taken or not allowed.
     case cannotListen(host: String, port: Int, reason: String)
 
-    /// What was wanted, why it failed, what to do.
+    /// The error message, with a suggested fix.
     public var description: String {
         switch self {
         case .cannotListen(let host, let port, let reason):
@@ -19,12 +19,12 @@ public enum RPCServerError: Error, Sendable, Equatable, CustomStringConvertible 
 
 /// A gRPC server on one port: HTTP/2, with or without TLS, no compression.
 ///
-/// A method that none of its services has is answered `UNIMPLEMENTED`.
+/// Calls to unregistered methods fail with `UNIMPLEMENTED`.
 public final class RPCServer: Sendable {
-    /// Connections at once, unless a server is given another limit; further ones are closed at once.
+    /// The default maximum number of open connections; further ones are closed immediately.
     public static let connectionLimit = 4096
 
-    /// The port it listens on.
+    /// The listening port.
     public let port: Int
     private let listener: Listener
     private let register: ServerRegister
@@ -35,9 +35,9 @@ public final class RPCServer: Sendable {
         self.register = register
     }
 
-    /// Starts it; returns when it listens.
+    /// Starts a server, and returns once it is listening.
     ///
-    /// `port` 0 picks a free one. Larger requests than `maxRequestBytes` are refused.
+    /// A `port` of 0 picks a free port. Requests larger than `maxRequestBytes` are rejected.
     public static func start(
         host: String, port: Int, services: [any RPCService], loops: Loops, tls: TLSEndpoint? = nil,
         maxRequestBytes: Int = RPCSettings.messageBytes, fast: FastPath = FastPath(),
@@ -66,7 +66,7 @@ public final class RPCServer: Sendable {
         guard let count = rules.register.add(box, ObjectIdentifier(connection)) else {
             return socket.close()
         }
-        // the caller speaks first: it may not mean HTTP/2
+        // Send nothing until the client does, since it may not speak HTTP/2.
         socket.events = connection
         guard count <= connectionLimit else {
             logger.warning("more than \(connectionLimit) gRPC connections: closing a new one")
@@ -74,7 +74,7 @@ public final class RPCServer: Sendable {
         }
     }
 
-    /// Takes no more calls, lets those under way finish for at most `grace`, then ends them.
+    /// Stops accepting calls, and aborts those that are still running after `grace`.
     ///
     /// Calling it twice does no harm.
     public func shutdown(grace: Duration) async {

@@ -1,30 +1,30 @@
 public import Access
 public import WireMessages
 
-/// Something that answers calls.
+/// A set of gRPC method handlers.
 public protocol RPCService: Sendable {
-    /// Names its methods; one that nobody names is answered `UNIMPLEMENTED`.
+    /// Registers the service's methods; unregistered methods fail with `UNIMPLEMENTED`.
     func register(in routes: inout RPCRoutes)
 }
 
-/// Who answers which method.
+/// Maps gRPC methods to their handlers and required permissions.
 public struct RPCRoutes: Sendable {
     typealias Bytes = [UInt8]
 
     enum Handler: Sendable {
-        /// One message for one.
+        /// One request and one response.
         case unary(@Sendable (Bytes, ServerContext) async throws -> Bytes)
-        /// Any number of messages for one.
+        /// One request and a stream of responses.
         case responses(@Sendable (Bytes, Outbox, ServerContext) async throws -> Void)
-        /// Both sides send any number.
+        /// Streams in both directions.
         case stream(@Sendable (Inbox, Outbox, ServerContext) async throws -> Void)
     }
 
-    /// By what stands in `:path`.
+    /// The handlers by `:path`.
     private(set) var handlers: [String: Handler] = [:]
-    /// What callers need, by the same paths.
+    /// The required permissions by `:path`.
     private(set) var permissions: [String: Permission] = [:]
-    /// Decides who has a permission; without a gate everybody may call.
+    /// Authorizes calls; if `nil`, all calls are allowed.
     public var gate: RPCGate?
 
     /// Declares the permission of the methods that `register` adds; a gate denies all others.
@@ -38,7 +38,7 @@ public struct RPCRoutes: Sendable {
         }
     }
 
-    /// A method that answers one message with one.
+    /// Registers a unary method.
     public mutating func unary<Request, Response>(
         _ method: UnaryMethod<Request, Response>,
         _ respond: @escaping @Sendable (Request, ServerContext) async throws -> Response
@@ -48,7 +48,7 @@ public struct RPCRoutes: Sendable {
         }
     }
 
-    /// A method that answers one message with any number.
+    /// Registers a server-streaming method.
     public mutating func serverStreaming<Request, Response>(
         _ method: ServerStreamingMethod<Request, Response>,
         _ respond:
@@ -61,7 +61,7 @@ public struct RPCRoutes: Sendable {
         }
     }
 
-    /// A method that answers any number of messages with one.
+    /// Registers a client-streaming method.
     public mutating func clientStreaming<Request, Response>(
         _ method: ClientStreamingMethod<Request, Response>,
         _ respond:
@@ -74,7 +74,7 @@ public struct RPCRoutes: Sendable {
         }
     }
 
-    /// A method whose both sides send any number of messages.
+    /// Registers a bidirectional streaming method.
     public mutating func bidirectional<Request, Response>(
         _ method: BidirectionalMethod<Request, Response>, limit: FieldLimit? = nil,
         _ respond:
@@ -90,26 +90,25 @@ public struct RPCRoutes: Sendable {
     }
 }
 
-/// Answers to small unary calls that can be given at once, without a task for each.
+/// Synchronous handlers that serve small unary calls without creating a task.
 ///
-/// What it does not answer - because it must wait, because the caller is to hear of an error - is
-/// answered by the method of the service instead, so both must mean the same.
+/// A handler declines a call that would wait or fail. The service's regular method then handles the
+/// call, so both must behave identically.
 public struct FastPath: Sendable {
     struct Method: Sendable {
         let requestBytes: Int
         let respond: @Sendable ([UInt8], Caller) -> [UInt8]?
     }
 
-    /// By what stands in `:path`.
+    /// The handlers by `:path`.
     private(set) var methods: [String: Method] = [:]
 
-    /// Without any method.
+    /// Creates an empty set of handlers.
     public init() {}
 
-    /// Adds a method.
+    /// Registers a handler for requests of up to `requestBytes`.
     ///
-    /// Requests of more than `requestBytes` bytes are left to the service. `response` gives `nil` to leave a
-    /// request to the service; it runs on an event loop and must not block.
+    /// `respond` returns `nil` to decline a request. It runs on an event loop and must not block.
     public mutating func add<Request, Response>(
         _ method: UnaryMethod<Request, Response>, requestBytes: Int,
         respond: @escaping @Sendable (Request, Caller) -> Response?
@@ -121,27 +120,29 @@ public struct FastPath: Sendable {
     }
 }
 
-/// What a method knows of a call beside its messages.
+/// The metadata of an incoming call.
 public struct ServerContext: Sendable {
-    /// Who calls: `ipv4:10.1.2.3:4567`, `ipv6:[fd00::1]:4567`.
+    /// The client's address, such as `ipv4:10.1.2.3:4567` or `ipv6:[fd00::1]:4567`.
     public let remotePeer: String
-    /// What the access policy needs to know.
+    /// The client's identity, for the access policy.
     public internal(set) var caller: Caller
 
-    /// A call from an address.
+    /// Creates the context for a client.
     public init(address: String, port: Int, hasCertificate: Bool = false) {
         caller = Caller(address, hasCertificate: hasCertificate)
         remotePeer = address.contains(":") ? "ipv6:[\(address)]:\(port)" : "ipv4:\(address):\(port)"
     }
 }
 
-/// The mark of a call that one master passed on to another: it is not passed on again, so that none
-/// goes round in circles while masters are not of one mind who leads.
+/// Marks a call that one master forwarded to another.
+///
+/// A marked call is never forwarded again, which prevents loops while masters disagree about the
+/// leader.
 public enum ForwardedCall {
     static let key = "x-weed-forwarded"
 
     @TaskLocal static var isSet = false
 
-    /// Whether the call that is being answered was passed on.
+    /// Whether the current task is handling a forwarded call.
     public static var isMarked: Bool { isSet }
 }

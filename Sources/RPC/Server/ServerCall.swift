@@ -2,9 +2,12 @@ internal import Access
 internal import CNGHTTP2
 internal import Sockets
 
-/// A call that came in.
+/// The server side of one gRPC call: validates the request, runs its handler and sends the
+/// response.
+///
+/// Confined to the connection's event loop.
 final class ServerCall: HTTP2Stream {
-    /// Bytes that an open call is counted with at least; about what its own state takes.
+    /// The minimum charge against the memory budget, roughly the size of a call's own state.
     private static let overhead = 2048
 
     private let rules: ServerRules
@@ -12,27 +15,27 @@ final class ServerCall: HTTP2Stream {
     private let loop: Loop
     private var connection: ServerConnection?
 
-    // what its head says
+    // These values come from the request headers.
     private var isPost = false
     private var isCall = false
     private var encoding = "identity"
     private var timeout: String?
 
     private var handler: RPCRoutes.Handler?
-    /// The message of a method that takes one.
+    /// The request of a unary or server-streaming method.
     private var request: [UInt8]?
-    /// Whether a message has come, or none is waited for.
+    /// Whether at least one complete message has arrived.
     private var hasMessage = false
     private var inbox: Inbox?
     private var outbox: Outbox?
     private var task: Task<Void, Never>?
     private var hasSentHead = false
     private var hasResponded = false
-    /// When the caller stops waiting.
+    /// Enforces the client's `grpc-timeout`.
     private var deadline: LoopTimer?
-    /// When the rest of a message is no longer waited for.
+    /// Limits the wait for an incomplete request.
     private var messageTimer: LoopTimer?
-    /// Whether the request has its place among those of all callers.
+    /// Whether the request is charged against the server's memory budget.
     private var isHeld = false
 
     init(id: Int32, connection: ServerConnection) {
@@ -43,7 +46,7 @@ final class ServerCall: HTTP2Stream {
         super.init(id: id, session: connection, isResponse: true)
     }
 
-    // MARK: The head
+    // MARK: Headers
 
     override func field(_ name: UnsafeBufferPointer<UInt8>, _ value: UnsafeBufferPointer<UInt8>) {
         func isNamed(_ other: StaticString) -> Bool {
@@ -65,7 +68,7 @@ final class ServerCall: HTTP2Stream {
 
     override func headEnded(isLast: Bool) {
         guard handler == nil, !hasResponded else {
-            // only trailers may follow the head
+            // A second header block is valid only as trailers.
             if !isLast { session?.reset(id, NGHTTP2_PROTOCOL_ERROR) }
             return
         }
@@ -110,7 +113,7 @@ final class ServerCall: HTTP2Stream {
         }
     }
 
-    /// Refuses a caller that is not admitted before its request is buffered.
+    /// Rejects an unauthorized caller without waiting for the whole request.
     private func admitEarly() {
         guard !rules.admits(context.caller, to: path) else { return }
         let box = OnLoop(self, on: loop)
@@ -141,7 +144,7 @@ final class ServerCall: HTTP2Stream {
         }
     }
 
-    /// gRPC has a status for calls of a method of another kind.
+    /// Returns the error for a wrong number of messages, for which gRPC specifies `UNIMPLEMENTED`.
     private func wrongCount(_ found: String) -> RPCError {
         RPCError(code: .unimplemented, message: "\(path) takes one message, \(found)")
     }
@@ -152,7 +155,7 @@ final class ServerCall: HTTP2Stream {
         if inbox?.mayReplace(count) != false { super.consumed(count) }
     }
 
-    /// Counts the memory of a request that is not answered yet, and limits the wait for its end.
+    /// Charges a pending request to the memory budget, and starts a timeout if it is incomplete.
     func waitForRest() {
         guard !hasResponded, let connection else { return }
         let isWaiting = !hasInputEnded && (inbox == nil || incoming.hasBegun || !hasMessage)
@@ -188,13 +191,12 @@ final class ServerCall: HTTP2Stream {
                         : "timed out: no message received in \(time)"))
     }
 
-    /// Nothing is missing any more.
     private func stopWaiting() {
         messageTimer?.cancel()
         messageTimer = nil
     }
 
-    /// The request needs no memory any more.
+    /// Returns the request's bytes to the memory budget.
     private func letGo() {
         guard isHeld, let connection else { return }
         isHeld = false
@@ -232,7 +234,7 @@ final class ServerCall: HTTP2Stream {
         }
     }
 
-    // MARK: The service
+    // MARK: Handler
 
     private func begin(
         _ respond: @escaping @Sendable (Inbox, Outbox, ServerContext) async throws -> Void
@@ -259,7 +261,7 @@ final class ServerCall: HTTP2Stream {
         return outbox
     }
 
-    /// Answers in a task that prefers this loop: no thread has to be woken for it.
+    /// Runs the handler in a task that prefers this loop, which avoids waking another thread.
     private func run(_ respond: @escaping @Sendable (ServerContext) async throws -> [UInt8]?) {
         let box = OnLoop(self, on: loop)
         let (rules, context, path) = (rules, context, path)
@@ -280,7 +282,7 @@ final class ServerCall: HTTP2Stream {
         }
     }
 
-    // MARK: The answer
+    // MARK: Response
 
     private func sendHead() {
         guard !hasSentHead, !hasResponded else { return }
@@ -299,7 +301,7 @@ final class ServerCall: HTTP2Stream {
 
     override func sent(_ count: Int) { outbox?.sent(count) }
 
-    /// Ends the call well.
+    /// Ends the call with status OK.
     private func succeed(_ message: [UInt8]?) {
         guard !hasResponded else { return }
         if let message { send(message) }
@@ -334,7 +336,7 @@ final class ServerCall: HTTP2Stream {
         session?.flush()
     }
 
-    /// Answers with a head and nothing else.
+    /// Sends a response that consists only of headers.
     private func refuse(with head: HeaderList) {
         hasResponded = true
         stopWaiting()
@@ -351,7 +353,7 @@ final class ServerCall: HTTP2Stream {
         let error = RPCError(code: .unavailable, message: "the client disconnected")
         inbox?.finish(error)
         outbox?.end(error)
-        // those hold this call
+        // Break the reference cycles.
         (inbox, outbox, task, connection) = (nil, nil, nil, nil)
     }
 }

@@ -1,14 +1,14 @@
 internal import Sockets
 internal import Synchronization
 
-/// A caller's connection.
+/// An accepted gRPC connection, confined to its event loop.
 final class ServerConnection: HTTP2Connection {
-    /// How long a caller may take to hear that no more calls are taken.
+    /// How long a shutdown waits for the client to acknowledge its ping.
     private static let finalHeartbeat = Duration.seconds(1)
 
     let rules: ServerRules
     let context: ServerContext
-    /// Calls whose request began or grew with the last bytes.
+    /// The calls whose requests began or grew during the current socket read.
     var unfinished: [ServerCall] = []
 
     init(_ connection: Connection, rules: ServerRules) {
@@ -28,9 +28,10 @@ final class ServerConnection: HTTP2Connection {
         for call in calls { call.waitForRest() }
     }
 
-    /// Takes no more calls, and closes when those under way are over.
+    /// Stops accepting calls, and closes the connection when the running ones finish.
     ///
-    /// Calls that cross with the news are taken: the caller has heard of it when it answers a ping.
+    /// Calls are still accepted until a ping's acknowledgement proves that the client has seen the
+    /// GOAWAY.
     func stop() {
         announceEnd()
         ping()
@@ -53,11 +54,11 @@ final class ServerConnection: HTTP2Connection {
     }
 }
 
-/// What all calls of a server share.
+/// The configuration and state shared by all calls of a server.
 final class ServerRules: Sendable {
     let routes: RPCRoutes
     let fast: FastPath
-    /// Bytes of the largest message.
+    /// The maximum size of a request message.
     let messageBytes: Int
     let room = MessageRoom()
     let register = ServerRegister()
@@ -69,7 +70,7 @@ final class ServerRules: Sendable {
     }
 }
 
-/// Connections and running methods of a server, for its end.
+/// Tracks a server's connections and running handlers for graceful shutdown.
 final class ServerRegister: Sendable {
     private struct State {
         var connections: [ObjectIdentifier: OnLoop<ServerConnection>] = [:]
@@ -80,7 +81,7 @@ final class ServerRegister: Sendable {
 
     private let state = Mutex(State())
 
-    /// Notes a connection; gives how many there are, `nil` when the server is stopping.
+    /// Adds a connection and returns the new count, or `nil` if the server is stopping.
     func add(_ connection: OnLoop<ServerConnection>, _ id: ObjectIdentifier) -> Int? {
         state.withLock { state in
             guard !state.isClosing else { return nil }
@@ -93,7 +94,7 @@ final class ServerRegister: Sendable {
     func began() { state.withLock { $0.running += 1 } }
     func ended() { change { $0.running -= 1 } }
 
-    /// Does `work` with every connection there is; there will be no others.
+    /// Rejects new connections, and runs `work` on each existing one.
     func close(_ work: @escaping @Sendable (ServerConnection) -> Void) {
         let connections = state.withLock { state in
             state.isClosing = true
