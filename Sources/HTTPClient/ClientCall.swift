@@ -2,7 +2,7 @@ public import Bytes
 public import HTTPServer
 internal import Sockets
 
-/// One request under way.
+/// An HTTP request in flight, including its retry and redirects.
 ///
 /// Confined to its event loop.
 public final class ClientCall: BodySink {
@@ -13,14 +13,14 @@ public final class ClientCall: BodySink {
     private var receiver: (any ResponseReceiver)?
     private var connection: ClientConnection?
     private var deadline: ContinuousClock.Instant
-    /// Pieces that came before there was a connection.
+    /// The body pieces that were pushed before a connection was available.
     private var early: [ByteBuffer] = []
     private var hasEnded = false
     private var isPaused = false
     private var isPulling = false
-    /// Where the answer that comes just now sends us.
+    /// The request to send next, if the current response is a redirect.
     private var redirect: ClientRequest?
-    /// Sent once already, over a connection that turned out to be closed.
+    /// Whether this is the retry after a reused connection turned out to be closed.
     private(set) var isSecondTry = false
 
     init(_ request: ClientRequest, receiver: any ResponseReceiver, loop: Loop) {
@@ -30,14 +30,15 @@ public final class ClientCall: BodySink {
         deadline = loop.now + request.timeout
     }
 
-    /// Whether its receiver has heard the last.
+    /// Whether the call has ended, so that its receiver gets no more callbacks.
     public var isOver: Bool { receiver == nil }
 
-    /// Whether an idle connection may be used: one that the server is just closing would lose a
-    /// body that cannot be sent twice.
+    /// Whether any idle connection may be used.
+    ///
+    /// The server may be closing such a connection, so the call must be able to retry.
     var mayReuse: Bool { request.isRepeatable && !isSecondTry }
 
-    /// Gives up: the connection is closed and the receiver hears no more.
+    /// Cancels the call and closes its connection, without notifying the receiver.
     public func cancel() {
         receiver = nil
         stopSource()
@@ -46,20 +47,20 @@ public final class ClientCall: BodySink {
         connection?.close()
     }
 
-    /// Gives up, but reads the answer to its end so that the connection can serve again.
+    /// Detaches the receiver, but drains the response so that the connection can be reused.
     public func abandon() {
         receiver = nil
         stopSource()
     }
 
-    /// Stops reading the answer until ``resume()``.
+    /// Stops reading the response until ``resume()``.
     public func pause() {
         guard !isPaused, let connection else { return }
         isPaused = true
         connection.setReading(false)
     }
 
-    /// Goes on reading the answer.
+    /// Resumes reading the response.
     public func resume() {
         guard isPaused else { return }
         isPaused = false
@@ -67,11 +68,10 @@ public final class ClientCall: BodySink {
         connection?.setReading(true)
     }
 
-    /// Whether the server takes more of the body now; ``ResponseReceiver/canTakeMore()`` is called
-    /// when it does again.
+    /// Whether more of the body can be pushed; if not, wait for ``ResponseReceiver/canTakeMore()``.
     public var isWritable: Bool { connection?.isWritable ?? (early.count < ClientCall.earlyLimit) }
 
-    /// Pieces of a pushed body kept until there is a connection.
+    /// The number of pieces buffered before connecting at which back-pressure starts.
     private static let earlyLimit = 2
 
     // MARK: Pushed body
@@ -84,7 +84,7 @@ public final class ClientCall: BodySink {
         send(piece, over: connection)
     }
 
-    /// The body is complete.
+    /// Ends the request body.
     public func end() {
         guard !isOver else { return }
         hasEnded = true
@@ -92,7 +92,7 @@ public final class ClientCall: BodySink {
         if let connection { sendEnd(over: connection) }
     }
 
-    /// The body will never be complete: the request is given up.
+    /// Fails the call because its body cannot be completed.
     public func failed(_ error: BodyError) {
         fail(.body(address, reason: error.description))
     }
@@ -112,7 +112,7 @@ public final class ClientCall: BodySink {
         if isChunked { connection.send(ByteBuffer(staticString: "0\r\n\r\n")) }
     }
 
-    // MARK: For the connection
+    // MARK: Connection callbacks
 
     /// Whether the whole request was sent.
     var isSent: Bool {
@@ -122,7 +122,7 @@ public final class ClientCall: BodySink {
         }
     }
 
-    /// The request goes over a connection.
+    /// Starts sending the request on `connection`.
     func attach(_ connection: ClientConnection) {
         self.connection = connection
         touch()
@@ -142,7 +142,7 @@ public final class ClientCall: BodySink {
         }
     }
 
-    /// The socket takes more.
+    /// Continues sending the body once the socket has drained.
     func becameWritable() {
         touch()
         switch request.body {
@@ -162,7 +162,7 @@ public final class ClientCall: BodySink {
             case .success(let piece?):
                 touch()
                 self.connection?.send(piece)
-                // in a later turn: a source that has all at hand would else call itself
+                // Defer the next pull, or a synchronous source would recurse without bound.
                 loop.later { self.pull(source) }
             case .success(nil):
                 hasEnded = true
@@ -181,18 +181,17 @@ public final class ClientCall: BodySink {
         source.finished()
     }
 
-    /// Something moved.
+    /// Restarts the inactivity timeout.
     func touch() { deadline = loop.now + request.timeout }
 
-    /// Whether nothing moved for too long.
+    /// Returns whether the inactivity timeout has expired.
     func isLate(_ now: ContinuousClock.Instant) -> Bool { !isPaused && now > deadline }
 
-    /// Nothing moved for too long.
     func timeOut() {
         fail(.timedOut(address, seconds: request.timeout.components.seconds))
     }
 
-    // MARK: The answer
+    // MARK: Response
 
     func bodyIsAwaited() { receiver?.bodyIsAwaited() }
 
@@ -212,7 +211,8 @@ public final class ClientCall: BodySink {
         if redirect == nil { receiver?.receive(piece) }
     }
 
-    /// The answer is complete; gives whether the request goes on elsewhere.
+    /// Handles the end of a response; returns `true` if the call must run again to follow a
+    /// redirect.
     func complete() -> Bool {
         connection = nil
         if let redirect, !isOver {
@@ -228,7 +228,7 @@ public final class ClientCall: BodySink {
         return false
     }
 
-    /// There will be no answer.
+    /// Ends the call, and reports `error` to the receiver.
     func fail(_ error: ClientError) {
         let receiver = receiver
         self.receiver = nil
@@ -238,7 +238,7 @@ public final class ClientCall: BodySink {
         receiver?.failed(error)
     }
 
-    /// Goes back to the pool after its connection turned out to be closed.
+    /// Detaches the call from a closed connection so that the pool can retry it.
     func prepareSecondTry() {
         isSecondTry = true
         connection = nil

@@ -2,17 +2,17 @@ internal import Bytes
 internal import HTTPServer
 internal import Sockets
 
-/// One connection with at most one request under way.
+/// An HTTP/1.1 connection with at most one request in flight.
 ///
-/// Lives on its event loop.
+/// Confined to its event loop.
 final class ClientConnection: ConnectionEvents {
     let address: String
-    /// When its last request was done.
+    /// The time at which the last request completed.
     var idleSince: ContinuousClock.Instant
     private let pool: ClientPool
     private let connection: Connection
     private(set) var isOpen = true
-    /// Bytes received and not yet understood.
+    /// The received bytes that are not parsed yet.
     private var pending = ByteBuffer()
     private var call: ClientCall?
     private var head: ResponseHead?
@@ -39,7 +39,7 @@ final class ClientConnection: ConnectionEvents {
 
     /// Sends a call's request.
     func start(_ call: ClientCall) {
-        // Gone since it was put aside; its end is reported later.
+        // The connection may have closed since it was taken from the pool.
         guard isOpen else { return repeatOrFail(call) }
         self.call = call
         requests += 1
@@ -54,7 +54,7 @@ final class ClientConnection: ConnectionEvents {
     func setReading(_ isOn: Bool) {
         guard isOn != connection.isReading else { return }
         connection.isReading = isOn
-        // What was received already goes on without waiting for the socket.
+        // Deliver buffered input without waiting for another socket event.
         if isOn { pool.loop.later { self.advance() } }
     }
 
@@ -65,7 +65,7 @@ final class ClientConnection: ConnectionEvents {
         connection.close()
     }
 
-    /// Looks at the time limit.
+    /// Fails the current call if it has timed out.
     func sweep(_ now: ContinuousClock.Instant) {
         guard let call, call.isLate(now) else { return }
         self.call = nil
@@ -75,7 +75,8 @@ final class ClientConnection: ConnectionEvents {
 
     // MARK: - Events
 
-    /// Less than this is copied, so that no answer keeps the loop's whole buffer.
+    /// Reads below this size are copied, so that a small response does not retain the loop's read
+    /// buffer.
     private static let copiedBytes = 32 << 10
 
     func received(_ bytes: ByteBuffer) {
@@ -102,12 +103,12 @@ final class ClientConnection: ConnectionEvents {
     func closed(_ error: SocketError?) {
         isOpen = false
         pool.closed(self)
-        // What came before the end counts, also when nobody was ready for it.
+        // Deliver the remaining input, even if reading was paused.
         connection.isReading = true
         if pending.readableBytes > 0 { advance() }
         guard let call else { return }
         self.call = nil
-        // After a reset, nothing says that such a body is whole.
+        // A body without a length is complete only after a clean close, not after a reset.
         if let head, head.framing == .untilClose, error == nil { return complete(call) }
         if let error, error.isHandshakeFailure {
             return call.fail(.connect(address, reason: "\(error)"))
@@ -116,8 +117,10 @@ final class ClientConnection: ConnectionEvents {
         call.fail(.closed(address))
     }
 
-    /// A connection that was idle may have been closed by the server in the very moment of sending:
-    /// then the request was not read, and is sent once more over a new one.
+    /// Retries a repeatable request once, and fails any other.
+    ///
+    /// A server may close an idle connection just as a request is sent, without reading the
+    /// request.
     private func repeatOrFail(_ call: ClientCall) {
         guard call.request.isRepeatable, !call.isSecondTry, !call.isOver else {
             return call.fail(.closed(address))
@@ -126,12 +129,12 @@ final class ClientConnection: ConnectionEvents {
         pool.run(call)
     }
 
-    // MARK: - The answer
+    // MARK: - Response
 
-    /// Hands on what was received.
+    /// Parses the buffered input, and delivers it to the current call.
     private func advance() {
         guard let call else {
-            // Nobody asked for anything.
+            // Input without a request is a protocol error.
             if pending.readableBytes > 0 { close() }
             return
         }

@@ -1,4 +1,4 @@
-/// Why a request to another server has no usable answer.
+/// The failure of an HTTP request to another server.
 ///
 /// The description names the server and what happened.
 public enum ClientError: Error, Sendable, Hashable, CustomStringConvertible {
@@ -6,24 +6,24 @@ public enum ClientError: Error, Sendable, Hashable, CustomStringConvertible {
     case address(String)
     /// No connection could be made: nothing of the request reached the server.
     case connect(String, reason: String)
-    /// The connection ended before the answer was complete.
+    /// The connection closed before the response was complete.
     case closed(String)
-    /// Nothing moved for the time allowed.
+    /// The request made no progress within its timeout.
     case timedOut(String, seconds: Int64)
-    /// The answer is not HTTP this client reads.
+    /// The response is invalid or unsupported HTTP.
     case malformed(String, reason: String)
-    /// The answer is larger than was allowed.
+    /// The response exceeds the size limit.
     case tooLarge(String, limit: UInt64)
-    /// Too many requests to that server wait already.
+    /// Too many requests are already queued for the server.
     case overloaded(String, limit: Int)
     /// The body of the request could not be provided.
     case body(String, reason: String)
-    /// The server sent us to where we cannot go.
+    /// A redirect could not be followed.
     case redirected(String, reason: String)
-    /// The caller gave up.
+    /// The request was cancelled.
     case cancelled(String)
 
-    /// Whether nothing of the request can have reached the server.
+    /// Whether the request failed before any of it was sent.
     public var isBeforeSending: Bool {
         switch self {
         case .address, .connect, .overloaded: true
@@ -31,7 +31,7 @@ public enum ClientError: Error, Sendable, Hashable, CustomStringConvertible {
         }
     }
 
-    /// What happened, and with which server.
+    /// The error message, which names the server.
     public var description: String {
         switch self {
         case .address(let address): "\"\(address)\" is not host:port"

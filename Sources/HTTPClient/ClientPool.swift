@@ -2,11 +2,9 @@ internal import HTTPServer
 internal import Model
 internal import Sockets
 
-/// The connections of one event loop to all servers.
-///
-/// Lives on its event loop.
+/// The pool of HTTP connections of one event loop, confined to that loop.
 final class ClientPool {
-    /// What there is for one address.
+    /// The connections and queued calls for one address.
     private struct Lane {
         var idle: [ClientConnection] = []
         /// Connections open or being opened.
@@ -22,9 +20,9 @@ final class ClientPool {
     private var sweeper: LoopTimer?
     private var isShutDown = false
 
-    /// How long ago a connection was in use that also takes what cannot be sent twice.
+    /// The maximum idle time of a connection that is used for a request that cannot be retried.
     private static let fresh = Duration.seconds(1)
-    /// How often time limits are looked at.
+    /// The interval between timeout checks.
     private static let sweepInterval = Duration.milliseconds(500)
 
     init(loop: Loop, limits: HTTPClient.Limits, tls: TLSEndpoint?) {
@@ -33,14 +31,14 @@ final class ClientPool {
         self.limits = limits
     }
 
-    /// Starts a call on a free connection, or a new one, or lets it wait.
+    /// Starts a call on an idle or new connection, or queues it at the connection limit.
     func run(_ call: ClientCall) {
         guard !isShutDown else { return call.fail(.cancelled(call.address)) }
         startSweeping()
         let address = call.address
         if let idle = takeIdle(for: call) {
             if call.mayReuse { return start(call, on: idle) }
-            // The body is asked for in the course of this; by then the caller has the call.
+            // Starting may request the body, so wait until the caller has the call object.
             loop.later { [self] in
                 if call.isOver { release(idle) } else { start(call, on: idle) }
             }
@@ -49,19 +47,19 @@ final class ClientPool {
             connect(call)
         } else if lanes[address, default: Lane()].waiting.count < limits.waiting {
             lanes[address, default: Lane()].waiting.append(call)
-            // One that must not be reused makes room for a new one.
+            // Close an idle connection that is too old for this call, to make room for a new one.
             lanes[address]?.idle.popLast()?.close()
         } else {
             call.fail(.overloaded(address, limit: limits.waiting))
         }
     }
 
-    /// A connection that a call may go over.
+    /// Removes and returns an idle connection that is suitable for `call`.
     ///
-    /// A request that cannot be sent twice takes only one that was in use a moment ago: its server
-    /// will hardly close it just now.
+    /// A request that cannot be retried needs a recently used connection, which the server is
+    /// unlikely to close.
     private func takeIdle(for call: ClientCall) -> ClientConnection? {
-        // the end of those that were closed in this turn is reported after it
+        // Skip closed connections, which are not reported until the end of this loop iteration.
         while let last = lanes[call.address]?.idle.last, !last.isOpen {
             _ = lanes[call.address]?.idle.popLast()
         }
@@ -98,7 +96,7 @@ final class ClientPool {
         }
     }
 
-    /// A connection has done its request and can take another.
+    /// Gives a free connection to the next queued call, or marks it idle.
     func release(_ connection: ClientConnection) {
         active[ObjectIdentifier(connection)] = nil
         guard !connection.isOutdated else { return connection.close() }
@@ -110,14 +108,14 @@ final class ClientPool {
         lanes[connection.address, default: Lane()].idle.append(connection)
     }
 
-    /// A connection that was open is gone.
+    /// Removes a closed connection.
     func closed(_ connection: ClientConnection) {
         active[ObjectIdentifier(connection)] = nil
         lanes[connection.address]?.idle.removeAll { $0 === connection }
         closed(connection.address)
     }
 
-    /// One connection fewer: who waits may open another.
+    /// Frees a connection slot, and uses it for the next queued call.
     private func closed(_ address: String) {
         lanes[address]?.count -= 1
         while let call = lanes[address]?.waiting.popFirst() {
@@ -170,6 +168,5 @@ final class ClientPool {
 }
 
 extension Array {
-    /// Takes the first element.
     fileprivate mutating func popFirst() -> Element? { isEmpty ? nil : removeFirst() }
 }

@@ -3,45 +3,44 @@ public import HTTPServer
 
 /// One request to another server.
 public struct ClientRequest {
-    /// What follows the head.
+    /// The ways to supply a request body.
     public enum Body {
-        /// Nothing, or it is in the head's buffer already.
+        /// No body, or a body that is already appended to `head`.
         case none
-        /// Bytes in memory, and a few that end them.
+        /// A body in memory, followed by a short suffix.
         case bytes(ByteBuffer, tail: ByteBuffer)
-        /// Pieces asked for one after the other, on the event loop.
+        /// A body that the client pulls piece by piece, on the event loop.
         case source(any BodySource)
         /// Pieces that the caller gives to the ``ClientCall``, a ``HTTPServer/BodySink``.
         case pushed(isChunked: Bool)
     }
 
-    /// `host:port`.
+    /// The server's `host:port`.
     public var address: String
     /// Request line, header lines and the empty line, complete with `Host` and the framing of the
     /// body; see ``head(_:_:to:headers:)``.
     public var head: ByteBuffer
-    /// What follows the head.
+    /// The request body.
     public var body: Body
-    /// HEAD: the answer has no body whatever its head says.
+    /// Whether this is a HEAD request, whose response never has a body.
     public var isHead = false
-    /// How long nothing may move before the request fails.
+    /// The inactivity timeout.
     public var timeout = Duration.seconds(30)
 
-    /// How many redirects are followed, for a request without a body; 0: they are answers like others.
+    /// The maximum number of redirects that a request without a body follows; with 0 they are
+    /// returned.
     public var redirects = 0
-    /// How many have been followed.
+    /// The number of redirects followed so far.
     var followed = 0
 
-    /// A request.
+    /// Creates a request.
     public init(address: String, head: ByteBuffer, body: Body = .none) {
         self.address = address
         self.head = head
         self.body = body
     }
 
-    /// Request line and header lines.
-    ///
-    /// Line ends in values are left out.
+    /// Serializes a request line and headers, dropping CR, LF and NUL from header values.
     public static func head(
         _ method: String, _ path: String, to address: String,
         headers: [(name: String, value: String)] = []
@@ -56,7 +55,7 @@ public struct ClientRequest {
         return head
     }
 
-    /// Adds a header line; line ends in the value are left out.
+    /// Appends a header line, dropping CR, LF and NUL from the value.
     public static func addLine(_ name: String, _ value: String, to head: inout ByteBuffer) {
         head.writeString(name)
         head.writeStaticString(": ")
@@ -68,7 +67,7 @@ public struct ClientRequest {
         head.writeStaticString("\r\n")
     }
 
-    /// Whether it can be sent once more from the start.
+    /// Whether the request can be resent from the start.
     var isRepeatable: Bool {
         switch body {
         case .none, .bytes: true
@@ -77,14 +76,14 @@ public struct ClientRequest {
     }
 }
 
-/// A whole answer.
+/// A complete response in memory.
 public struct ClientResponse: Sendable {
     /// Status and header lines.
     public var head: ResponseHead
     /// The body.
     public var body: ByteBuffer
 
-    /// An answer from its parts.
+    /// Creates a response.
     public init(head: ResponseHead, body: ByteBuffer) {
         self.head = head
         self.body = body
@@ -94,21 +93,21 @@ public struct ClientResponse: Sendable {
     public var status: Int { head.status }
 }
 
-/// Takes an answer as it arrives.
+/// Receives a response as it arrives.
 ///
-/// Called on the event loop. Either ``end()`` or ``failed(_:)`` is called once, at the last.
+/// All methods run on the event loop. The last call is either ``end()`` or ``failed(_:)``.
 public protocol ResponseReceiver: AnyObject {
-    /// The head; bodies follow.
+    /// Called with the status and headers, before the body.
     func begin(_ head: ResponseHead)
-    /// One piece of the body, never empty.
+    /// Called with each piece of the body, which is never empty.
     func receive(_ piece: ByteBuffer)
-    /// The answer is complete.
+    /// Called when the response is complete.
     func end()
-    /// There is no answer, or no more of it.
+    /// Called when the request fails, possibly in the middle of the response.
     func failed(_ error: ClientError)
-    /// The server takes more of a pushed body again.
+    /// Called when more of the request body can be pushed.
     func canTakeMore()
-    /// `100 Continue` came: a server that was asked to `Expect` the body will read it.
+    /// Called when the server sends `100 Continue`.
     func bodyIsAwaited()
 }
 

@@ -1,27 +1,27 @@
 internal import Bytes
 public import Sockets
 
-/// Sends HTTP/1.1 requests to other servers over connections that are kept open.
+/// An HTTP/1.1 client with persistent connections.
 ///
-/// Requests run on the event loop of whoever asks, so that an answer costs no change of threads.
-/// Every loop has connections of its own.
+/// Each event loop has its own connection pool. Requests run on the caller's loop, which avoids
+/// thread hops.
 public final class HTTPClient: Sendable {
-    /// Bounds on what one event loop keeps.
+    /// The limits of each event loop's pool.
     public struct Limits: Sendable {
-        /// Connections to one address.
+        /// The maximum number of connections to one address.
         public var connections = 128
-        /// Requests that wait for a connection to one address; more fail at once.
+        /// The maximum number of requests queued for one address; further ones fail immediately.
         public var waiting = 4096
-        /// How long a connection stays open without a request: shorter than servers wait.
+        /// The idle timeout of a connection, which should be shorter than the server's.
         public var idle = Duration.seconds(20)
         /// How long connecting may take.
         public var connect = Duration.seconds(3)
-        /// Bytes of an answer's head.
+        /// The maximum size of a response's status line and headers.
         public var head = 64 << 10
-        /// Bytes of an answer that is collected in memory.
+        /// The maximum size of a response body that is collected in memory.
         public var collected: UInt64 = 1 << 20
 
-        /// The defaults.
+        /// Creates the default limits.
         public init() {}
     }
 
@@ -29,16 +29,16 @@ public final class HTTPClient: Sendable {
     private let loops: Loops
     private let limits: Limits
 
-    /// A client for the requests made on some event loops; `tls` is `nil` for servers outside the cluster.
+    /// Creates a client on `loops`; pass `nil` as `tls` for servers outside the cluster.
     public init(loops: Loops, limits: Limits = Limits(), tls: TLSEndpoint? = .httpClient) {
         self.limits = limits
         self.loops = loops
         pools = PerLoop(loops) { ClientPool(loop: $0, limits: limits, tls: tls) }
     }
 
-    /// Sends a request and collects the answer; `completion` is called once, on `loop`.
+    /// Sends a request, and calls `completion` once on `loop` with the whole response.
     ///
-    /// Called on `loop`, one of the client's.
+    /// Must be called on `loop`, which must be one of the client's loops.
     public func send(
         _ request: ClientRequest, on loop: Loop,
         completion: @escaping (Result<ClientResponse, ClientError>) -> Void
@@ -48,9 +48,9 @@ public final class HTTPClient: Sendable {
         collector.call = open(request, on: loop, receiver: collector)
     }
 
-    /// Sends a request; `receiver` gets the answer as it comes, on `loop`.
+    /// Sends a request, and streams the response to `receiver` on `loop`.
     ///
-    /// Called on `loop`, one of the client's.
+    /// Must be called on `loop`, which must be one of the client's loops.
     @discardableResult
     public func open(
         _ request: ClientRequest, on loop: Loop, receiver: any ResponseReceiver
@@ -60,7 +60,7 @@ public final class HTTPClient: Sendable {
         return call
     }
 
-    /// Sends a request from a task; any of the client's loops does it.
+    /// Sends a request on one of the client's loops, and returns the whole response.
     ///
     /// `make` is called on that loop.
     public func send(
@@ -75,13 +75,13 @@ public final class HTTPClient: Sendable {
         return try result.get()
     }
 
-    /// Closes every connection; requests under way fail, later ones too.
+    /// Closes every connection, failing current and future requests.
     public func shutdown() {
         for loop in loops.all { loop.execute { [pools] in pools[loop].shutdown() } }
     }
 }
 
-/// Collects an answer in memory.
+/// Collects a response in memory.
 private final class Collector: ResponseReceiver {
     let address: String
     let limit: UInt64

@@ -2,7 +2,8 @@ public import Model
 internal import Sockets
 
 extension PublicURL {
-    /// Reads the address of a server of the cluster; without a scheme it gets the one that this process dials.
+    /// Parses a cluster server's address; the default scheme follows this process's TLS client
+    /// settings.
     public init?(server text: String) {
         guard let plain = PublicURL(text) else { return nil }
         let hasScheme = text.hasPrefix("/") || text.contains("://")

@@ -4,9 +4,9 @@ internal import Model
 internal import Sockets
 
 extension ClientRequest {
-    /// The request that an answer asks for in place of this one; `nil` when the answer is one.
+    /// Returns the request that follows a redirect, or `nil` if the response is final.
     ///
-    /// Requests with a body are not sent elsewhere. Another server does not learn what names the user.
+    /// Requests with a body are never redirected. Credentials are not sent to a different server.
     func redirected(by head: ResponseHead) throws(ClientError) -> ClientRequest? {
         guard case .none = body, redirects > 0, [301, 302, 303, 307, 308].contains(head.status),
             let location = head.header("location")
@@ -25,7 +25,7 @@ extension ClientRequest {
         return request
     }
 
-    /// Address and path that a `Location` stands for.
+    /// Resolves a `Location` header to an address and a path.
     ///
     /// The configuration decides whether TLS is used, not the scheme, so a redirect cannot switch it off.
     private func resolve(_ location: String) -> (address: String, path: String)? {
@@ -60,7 +60,7 @@ extension ClientRequest {
         return path.lastIndex(of: "/").map { String(path[...$0]) } ?? "/"
     }
 
-    /// The head for another address and path.
+    /// Returns this request's head, rewritten for another address and path.
     private func rewritten(_ target: String, _ path: String) -> ByteBuffer {
         let bytes = head.readableBytesUInt8Span
         var start = 0

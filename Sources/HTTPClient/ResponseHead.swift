@@ -1,13 +1,13 @@
 internal import Bytes
 import HTTPServer
 
-/// Status and header lines of an answer.
+/// The status and headers of a response.
 ///
-/// Cheap to copy: it shares the bytes as they came; lines are found on demand.
+/// Copies share the received bytes, and headers are parsed on demand.
 public struct ResponseHead: Sendable {
     /// The status code.
     public let status: Int
-    /// Bytes of the body as announced; `nil` when only its end tells.
+    /// The `Content-Length`; `nil` if it is absent or the body is chunked.
     public let contentLength: UInt64?
     /// Header lines, each ended by CR LF.
     private let lines: ByteBuffer
@@ -15,7 +15,7 @@ public struct ResponseHead: Sendable {
     /// Whether another request may follow on the connection.
     let keepsOpen: Bool
 
-    /// Lends the first value of a header; `name` in lower case.
+    /// Calls `body` with the first value of a header; `name` must be lowercase.
     public func withHeader<R>(_ name: StaticString, _ body: (Span<UInt8>?) -> R) -> R {
         let bytes = lines.readableBytesUInt8Span
         var start = 0
@@ -26,7 +26,7 @@ public struct ResponseHead: Sendable {
         return body(nil)
     }
 
-    /// The first value of a header; `name` in lower case.
+    /// Returns the first value of a header; `name` must be lowercase.
     public func header(_ name: StaticString) -> String? {
         withHeader(name) { bytes in
             guard let bytes else { return nil }
@@ -46,11 +46,9 @@ public struct ResponseHead: Sendable {
         return all
     }
 
-    /// Takes the next head from the front of `buffer`, that of an interim answer (1xx) too; `nil` when it is
-    /// not complete.
+    /// Parses and consumes the next head in `buffer`; returns `nil` if it is incomplete.
     ///
-    /// `hasBody` is false for answers to HEAD.
-    /// Throws what is wrong with the bytes.
+    /// Interim (1xx) responses are returned too. `hasBody` must be false for a response to HEAD.
     static func take(
         from buffer: inout ByteBuffer, hasBody: Bool
     ) throws(MalformedResponse) -> ResponseHead? {
@@ -69,7 +67,7 @@ public struct ResponseHead: Sendable {
         var start = 12
         while start + 1 < bytes.count, bytes[start] != 0x0a { start += 1 }
         start += 1
-        // `bytes` ends with an empty line, which is none of the header lines.
+        // Exclude the empty line that ends the head.
         let section = start..<max(start, bytes.count - 2)
         lines =
             head.getSlice(
@@ -107,7 +105,7 @@ public struct ResponseHead: Sendable {
     }
 }
 
-/// How an answer's body ends.
+/// How the end of a response body is determined.
 enum ResponseFraming: Sendable, Equatable {
     case none
     case length(UInt64)
@@ -115,21 +113,21 @@ enum ResponseFraming: Sendable, Equatable {
     case untilClose
 }
 
-/// What is wrong with the bytes of an answer.
+/// An error in parsing a response.
 struct MalformedResponse: Error {
     let reason: String
 
     init(_ reason: String) { self.reason = reason }
 }
 
-/// Where name and value of a header line are.
+/// The byte ranges of a header's name and value.
 struct HeaderLine {
     let name: Range<Int>
     let value: Range<Int>
     /// Where the next line begins.
     let next: Int
 
-    /// The line at `start`; lines without a colon have an empty name.
+    /// Parses the line at `start`; a line without a colon has an empty name.
     init?(_ bytes: borrowing Span<UInt8>, from start: Int) {
         guard start < bytes.count else { return nil }
         var end = start
@@ -142,12 +140,12 @@ struct HeaderLine {
         value = trimmed(bytes, min(colon + 1, end)..<end)
     }
 
-    /// Whether the line has a name, given in lower case.
+    /// Returns whether the header's name matches the lowercase `text`.
     func isNamed(_ text: StaticString, _ bytes: borrowing Span<UInt8>) -> Bool {
         matches(bytes, name, text)
     }
 
-    /// A decimal number of at most 18 digits.
+    /// Parses a decimal number of at most 18 digits.
     static func number(_ bytes: borrowing Span<UInt8>, _ range: Range<Int>) -> UInt64? {
         guard (1...18).contains(range.count), range.upperBound <= bytes.count else { return nil }
         var value: UInt64 = 0

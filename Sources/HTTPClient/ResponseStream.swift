@@ -1,8 +1,7 @@
 internal import Bytes
 internal import HTTPServer
 
-/// The body of another server's answer as the body of an own one: pieces go on as they come, as fast
-/// as they are asked for.
+/// Relays an upstream response body to a client, reading only as fast as the client does.
 ///
 /// Confined to its event loop.
 final class ResponseStream: BodySource {
@@ -12,34 +11,32 @@ final class ResponseStream: BodySource {
     private var hasEnded = false
     private var failure: ClientError?
 
-    /// The answer is this call's; it is not read further before a piece is asked for.
+    /// Attaches the upstream call, and pauses it until a piece is requested.
     func follow(_ call: ClientCall?) {
         self.call = call
         call?.pause()
     }
 
-    // MARK: From the other server
+    // MARK: From the upstream server
 
-    /// A piece came.
+    /// Delivers a piece, or buffers it if none is requested.
     func receive(_ piece: ByteBuffer) {
         guard wanted != nil else { return waiting.append(piece) }
         call?.pause()
         give(.success(piece))
     }
 
-    /// The answer is complete.
     func end() {
         hasEnded = true
         give(.success(nil))
     }
 
-    /// There is no more of it.
     func fail(_ error: ClientError) {
         failure = error
         give(.failure(error))
     }
 
-    /// Gives something to whoever waits for it.
+    /// Completes the pending ``next(_:)``, if any.
     private func give(_ result: Result<ByteBuffer?, any Error>) {
         let then = wanted
         wanted = nil
@@ -48,7 +45,6 @@ final class ResponseStream: BodySource {
 
     // MARK: To the client
 
-    /// The next piece; see ``HTTPServer/BodySource``.
     func next(_ then: @escaping (Result<ByteBuffer?, any Error>) -> Void) {
         if !waiting.isEmpty { return then(.success(waiting.removeFirst())) }
         if let failure { return then(.failure(failure)) }
@@ -57,7 +53,7 @@ final class ResponseStream: BodySource {
         call?.resume()
     }
 
-    /// No more pieces are asked for; see ``HTTPServer/BodySource``.
+    /// Cancels the upstream call if its response is incomplete.
     func finished() {
         guard !hasEnded else { return }
         call?.cancel()
@@ -65,8 +61,7 @@ final class ResponseStream: BodySource {
     }
 }
 
-/// Gives the pieces of a client's body to a call as they come; reading them stops while the other
-/// server is slower.
+/// Relays a client's request body to an upstream call, pausing while that call is not writable.
 ///
 /// Confined to its event loop.
 final class BodyFeed: BodySink {
@@ -75,14 +70,13 @@ final class BodyFeed: BodySink {
     private let broken: (BodyError) -> Void
     private var isPaused = false
 
-    /// A feed; `broken` is called when the client's body does not arrive whole.
+    /// Creates a feed; `broken` is called if reading the client's body fails.
     init(_ call: ClientCall, _ exchange: Exchange, broken: @escaping (BodyError) -> Void) {
         self.call = call
         self.exchange = exchange
         self.broken = broken
     }
 
-    /// A piece of the client's body.
     func receive(_ piece: ByteBuffer) {
         call.receive(piece)
         guard !call.isOver, !call.isWritable, !isPaused else { return }
@@ -90,13 +84,11 @@ final class BodyFeed: BodySink {
         exchange.pauseReading()
     }
 
-    /// The client's body is complete.
     func end() { call.end() }
 
-    /// The client's body does not arrive whole.
     func failed(_ error: BodyError) { broken(error) }
 
-    /// Goes on reading.
+    /// Resumes reading the client's body.
     func resume() {
         guard isPaused else { return }
         isPaused = false
