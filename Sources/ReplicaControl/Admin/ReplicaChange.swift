@@ -1,16 +1,16 @@
 public import Model
 
-/// A change of membership that a tool asked of a volume server, and that only the leader can make.
+/// A tool's request to add or remove a replica, which a volume server forwards to the leader.
 public struct ReplicaChange: Sendable, Hashable {
-    /// What is to happen to the replica.
+    /// The kinds of change.
     public enum Kind: UInt32, Sendable {
-        /// It was just copied, and is to become a member.
+        /// Makes a newly copied replica a member.
         case join = 1
-        /// It is to be deleted.
+        /// Deletes the replica.
         case remove = 2
     }
 
-    /// What is to happen to the replica.
+    /// The requested change.
     public var kind: Kind
     /// The volume.
     public var volume: VolumeID
@@ -21,7 +21,7 @@ public struct ReplicaChange: Sendable, Hashable {
     /// Whether a removal is refused if the volume has files.
     public var onlyEmpty: Bool
 
-    /// A change.
+    /// Creates a request.
     public init(
         _ kind: Kind, volume: VolumeID, url: String, directoryID: String, onlyEmpty: Bool = false
     ) {

@@ -1,4 +1,4 @@
-/// A name as a master has sent it; one from a later release is kept as text, and equals no known name.
+/// An enum value in a master's JSON, kept as text so that values from later releases still decode.
 package struct Reported<Name: RawRepresentable<String> & Sendable>: Sendable, Decodable,
     CustomStringConvertible
 {

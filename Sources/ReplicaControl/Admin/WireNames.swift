@@ -1,5 +1,5 @@
-// The values that the masters' JSON gives to stages, modes, roles, states and causes. They are API, so both the
-// masters and the commands take them from here, and no Swift name decides them.
+// The enum values in the masters' JSON API, shared by masters and commands. Raw values are explicit
+// so that renaming a case cannot change the API.
 
 /// A volume's `stage`.
 package enum StageName: String, Sendable, CaseIterable {
@@ -42,14 +42,14 @@ package enum ReplicaStateName: String, Sendable, CaseIterable {
     case active = "active"
     case compatibility = "compatibility"
     case suspended = "suspended"
-    /// It is open on a server that reports no phase.
+    /// The replica is open on a server that reports no phase.
     case open = "open"
     case opening = "opening"
     case unmounted = "unmounted"
     case failed = "failed"
     case expired = "expired"
     case removed = "removed"
-    /// Its directory is connected and has no trace of it.
+    /// The replica's directory is connected, but does not contain it.
     case gone = "gone"
     case disconnected = "disconnected"
 

@@ -1,40 +1,47 @@
 package import Model
 
-/// What the leader tells one replica to do.
+/// A command from the leader to one replica.
 ///
-/// Directives may be lost, late or repeated. A replica refuses one that names another open id or, where the
-/// action says so, another epoch.
+/// Directives may be lost, delayed or duplicated. A replica rejects a directive with the wrong open
+/// id or, where the action requires a specific epoch, with the wrong epoch.
 package struct Directive: Sendable, Hashable {
     package enum Action: Sendable, Hashable {
-        /// Refuse older epochs, finish what is queued, sync, and reply with the digest.
+        /// Rejects older epochs, finishes queued writes, syncs, and replies with the digest.
         ///
-        /// `resetsChanges` clears ``ReplicaStatus/hasUnreplicatedChanges``: the leader is about to take the
-        /// replica's content as it is.
+        /// `resetsChanges` clears ``ReplicaStatus/hasUnreplicatedChanges``, because the leader is
+        /// about to accept the replica's current content.
         case fence(resetsChanges: Bool)
-        /// Store durably that it has the content of this epoch. Needs the fence of the same epoch.
+        /// Persists that the replica has this epoch's content; requires a fence in the same epoch.
         case storeEpoch
-        /// Take changes. Needs the fence of the same epoch, except in compatibility mode.
+        /// Starts accepting writes; requires a fence in the same epoch, except in compatibility
+        /// mode.
         case activate(Activation)
-        /// Take no changes, and answer reads as the notice says.
+        /// Stops accepting writes, and handles requests as the ``Standby`` specifies.
         case standBy(Standby)
-        /// Take over the content of other replicas. Needs the fence of the same epoch.
+        /// Copies differing files from other replicas; requires a fence in the same epoch.
         case reconcile(Reconciliation)
-        /// Compute the fingerprints. In any epoch.
+        /// Computes the per-file fingerprints that make up the digest; valid in any epoch.
         case prepare
-        /// Replace files that are known to be damaged with intact records of these replicas; with `readsAll`,
-        /// read every record from disk first. In any epoch.
-        case heal(from: [ReplicaPeer], readsAll: Bool)
-        /// Count the files and deletes that none of these replicas has. In any epoch.
+        /// Replaces damaged files with intact records from the peers; valid in any epoch.
         ///
-        /// `onlyUnhealed` counts only files whose record on every one of them is too damaged to tell its version.
+        /// With `readsAll`, every record is first read from disk to find damage.
+        case heal(from: [ReplicaPeer], readsAll: Bool)
+        /// Counts the files and deletes that none of the peers has; valid in any epoch.
+        ///
+        /// `onlyUnhealed` counts only files that are too damaged on every peer to determine their
+        /// version.
         case compare(with: [ReplicaPeer], onlyUnhealed: Bool = false)
-        /// Reply with the digest, and count files that these other members lack or have in another version,
-        /// although nothing explains it. With peers, all must be active, or fenced witnesses, in the same epoch.
+        /// Replies with the digest, and counts files that are unexpectedly missing or different on
+        /// the peers.
+        ///
+        /// If peers are given, all replicas must be active, or fenced witnesses, in the same epoch.
+        /// See ``ReplicaStatus/isWitness``.
         case audit(with: [ReplicaPeer])
-        /// Delete the replica. Needs the fence of the same epoch.
+        /// Deletes the replica; requires a fence in the same epoch.
         case remove
 
-        /// Whether it may take as long as reading the volume, and so travels in no batch.
+        /// Whether the action may take as long as reading the whole volume, and so is never
+        /// batched.
         package var isLong: Bool {
             switch self {
             case .reconcile, .prepare, .heal, .compare, .remove: true
@@ -58,20 +65,21 @@ package struct Directive: Sendable, Hashable {
     }
 }
 
-/// How the replicas of a volume take changes.
+/// The replication protocol of a volume.
 package enum VolumeMode: UInt8, Sendable, CaseIterable {
     /// One replica, which needs no master.
     case single = 0
     /// Several replicas under the epoch protocol.
     case epochs = 1
-    /// SeaweedFS's fan-out with hints: a replica cannot take directives, or replicas were never found equal.
+    /// SeaweedFS's fan-out with hints, used if a replica lacks directives or the replicas never
+    /// compared equal.
     case compatibility = 2
 }
 
-/// What a member needs to take changes.
+/// The configuration with which a member starts accepting writes.
 package struct Activation: Sendable, Hashable {
     package var mode: VolumeMode
-    /// The replica stores this setting if it has another; `nil` leaves its setting alone.
+    /// The replication setting to store; `nil` keeps the current one.
     package var replication: ReplicaPlacement?
     /// `host:port` of the other members.
     package var peers: [String]
@@ -83,13 +91,13 @@ package struct Activation: Sendable, Hashable {
     }
 }
 
-/// Why a replica is not active, and who can answer in its place.
+/// Tells a replica why it is not active, and which replicas can serve requests instead.
 package struct Standby: Sendable, Hashable {
-    /// Whether it is a member; one that is not passes changes on to the members.
+    /// Whether the replica is a member; a non-member forwards writes to the members.
     package var isMember: Bool
     /// `host:port` of replicas that are known to be current.
     package var witnesses: [String]
-    /// Why the volume takes no changes; empty if it soon will, so that changes wait.
+    /// Why writes are rejected; empty if the pause is brief and writes should wait.
     package var reason: String
 
     package init(isMember: Bool, witnesses: [String], reason: String = "") {
@@ -98,7 +106,7 @@ package struct Standby: Sendable, Hashable {
         self.reason = reason
     }
 
-    /// A checksum of the notice, never 0, by which the leader sees that a replica has it.
+    /// A nonzero checksum of the fields, which the replica reports to confirm receipt.
     package var id: UInt64 {
         let text = ([isMember ? "member" : "", reason] + witnesses).joined(separator: "\n")
         return text.stableHash | 1
@@ -108,9 +116,9 @@ package struct Standby: Sendable, Hashable {
 /// A replica that another one reads from.
 package struct ReplicaPeer: Sendable, Hashable {
     package var address: PeerAddress
-    /// It refuses reads that name another open id.
+    /// The peer's expected open id; reads fail if it has changed.
     package var openID: OpenID
-    /// It refuses reads unless it is fenced in this epoch; `nil` reads it while it takes changes.
+    /// The epoch in which the peer must be fenced; `nil` allows reads while it accepts writes.
     package var fence: Epoch?
 
     package init(address: PeerAddress, openID: OpenID, fence: Epoch? = nil) {
@@ -120,12 +128,12 @@ package struct ReplicaPeer: Sendable, Hashable {
     }
 }
 
-/// Which content a fenced replica is to have.
+/// Specifies how a fenced replica is brought in sync with its sources.
 package struct Reconciliation: Sendable, Hashable {
     package enum Rule: UInt8, Sendable, CaseIterable {
-        /// Exactly that of the first source. The others only supply records that are damaged there.
+        /// Matches the first source exactly; the other sources only replace its damaged records.
         case mirror = 0
-        /// Per key the latest version or tombstone among its own and the sources'.
+        /// Keeps the newest version or tombstone of each key across the replica and all sources.
         case merge = 1
     }
 
@@ -141,16 +149,16 @@ package struct Reconciliation: Sendable, Hashable {
     }
 }
 
-/// What a replica answers to a directive that it carried out.
+/// A replica's response to a successful directive.
 package struct DirectiveReply: Sendable, Hashable {
     package var status: ReplicaStatus
-    /// After a fence or an audit, if it has fingerprints.
+    /// The digest after a fence or an audit, if the replica has fingerprints.
     package var digest: ReplicaDigest?
-    /// Files that were reconciled or healed, or that a comparison found nowhere else.
+    /// The number of files that were reconciled or healed, or that a comparison found on no peer.
     package var files: UInt64 = 0
-    /// Live records that were saved aside.
+    /// The number of live records that were saved before being replaced or deleted.
     package var displaced: UInt64 = 0
-    /// Files that are still damaged, and for which not every replica could be asked.
+    /// The number of files that remain damaged and could not be requested from every peer.
     package var unresolved: UInt64 = 0
 
     package init(status: ReplicaStatus) { self.status = status }
@@ -159,9 +167,9 @@ package struct DirectiveReply: Sendable, Hashable {
 /// Why a directive, or another step of a job, was not carried out.
 package struct StepError: Error, Sendable, Hashable, CustomStringConvertible {
     package enum Kind: UInt8, Sendable, CaseIterable {
-        /// Another try may succeed.
+        /// The step failed, but a retry may succeed.
         case failed = 0
-        /// No answer came; it may still take effect.
+        /// No response arrived, so the step may still take effect.
         case unreachable = 1
         /// The replica was reopened or has seen a newer epoch, or the catalog has changed.
         case stale = 2
@@ -169,7 +177,7 @@ package struct StepError: Error, Sendable, Hashable, CustomStringConvertible {
         case notFound = 3
         /// Trying again does not help until something else changes.
         case refused = 4
-        /// The job was stopped, or this master leads no more.
+        /// The job was stopped, or this master lost leadership.
         case cancelled = 5
     }
 

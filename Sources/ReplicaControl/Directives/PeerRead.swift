@@ -1,28 +1,31 @@
 package import Model
 
-/// What one replica asks of another, to find their differences and to copy them.
+/// A query from one replica to another, used to find and copy their differences.
 package struct PeerRead: Sendable, Hashable {
     package enum Query: Sendable, Hashable {
-        /// Which of these ranges have other live files there, or damaged ones; at most ``PeerRead/rangeLimit``.
+        /// Asks which of up to ``PeerRead/rangeLimit`` ranges differ or have damaged files on the
+        /// peer.
         case differences([RangeDigest])
-        /// The files and tombstones of a range, in key order; the first ``PeerRead/keyLimit`` of them.
+        /// Lists the first ``PeerRead/keyLimit`` files and tombstones of a range, in key order.
         case keys(ClosedRange<NeedleKey>)
-        /// The newest records of at most ``PeerRead/keyLimit`` keys, the first one from `offset` on.
+        /// Reads the newest records of up to ``PeerRead/keyLimit`` keys; `offset` applies to the
+        /// first record.
         ///
         /// The reply ends at ``PeerRead/byteLimit``, if necessary within a record.
         case records([NeedleKey], offset: UInt64)
-        /// Of which of at most ``PeerRead/keyLimit`` keys the server is coordinating a change, or has left one
-        /// on only some members.
+        /// Asks for which keys the peer is coordinating a write, or has left one partially
+        /// replicated.
         ///
-        /// Refused unless the replica is active, or a fenced witness, in that epoch.
+        /// At most ``PeerRead/keyLimit`` keys are allowed. The peer must be active, or a fenced
+        /// witness (see ``ReplicaStatus/isWitness``), in the given epoch.
         case changing([NeedleKey], in: Epoch)
     }
 
-    /// Ranges in one query.
+    /// The maximum number of ranges in one query.
     package static let rangeLimit = 64
-    /// Keys in one query or reply.
+    /// The maximum number of keys in one query or reply.
     package static let keyLimit = 4096
-    /// Bytes of records in one reply.
+    /// The maximum size of the records in one reply.
     package static let byteLimit = 2 << 20
 
     package var volume: VolumeID
@@ -51,16 +54,16 @@ package struct RangeDigest: Sendable, Hashable {
     }
 }
 
-/// The answer to a ``PeerRead``; only the list that belongs to the query is filled.
+/// The response to a ``PeerRead``; only the list that matches the query is filled.
 package struct PeerReadReply: Sendable, Hashable {
     /// A file or a tombstone.
     package struct Key: Sendable, Hashable {
         package var key: NeedleKey
         package var fingerprint: UInt64
-        /// When it was written, in unix nanoseconds.
+        /// The write time in Unix nanoseconds.
         package var stamp: UInt64
         package var isDeleted: Bool
-        /// Its record is known to be unreadable.
+        /// Whether the record is known to be unreadable.
         package var isDamaged: Bool
 
         package init(
@@ -74,7 +77,7 @@ package struct PeerReadReply: Sendable, Hashable {
         }
     }
 
-    /// A record as it lies in the data file, or a part of it.
+    /// All or part of a raw record from the data file.
     package struct Piece: Sendable, Hashable {
         package enum Condition: UInt8, Sendable, CaseIterable {
             /// The bytes follow; the reader verifies them.
@@ -91,10 +94,11 @@ package struct PeerReadReply: Sendable, Hashable {
         package var version: UInt8 = 0
         /// When the record was written, in unix nanoseconds.
         package var stamp: UInt64 = 0
-        /// Bytes of the whole record; of a damaged one only if nothing better tells its version.
+        /// The size of the whole record; for a damaged record, set only if nothing better
+        /// identifies its version.
         package var length: UInt64 = 0
         package var bytes: [UInt8] = []
-        /// The data of a damaged record had one of these checksums.
+        /// For a damaged record, the possible checksums of its original data.
         package var checksums: [UInt32] = []
 
         package init(key: NeedleKey, condition: Condition) {
@@ -108,7 +112,7 @@ package struct PeerReadReply: Sendable, Hashable {
     /// Positions, in the query, of the ranges that differ or the keys that are changing.
     package var differences: [UInt32] = []
     package var keys: [Key] = []
-    /// One for each of the first keys of the query; only the last may end before its record does.
+    /// The records for a prefix of the requested keys; only the last may be cut short.
     package var pieces: [Piece] = []
 
     package init() {}

@@ -1,10 +1,10 @@
 package import Model
 
-/// All that a heartbeat says of one replica.
+/// One replica's entry in a heartbeat.
 package struct ListedReplica: Sendable, Equatable {
     package var info: VolumeInfo
     package var status: ReplicaStatus?
-    /// It is read-only only because it was marked.
+    /// Whether the replica is read-only solely because an operator or a tool marked it.
     package var isMarked: Bool
 
     package init(info: VolumeInfo, status: ReplicaStatus?, isMarked: Bool = false) {
@@ -13,7 +13,8 @@ package struct ListedReplica: Sendable, Equatable {
         self.isMarked = isMarked
     }
 
-    /// Its term of a list's digest; the words and their order are part of the protocol.
+    /// This entry's contribution to the list digest; the hashed fields and their order are part of
+    /// the protocol.
     package var digest: UInt64 {
         var hash = WordHash(seed: 1)
         hash.add(info.size, info.fileCount, info.deleteCount)
@@ -42,7 +43,7 @@ package struct ListedReplica: Sendable, Equatable {
 }
 
 extension Absence {
-    /// Its term of a list's digest.
+    /// Returns this absence's contribution to the list digest.
     package func digest(of id: VolumeID) -> UInt64 {
         var hash = WordHash(seed: 2)
         hash.add(UInt64(rawValue))
@@ -50,11 +51,11 @@ extension Absence {
     }
 }
 
-/// What has changed in a server's list, to be applied in the order of the fields.
+/// The changes to a server's replica list, to be applied in field order.
 package struct ReplicaDelta: Sendable {
-    /// New or changed replicas; each ends its volume's absence.
+    /// New or changed replicas; each clears any ``Absence`` recorded for its volume.
     package var changed: [ListedReplica] = []
-    /// Volumes whose replica or absence has gone, ascending.
+    /// The volumes that are no longer listed as either present or absent, in ascending order.
     package var removed: [VolumeID] = []
     /// New or changed absences.
     package var absences: [VolumeID: Absence] = [:]
@@ -64,16 +65,16 @@ package struct ReplicaDelta: Sendable {
     package var count: Int { changed.count + removed.count + absences.count }
 }
 
-/// What a server has told its master on one stream, so that it need only send the differences.
+/// The replicas and absences last sent on a heartbeat stream, from which deltas are computed.
 package struct ReplicaList: Sendable {
     private var replicas: [VolumeID: ListedReplica] = [:]
     private var absences: [VolumeID: Absence] = [:]
-    /// The wrapping sum over all replicas and absences.
+    /// The wrapping sum of the digests of all entries.
     package private(set) var digest: UInt64 = 0
 
     package init() {}
 
-    /// Takes the server's present list, in which each volume is once, and returns what has changed.
+    /// Replaces the list and returns the changes; `listed` must not repeat a volume.
     package mutating func update(to listed: [ListedReplica], absences absent: [VolumeID: Absence])
         -> ReplicaDelta
     {
@@ -102,7 +103,7 @@ package struct ReplicaList: Sendable {
     }
 }
 
-/// Hashes 64-bit words, the same in every process and release.
+/// A hash of 64-bit words that is stable across processes and releases.
 private struct WordHash {
     private var state: UInt64
 
@@ -121,7 +122,8 @@ private struct WordHash {
         add(third)
     }
 
-    /// A second round after the id, or the terms of neighbouring volumes would be nearly linear.
+    /// Mixes in `id` and returns the hash; the extra round keeps adjacent ids from hashing almost
+    /// linearly.
     mutating func finished(with id: VolumeID) -> UInt64 {
         add(UInt64(id))
         add(0)

@@ -1,91 +1,98 @@
 package import Model
 
-/// Numbers the reconfigurations of one volume; 0 comes before the first.
+/// A counter of a volume's reconfigurations, which is 0 before the first.
 package typealias Epoch = UInt64
 
-/// No volume reaches this epoch, so a stored epoch above it belongs to another authority.
+/// An upper bound on epochs; a stored epoch that decodes to more comes from another catalog.
 package let epochLimit: Epoch = 1 << 40
 
-/// Random and never 0; a replica gets a new one whenever it is opened or its masters' authority changes.
+/// A random, nonzero id that changes whenever a replica is opened or the masters' catalog is
+/// replaced.
 ///
-/// A directive names it, so none that was meant for an earlier life of the replica has any effect.
+/// Directives carry this id, so a directive for an earlier incarnation of the replica has no
+/// effect.
 package typealias OpenID = UInt64
 
-/// What a replica does with changes.
+/// A replica's state in the replication protocol.
 package enum ReplicaPhase: UInt8, Sendable, CaseIterable {
-    /// It waits for the masters.
+    /// Waiting for the leader to activate the replica.
     case inactive = 0
-    /// It has stopped for a reconfiguration.
+    /// Not accepting writes during a reconfiguration.
     case fenced = 1
-    /// It is the only replica and needs no master.
+    /// Serving as the only replica, which needs no master.
     case single = 2
-    /// It takes changes in its epoch, together with the other members.
+    /// Accepting writes in the current epoch, together with the other members.
     case active = 3
-    /// It replicates as SeaweedFS does, with hints.
+    /// Replicating as SeaweedFS does, with hints.
     case compatibility = 4
-    /// A change failed between members, so it waits for a new epoch.
+    /// Waiting for a new epoch after a write failed to replicate.
     case suspended = 5
 
-    /// Whether it takes changes.
+    /// Whether the replica accepts writes.
     package var isServing: Bool { self == .single || self == .active || self == .compatibility }
 }
 
-/// What a replica says of itself, in heartbeats and in replies to directives.
+/// The state that a replica reports in heartbeats and in responses to directives.
 package struct ReplicaStatus: Sendable, Hashable {
     package var openID: OpenID
-    /// The newest epoch that it has seen since it opened.
+    /// The newest epoch seen since the replica was opened.
     package var epoch: Epoch = 0
     package var phase = ReplicaPhase.inactive
-    /// It was activated since it opened, so its disk cannot have been swapped.
+    /// Whether the replica is a witness: activated since it was opened, so its disk cannot have
+    /// been swapped.
     package var isWitness = false
-    /// It took changes outside an epoch, which other replicas may lack.
+    /// Whether the replica accepted writes outside an epoch, which other replicas may lack.
     package var hasUnreplicatedChanges = false
-    /// Its digest is known.
+    /// Whether the per-file fingerprints, and thus the digest, are available.
     package var hasFingerprints = false
-    /// Its index was rebuilt over damage of unknown content.
+    /// Whether the index was rebuilt from a damaged data file, so that records may be missing.
     package var isIncomplete = false
-    /// Files that are known to be damaged.
+    /// The number of files known to be damaged.
     package var damagedFiles: UInt32 = 0
-    /// Hints that wait for replay.
+    /// The number of hints awaiting replay.
     package var hints: UInt32 = 0
     /// The replication that `VolumeConfigure` set and no activation has confirmed yet.
     package var configured: ReplicaPlacement?
-    /// The ``Standby/id`` of the notice in effect; 0 without one.
+    /// The ``Standby/id`` of the standby directive in effect; 0 if there is none.
     package var standby: UInt64 = 0
-    /// When its last complete scrub began, in unix seconds; 0 before the first.
+    /// The start of the last complete scrub in Unix seconds; 0 before the first.
     package var scrubbedAt: UInt64 = 0
-    /// Some record was not read within its server's scrub period.
+    /// Whether any record has not been verified within the server's scrub period.
     package var isScrubOverdue = false
 
-    // The rest comes from the replica file, and is no part of a list's digest: masters of 0.2 do not read it.
+    // The remaining fields come from the replica file. They are excluded from the list digest,
+    // because masters of release 0.2 do not read them.
 
-    /// It was allowed to take changes from clients at some time.
+    /// Whether the replica has ever been allowed to accept client writes.
     package var wasActive = false
-    /// The masters' authority plus the last epoch in which it was a member; 0 for none.
+    /// The catalog's id (its authority) plus the last epoch in which the replica was a member; 0
+    /// for none.
     package var storedEpoch: UInt64 = 0
-    /// The checksum of the id of the directory that its files came from; 0 if they were made where they are.
+    /// The checksum of the id of the directory that the replica was moved from; 0 if it was created
+    /// in place.
     package var movedFrom: UInt64 = 0
-    /// Its server runs 0.2, which keeps no replica file and counts no deletes in a comparison.
+    /// Whether the server runs release 0.2, which has no replica file and ignores deletes in
+    /// comparisons.
     package var isEarlierRelease = false
 
     package init(openID: OpenID) { self.openID = openID }
 }
 
-/// Why a volume server lacks a volume that it has or had.
+/// The reason why a server is not serving a volume that it has or had.
 package enum Absence: UInt8, Sendable, CaseIterable {
-    /// It is being opened or copied.
+    /// The volume is being opened or copied.
     case opening = 0
-    /// An operator unmounted it.
+    /// An operator unmounted the volume.
     case unmounted = 1
-    /// It could not be opened.
+    /// The volume could not be opened.
     case failed = 2
-    /// Its TTL has run out.
+    /// The volume's TTL has expired.
     case expired = 3
-    /// A server that takes no directives stopped listing it: a tool deleted or unmounted it.
+    /// A tool deleted or unmounted the volume on a server that does not support directives.
     case removed = 4
 }
 
-/// The content of a replica in two words; equal for replicas with the same live files.
+/// A summary of a replica's content, equal for replicas with the same live files.
 package struct ReplicaDigest: Sendable, Hashable {
     /// The wrapping sum of the files' fingerprints.
     package var sum: UInt64

@@ -1,5 +1,7 @@
-/// Writes JSON as the original does: keys in the order given, `<`, `>` and `&` escaped, an optional
-/// two-space indent, no newline at the end.
+/// Writes JSON in the same format as SeaweedFS.
+///
+/// Keys keep their order, and `<`, `>` and `&` are escaped. A two-space indent is optional, and
+/// there is no trailing newline.
 ///
 /// ```swift
 /// var json = JSONWriter(pretty: false)
@@ -16,7 +18,7 @@ public struct JSONWriter: Sendable {
     private var depth = 0
     private var needsComma = false
 
-    /// An empty writer.
+    /// Creates an empty writer.
     public init(pretty: Bool = false) {
         self.pretty = pretty
         bytes.reserveCapacity(256)
@@ -54,7 +56,7 @@ public struct JSONWriter: Sendable {
         needsComma = true
     }
 
-    /// Writes text that already is JSON, as bytes; not indented again.
+    /// Writes encoded JSON verbatim.
     public mutating func raw(_ json: [UInt8]) {
         separate()
         bytes.append(contentsOf: json)
@@ -66,7 +68,7 @@ public struct JSONWriter: Sendable {
         raw(flag ? "true" : "false")
     }
 
-    /// Writes a number; a value that JSON cannot say is written as 0.
+    /// Writes a number; NaN and infinity are written as 0.
     public mutating func value(_ number: Double) {
         guard number.isFinite else { return raw("0") }
         if let whole = Int64(exactly: number), abs(whole) < 1 << 53 { return raw(String(whole)) }
@@ -78,7 +80,7 @@ public struct JSONWriter: Sendable {
         raw("null")
     }
 
-    /// Writes text that already is JSON.
+    /// Writes encoded JSON verbatim.
     public mutating func raw(_ json: String) {
         separate()
         bytes.append(contentsOf: json.utf8)
@@ -162,7 +164,7 @@ public struct JSONWriter: Sendable {
         for _ in 0..<depth * 2 { bytes.append(0x20) }
     }
 
-    /// Digits through a fixed buffer: a `String` per number would be an allocation each.
+    /// Writes the digits through a fixed buffer, to avoid allocating a `String`.
     private mutating func decimal(_ number: UInt64) {
         var digits = [20 of UInt8](repeating: 0)
         var rest = number
@@ -177,7 +179,7 @@ public struct JSONWriter: Sendable {
 
     private mutating func quoted(_ text: String) {
         bytes.append(0x22)
-        // a span: through the string's view each byte costs a call
+        // A span avoids the function call per byte that `UTF8View` would cost.
         let utf8 = text.utf8.span
         var isPlain = true
         for index in utf8.indices where JSONWriter.mayNeedEscape(utf8[index]) { isPlain = false }
@@ -185,7 +187,7 @@ public struct JSONWriter: Sendable {
         bytes.append(0x22)
     }
 
-    /// True for what JSON or the original escapes, and for the first byte of U+2028 and U+2029.
+    /// Returns whether SeaweedFS escapes `byte`, or it may start U+2028 or U+2029.
     private static func mayNeedEscape(_ byte: UInt8) -> Bool {
         byte < 0x20 || byte == 0x22 || byte == 0x5c || byte == 0x3c || byte == 0x3e
             || byte == 0x26 || byte == 0xe2
