@@ -9,7 +9,7 @@ public final class AccessControl: Sendable {
     private let hasReadKey: Atomic<Bool>
     private let reloadFailed = Atomic(false)
 
-    /// Begins with a policy.
+    /// Creates an instance with an initial policy.
     public init(_ policy: AccessPolicy = AccessPolicy()) {
         current = Mutex(policy)
         hasReadKey = Atomic(policy.readTokens.hasKey)
@@ -18,7 +18,7 @@ public final class AccessControl: Sendable {
     /// The policy in effect.
     public var policy: AccessPolicy { current.withLock { $0 } }
 
-    /// Whether reads may need a token; takes no lock, since every read asks.
+    /// Whether reads may need a token; lock-free, because every read checks it.
     public var guardsReads: Bool { hasReadKey.load(ordering: .relaxed) }
 
     /// Whether the last reload failed, so that the settings on disk are not those in effect.

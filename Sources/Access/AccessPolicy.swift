@@ -1,6 +1,6 @@
 public import Sockets
 
-/// Who may do what on a master or volume server.
+/// The authorization rules of a master or volume server.
 public struct AccessPolicy: Sendable {
     /// Whether every address is admitted when there is no white list.
     public var isInsecure = false
@@ -16,7 +16,7 @@ public struct AccessPolicy: Sendable {
     public var showsPage = false
     private let whiteList: NetworkList
 
-    /// A policy that admits these networks; without any, this machine.
+    /// Creates a policy that admits the given networks, or this machine if the list is empty.
     public init(whiteList: [IPNetwork] = []) { self.whiteList = NetworkList(whiteList) }
 
     /// Whether there is a white list.
@@ -34,7 +34,7 @@ public struct AccessPolicy: Sendable {
                 || IPAddress(caller.address)?.isLoopback == true || isOwn(caller.address))
     }
 
-    /// Whether a caller has a permission, tokens aside; `isMaster` is asked only when that decides.
+    /// Returns whether a caller has a permission, ignoring tokens; `isMaster` is evaluated lazily.
     public func grants(
         _ permission: Permission, to caller: Caller, isMaster: () -> Bool = { false }
     ) -> Bool {
@@ -48,7 +48,7 @@ public struct AccessPolicy: Sendable {
         }
     }
 
-    /// Whether callers are refused for lack of a permission that ``Permission/needsEnforcement``.
+    /// Returns whether the permissions marked ``Permission/needsEnforcement`` are enforced.
     ///
     /// A cluster that existed before these permissions may depend on unlisted callers.
     public func isEnforced(inNewCluster: Bool) -> Bool {

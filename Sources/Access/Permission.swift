@@ -1,36 +1,42 @@
-/// What a caller needs for an HTTP route, a gRPC method or a Raft connection.
+/// The permission that an HTTP route, a gRPC method or a Raft connection requires.
 ///
-/// "Admitted" means what ``AccessPolicy/admits(_:)`` says.
+/// A caller is "admitted" if its address or certificate is trusted; see
+/// ``AccessPolicy/admits(_:)``.
 public enum Permission: Sendable, Hashable {
-    /// Nothing: health checks and status pages.
+    /// Open to all callers; used for health checks and status pages.
     case anyone
-    /// A read token, if there is a read key.
+    /// Requires a read token if a read key is configured.
     case read
-    /// Being admitted, and a write token if there is a write key; without a white list the token suffices.
+    /// Requires an admitted caller, and a write token if a write key is configured.
+    ///
+    /// If tokens are required and there is no white list, the token alone suffices.
     case write
-    /// Being admitted.
+    /// Requires an admitted caller.
     case admin
-    /// Being admitted, or being a master.
+    /// Requires an admitted caller or a master.
     case peer
-    /// Being admitted, here or by the master that forwarded the call: file ids and the admin lock.
+    /// Requires a caller admitted here or by the forwarding master; guards file ids and the admin
+    /// lock.
     case assign
-    /// Being admitted, a master, or this machine: joining the cluster and reading its topology.
+    /// Requires an admitted caller, a master or this machine; guards joining and reading the
+    /// topology.
     case join
 
-    /// Whether earlier releases required nothing, so that it applies only where it is enforced.
+    /// Whether the permission applies only if enforcement is on, because earlier releases lacked
+    /// it.
     public var needsEnforcement: Bool { self == .assign || self == .join }
 }
 
-/// What is known about the other end of a request.
+/// The identity of a request's sender.
 public struct Caller: Sendable, Hashable {
     /// The numeric address of the TCP peer, without the port.
     public var address: String
-    /// Whether it presented a certificate of a configured authority.
+    /// Whether the caller presented a certificate issued by a configured CA.
     public var hasCertificate: Bool
-    /// Whether it claims to forward a client's request; this proves nothing.
+    /// Whether the caller claims to forward a client's request; the claim is not verified.
     public var isForwarded = false
 
-    /// A caller at an address.
+    /// Creates a caller with the given address.
     public init(_ address: String, hasCertificate: Bool = false) {
         self.address = address
         self.hasCertificate = hasCertificate

@@ -1,8 +1,8 @@
 internal import Synchronization
 
-/// Callers that an operator should hear of, without a log line for each of their requests.
+/// Tracks callers to report to the operator, and rate-limits the log lines about each.
 public final class RecentCallers: Sendable {
-    /// Callers remembered at once; further ones are left out until some have expired.
+    /// The maximum number of tracked callers; new callers are ignored until others expire.
     static let limit = 256
     /// How long after its last request a caller is remembered.
     static let lifetime = Duration.seconds(24 * 3600)
@@ -12,7 +12,7 @@ public final class RecentCallers: Sendable {
     private typealias Times = (seen: ContinuousClock.Instant, logged: ContinuousClock.Instant)
     private let callers = Mutex<[Caller: Times]>([:])
 
-    /// Nobody yet.
+    /// Creates an empty set.
     public init() {}
 
     /// Notes a request; returns whether to log it.
@@ -33,7 +33,7 @@ public final class RecentCallers: Sendable {
         }
     }
 
-    /// The callers that are remembered, by address.
+    /// Returns the tracked callers, sorted by address.
     public func all(now: ContinuousClock.Instant = .now) -> [Caller] {
         callers.withLock { $0.filter { now - $0.value.seen < Self.lifetime }.keys }
             .sorted { $0.address < $1.address }

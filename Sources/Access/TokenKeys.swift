@@ -3,37 +3,37 @@ internal import FoundationEssentials
 
 /// Signs and verifies the JSON Web Tokens of one purpose, writing or reading; each names one file.
 public struct TokenKeys: Sendable {
-    /// Who presents a valid token.
+    /// The kind of caller that presented a valid token.
     public enum Bearer: Sendable {
         case client
-        /// A volume server that signed it for its own request.
+        /// A volume server that signed the token for its own request.
         case server
     }
 
-    /// Bytes of a token; longer ones are refused unread.
+    /// The maximum length of a token in bytes; longer tokens are rejected without parsing.
     static let lengthLimit = 8 << 10
     /// Seconds for which a server's own tokens are valid.
     static let serverLifetime = 60
     private static let header = Base64.encodeURL(Array(#"{"alg":"HS256","typ":"JWT"}"#.utf8))
-    /// By the length of their signatures.
+    /// The supported algorithms, keyed by signature length in bytes.
     private static let algorithms: [Int: (name: String, function: HashFunction)] = [
         32: ("HS256", .sha256), 48: ("HS384", .sha384), 64: ("HS512", .sha512),
     ]
 
-    /// The first signs; all verify.
+    /// The keys that tokens are verified against; the first is also the signing key.
     private let keys: [[UInt8]]
     private let lifetime: Int
     /// Whether requests without a valid token are refused.
     public let isRequired: Bool
 
-    /// No key: no token is issued or needed.
+    /// Creates an empty key set, which neither issues nor requires tokens.
     public init() {
         keys = []
         lifetime = 0
         isRequired = false
     }
 
-    /// Signs with `key`, for `lifetime` seconds or, if that is not positive, for ever.
+    /// Creates a key set whose tokens last `lifetime` seconds, or forever if that is not positive.
     ///
     /// Tokens of the `accepted` keys are valid too, so that servers can change keys one by one.
     public init(key: String, accepted: [String] = [], lifetime: Int, isRequired: Bool = true) {
@@ -45,9 +45,10 @@ public struct TokenKeys: Sendable {
     /// Whether tokens are issued.
     public var hasKey: Bool { !keys.isEmpty }
 
-    /// Lets the leader compare keys without seeing them; the first is the signing key's, or 0.
+    /// Short hashes that let the leader compare the servers' keys without seeing them.
     ///
-    /// The others are those of the keys that a request needs one of; there are none if it needs no token.
+    /// The first is the hash of the signing key, or 0 without a key. If tokens are required, the
+    /// hashes of all accepted keys follow.
     package var marks: [UInt32] {
         let all = keys.map { key in
             HashFunction.sha256.code(for: Array("weed key mark".utf8), key: key).prefix(4)
@@ -59,9 +60,9 @@ public struct TokenKeys: Sendable {
     /// The time in Unix seconds.
     public static var now: Double { Date().timeIntervalSince1970 }
 
-    /// A token for the file that `fileID` names, in any form of a URL's path.
+    /// Returns a token for `fileID`, which may have any form that a URL path allows.
     ///
-    /// `nil` without a key, or if the text is no file id.
+    /// Returns `nil` if there is no key or the file id is invalid.
     public func sign(
         _ fileID: @autoclosure () -> String, for bearer: Bearer = .client,
         now: @autoclosure () -> Double = now
@@ -95,7 +96,7 @@ public struct TokenKeys: Sendable {
         return claims.isServer == true ? .server : .client
     }
 
-    /// The claims of a token that one of the keys signed; no JSON is parsed before that is known.
+    /// Verifies a token's signature and returns its claims; no JSON is parsed before verification.
     private func authenticate(_ token: String) throws(TokenError) -> Claims {
         guard token.utf8.count <= Self.lengthLimit else { throw .malformed }
         let parts = token.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
@@ -115,7 +116,7 @@ public struct TokenKeys: Sendable {
         return claims
     }
 
-    /// What a token for a path or file id must claim: the comma form, without extension and `_N`.
+    /// Returns the `fid` claim for a path or file id: the comma form, without extension and `_N`.
     static func subject(of path: String) -> String {
         let elements = path.utf8.split(separator: UInt8(ascii: "/")).map { Array($0)[...] }
         guard let first = elements.first else { return "" }

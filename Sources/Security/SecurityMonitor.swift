@@ -4,7 +4,7 @@ internal import Synchronization
 ///
 /// A reload is all or nothing: every subscriber validates the new settings before any applies them.
 package final class SecurityMonitor: Sendable {
-    /// Validates settings without side effects, and returns what puts them into effect.
+    /// Validates settings without side effects, and returns a closure that applies them.
     package typealias Prepare = @Sendable (SecuritySettings) throws -> () -> Void
 
     private struct Subscriber {
@@ -21,9 +21,9 @@ package final class SecurityMonitor: Sendable {
 
     private struct State {
         var subscribers: [Subscriber] = []
-        /// What the last reload saw, whether or not it succeeded.
+        /// The input of the last reload, whether or not it succeeded.
         var attempted: Snapshot
-        /// What the last poll saw.
+        /// The snapshot taken by the last poll.
         var polled: Snapshot?
     }
 

@@ -3,7 +3,7 @@ package struct SecurityError: Error, Equatable, CustomStringConvertible {
     /// Where the problem is, what it is, and what to do.
     package let description: String
 
-    /// An error that says `description`.
+    /// Creates an error with the given message.
     package init(_ description: String) { self.description = description }
 }
 
@@ -61,7 +61,7 @@ package struct SecuritySettings: Sendable, Equatable {
             .filter { !$0.isEmpty }
     }
 
-    /// A switch; `nil` if it is not set.
+    /// Returns a Boolean setting, or `nil` if it is not set.
     package func flag(_ name: String) throws(SecurityError) -> Bool? {
         switch self[name]?.lowercased() {
         case nil: return nil
@@ -71,14 +71,15 @@ package struct SecuritySettings: Sendable, Equatable {
         }
     }
 
-    /// A whole number; `nil` if it is not set.
+    /// Returns an integer setting, or `nil` if it is not set.
     package func integer(_ name: String) throws(SecurityError) -> Int? {
         guard let text = self[name] else { return nil }
         guard let number = Int(text) else { throw error(name, "must be a whole number") }
         return number
     }
 
-    /// Where a setting is: `path:line` or the variable; for one that is absent, the file.
+    /// Returns a setting's origin as `path:line` or a variable name, or the file's path if it is
+    /// absent.
     package func source(of name: String) -> String {
         entry(name)?.source ?? path ?? "security.toml"
     }

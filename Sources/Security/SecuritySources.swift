@@ -1,10 +1,10 @@
 internal import Glibc
 internal import Platform
 
-/// Where the security settings of a process come from.
+/// Locates and loads the security settings of a process.
 ///
-/// The first file found counts, unmerged. A file that may exist but cannot be read is an error: going
-/// on without it would leave open what the operator believes to be closed.
+/// Only the first file found is used. A file that may exist but cannot be read is an error, because
+/// ignoring it would silently leave the server unprotected.
 package struct SecuritySources: Sendable {
     /// The directories that are searched, in order.
     package let directories: [String]
@@ -32,7 +32,7 @@ package struct SecuritySources: Sendable {
             + ["/usr/local/etc/seaweedfs", "/etc/seaweedfs", packageDirectory]
     }
 
-    /// Reads the settings; `warn` is told of places that were skipped.
+    /// Reads the settings, and calls `warn` for each skipped file or directory.
     package func load(warn: (String) -> Void = { _ in }) throws(SecurityError) -> SecuritySettings {
         for (name, value) in environment
         where SecuritySettings.isVariable(name) && value.unicodeScalars.contains("\u{FFFD}") {
@@ -112,11 +112,11 @@ package struct SecuritySources: Sendable {
         return false
     }
 
-    /// The text of a file; `nil` when there is none, but a broken link is an unreadable file.
+    /// Returns a file's text, or `nil` if it does not exist; throws for a broken symbolic link.
     private func text(of path: String) throws(SecurityError) -> String? {
         var status = stat()
         if unsafe lstat(PathText.path(path), &status) != 0, errno == ENOENT { return nil }
-        // `security.env` is also a name for Python environments
+        // A directory such as `security.env` may be a Python virtual environment.
         if status.st_mode & S_IFMT == S_IFDIR, !path.hasSuffix(".toml") { return nil }
         do {
             return try readFile(path)
@@ -128,7 +128,8 @@ package struct SecuritySources: Sendable {
 
     /// Whether a file that has not been parsed can hold a setting that protects something.
     private static func mayProtect(_ text: String) -> Bool {
-        // UTF-16 has zero bytes between the letters, and an escape can spell any name
+        // Zero bytes are dropped to match UTF-16 text. Escapes count because they can spell any
+        // name.
         let plain = String(decoding: text.utf8.filter { $0 != 0 }, as: UTF8.self).lowercased()
         let signs = [
             ["jwt"], ["grpc"], ["https", "key"], ["https", "client"], ["white_list"],

@@ -60,7 +60,7 @@ private struct ShownSettings<Task: Runnable & ServerRunnable>: Runnable {
         // Standard output stays a table of flags for the programs that read it.
         Terminal.error("weed: security settings: \(SecurityFile.summary(of: security))")
         for line in warnings { Terminal.error("weed: warning: \(line)") }
-        // A flag that is also a security setting is shown once, with the value that counts.
+        // A flag that is also a security setting is shown once, with its effective value.
         let given = Set(self.settings.filter { $0.value != nil }.map(\.name))
         let names = (AccessSettings.names + TLSConfiguration.names).filter {
             security[$0] != nil && !given.contains($0)

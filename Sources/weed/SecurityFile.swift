@@ -49,9 +49,9 @@ enum SecurityFile {
         return (directory, kept + rest)
     }
 
-    /// The path of another of SeaweedFS's settings files, if it exists.
+    /// Returns the path of another SeaweedFS configuration file, if it exists.
     ///
-    /// The last directory is weed's own, where such a name may belong to an options file.
+    /// `/etc/weed` is skipped, because a file of the same name there may be an options file.
     static func find(_ name: String) -> String? {
         sources.directories.dropLast().map { "\($0)/\(name)" }.first { PosixDisk().exists($0) }
     }

@@ -2,7 +2,7 @@ internal import COpenSSL
 internal import CPosix
 internal import Glibc
 
-/// The facts of a certificate that operators need.
+/// A certificate's name and validity period, for status reports.
 public struct CertificateSummary: Sendable, Equatable {
     /// The subject's common name; empty if it has none.
     public let commonName: String
@@ -128,9 +128,9 @@ public struct CertificateSummary: Sendable, Equatable {
 }
 
 extension PEMFile {
-    /// Lends a BIO that reads the contents.
+    /// Calls `body` with a BIO that reads the file's contents.
     fileprivate func withReader(_ body: (OpaquePointer?) -> Void) {
-        // OpenSSL takes no empty buffer.
+        // The newline is appended because OpenSSL rejects an empty buffer.
         unsafe (bytes + [0x0a]).withUnsafeBytes {
             let reader = unsafe BIO_new_mem_buf($0.baseAddress, CInt(clamping: $0.count))
             defer { unsafe BIO_free(reader) }

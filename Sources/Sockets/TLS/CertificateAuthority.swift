@@ -1,7 +1,7 @@
 internal import COpenSSL
 internal import Glibc
 
-/// Issues P-256 certificates that serve both for listening and for dialing.
+/// Issues P-256 certificates that are valid for both server and client authentication.
 public struct CertificateAuthority {
     /// A certificate and its private key, as PEM text.
     public struct Issued: Sendable {
@@ -27,7 +27,7 @@ public struct CertificateAuthority {
             ])
     }
 
-    /// The authority that a key belongs to, among the certificates of a file.
+    /// Loads the CA whose certificate in `certificates` matches the key.
     public init(certificates: PEMFile, key file: PEMFile) throws(TLSError) {
         let key = try PrivateKey(file)
         guard let own = try Certificate.all(in: certificates).first(where: key.belongs),
@@ -114,7 +114,7 @@ public struct CertificateAuthority {
             })
     }
 
-    /// What `write` puts into a BIO.
+    /// Returns the bytes that `write` writes to a memory BIO.
     private static func text(_ write: (OpaquePointer?) -> CInt) throws(TLSError) -> [UInt8] {
         let memory = unsafe BIO_new(BIO_s_mem())
         defer { unsafe BIO_free(memory) }

@@ -1,9 +1,10 @@
 internal import Bytes
 
 extension Loop {
-    /// Connects to a host as the policy of `tls` says; `then` is called after the handshake.
+    /// Connects to a host under the policy of `tls`, and calls `then` after the handshake.
     ///
-    /// The handshake has `limit` once more, at least 3 s. A failed one is never retried without TLS.
+    /// The handshake has its own timeout of `limit`, at least 3 s. There is no fallback to
+    /// plaintext.
     public func connect(
         host: String, port: Int, within limit: Duration, tls: TLSEndpoint?,
         _ then: @escaping (Result<Connection, SocketError>) -> Void
@@ -36,7 +37,7 @@ extension TLSEndpoint {
     }
 }
 
-/// A dialed connection, until its handshake has ended.
+/// Drives the TLS handshake of an outgoing connection, on the connection's event loop.
 private final class ClientHandshake: Handshake, ConnectionEvents {
     private let connection: Connection
     private var then: ((Result<Connection, SocketError>) -> Void)?
@@ -63,7 +64,7 @@ private final class ClientHandshake: Handshake, ConnectionEvents {
             // The policy may have changed meanwhile.
             connection.endpoint?.review(connection)
         } else if let failure = session.failure {
-            // The alert tells the server why.
+            // Flushing sends the alert that tells the server why the handshake failed.
             _ = session.flush()
             fail(failure)
         }

@@ -1,11 +1,12 @@
 /// Takes a connection's input until TLS is established or ruled out.
 protocol Handshake: AnyObject {
-    /// The socket is readable.
+    /// Continues the handshake; called when the socket is readable.
     func advance()
 }
 
 extension Loop {
-    /// Steps of accepted handshakes in one turn; one may take a millisecond for an RSA signature.
+    /// The maximum server handshake steps per loop iteration; an RSA signature can take a
+    /// millisecond.
     private static let handshakeStepsPerTurn = 8
 
     /// Whether this turn has time for another step; if not, epoll reports the socket again.
@@ -19,13 +20,14 @@ extension Connection {
     /// Whether the peer presented a certificate that the configured authorities and names admit.
     public var isPeerVerified: Bool { tls?.isPeerVerified == true }
 
-    /// Whether it uses TLS.
+    /// Whether the connection uses TLS.
     public var isEncrypted: Bool { tls != nil }
 
-    /// Whether it was accepted for this endpoint's protocol.
+    /// Returns whether the connection was accepted for this endpoint's protocol.
     public func belongs(to endpoint: TLSEndpoint) -> Bool { self.endpoint === endpoint }
 
-    /// Hands an accepted connection to the second protocol of its port; false if that refuses it.
+    /// Hands an accepted connection to its port's secondary protocol; returns false if it is
+    /// refused.
     ///
     /// A TLS session serves only the protocol that it was negotiated for.
     public func transfer(to endpoint: TLSEndpoint) -> Bool {

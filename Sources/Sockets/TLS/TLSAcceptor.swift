@@ -10,7 +10,9 @@ public struct TLSAcceptor: Sendable {
 
     /// How long a client has from connecting to the end of its handshake.
     public static let handshakeTimeout = Duration.seconds(10)
-    /// Unfinished handshakes of a listener, divided among its loops; one more displaces the oldest.
+    /// The maximum number of pending handshakes per listener, divided among its event loops.
+    ///
+    /// At the limit, a new handshake evicts the oldest.
     public static let handshakeLimit = 2048
 
     let primary: TLSEndpoint
@@ -22,7 +24,7 @@ public struct TLSAcceptor: Sendable {
         self.secondary = secondary
     }
 
-    /// A listener's callback that runs the handshake before `accept`.
+    /// Wraps a listener's `accept` callback so that the handshake runs first.
     func securing(
         _ accept: @escaping @Sendable (Connection) -> Void, on loops: Loops
     ) -> @Sendable (Connection) -> Void {
@@ -31,7 +33,7 @@ public struct TLSAcceptor: Sendable {
         return { begin($0, among: pending[$0.loop], accept: accept) }
     }
 
-    /// Calls `accept` once it is known that the connection may be served, and how.
+    /// Calls `accept` once the connection has completed its handshake or is admitted as plaintext.
     func begin(
         _ connection: Connection, among pending: PendingHandshakes,
         accept: @escaping (Connection) -> Void
@@ -60,7 +62,7 @@ final class PendingHandshakes {
     }
 }
 
-/// An accepted connection, until it is handed to its protocol or has been refused.
+/// Detects whether an accepted connection uses TLS, and drives its handshake on the event loop.
 final class ServerHandshake: Handshake, ConnectionEvents {
     private let connection: Connection
     private let acceptor: TLSAcceptor
@@ -73,7 +75,7 @@ final class ServerHandshake: Handshake, ConnectionEvents {
 
     /// The first byte of a TLS handshake record.
     private static let recordType: UInt8 = 0x16
-    /// Readable in a browser, in curl and in a gRPC client's error.
+    /// The response to a plaintext client, which browsers, curl and gRPC clients can all display.
     private static let plaintextRefusal =
         "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\n"
         + "Content-Length: \(PlaintextRefusal.body.utf8.count)\r\nConnection: close\r\n\r\n"
@@ -118,7 +120,7 @@ final class ServerHandshake: Handshake, ConnectionEvents {
         }
         guard first != ServerHandshake.recordType else { return startSession() }
         if let secondary = acceptor.secondary, first == secondary.firstByte {
-            // Its owner asks ``Connection/transfer(to:)``, and refuses in its own words.
+            // The secondary protocol checks ``Connection/transfer(to:)`` and sends its own refusal.
             _ = secondary.endpoint.adopt(connection)
             handOver()
         } else if endpoint.admitPlaintext(connection) {
@@ -159,9 +161,10 @@ final class ServerHandshake: Handshake, ConnectionEvents {
         connection.closeOutput()
     }
 
-    /// Ends the wait.
+    /// Abandons the handshake.
     ///
-    /// A client that has sent nothing may be a plaintext one, if those are served.
+    /// A client that has sent nothing is treated as a plaintext client if the policy allows
+    /// plaintext.
     func giveUp(_ reason: String) {
         if discardLeft == nil, !connection.isClosed {
             if connection.tls == nil, endpoint.policy.allowsPlaintext,
@@ -191,8 +194,8 @@ final class ServerHandshake: Handshake, ConnectionEvents {
     func closed(_ error: SocketError?) { finish() }
 }
 
-/// What a port that requires TLS answers to plaintext, with status 400.
+/// The 400 response to a plaintext request on a port that requires TLS.
 package enum PlaintextRefusal {
-    /// Clients recognize it, so it is part of the protocol.
+    /// The response body; clients match this text, so it must not change.
     package static let body = "this port requires TLS\n"
 }

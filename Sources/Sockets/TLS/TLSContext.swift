@@ -4,7 +4,7 @@ internal import COpenSSL
 ///
 /// Sessions are never resumed, so that every connection is verified against the current trust.
 @safe public final class TLSContext: Sendable {
-    /// What it was made from.
+    /// The options that the context was created from.
     public let options: TLSOptions
     /// The certificate that is presented.
     public let certificate: CertificateSummary?
@@ -24,7 +24,7 @@ internal import COpenSSL
 
     private var pointer: OpaquePointer { unsafe handle.pointer }
 
-    /// Parses and checks everything; throws what is wrong, with the name of its file.
+    /// Parses and validates the certificates, key and settings; errors name the offending file.
     public init(_ options: TLSOptions) throws(TLSError) {
         var chain: [Certificate] = []
         var authorities: [Certificate] = []
@@ -38,7 +38,7 @@ internal import COpenSSL
         self.options = options
         protocolList = options.applicationProtocol.map { [UInt8($0.utf8.count)] + $0.utf8 } ?? []
         certificate = chain.first?.summary
-        // A renewed authority may stand beside its predecessor.
+        // The CA file may hold both a renewed CA and its predecessor; the later expiry applies.
         let issuer = authorities.filter { chain.last.map($0.hasIssued) ?? false }.map(\.summary)
             .max { $0.notAfter < $1.notAfter }
         firstToExpire = (chain.map(\.summary) + [issuer].compactMap(\.self))
@@ -83,7 +83,7 @@ internal import COpenSSL
             }, unretained)
     }
 
-    /// For callbacks; a session keeps its context alive.
+    /// An unretained pointer to `self` for OpenSSL callbacks; each session keeps its context alive.
     private var unretained: UnsafeMutableRawPointer {
         unsafe Unmanaged.passUnretained(self).toOpaque()
     }
@@ -92,7 +92,7 @@ internal import COpenSSL
         unsafe Unmanaged.fromOpaque(pointer.unsafelyUnwrapped).takeUnretainedValue()
     }
 
-    /// Where this context's protocol stands in an ALPN list.
+    /// Returns the byte offset of this context's protocol in an ALPN list.
     func protocolIndex(in list: [UInt8]) -> Int? {
         var index = 0
         while index < list.count, !protocolList.isEmpty {

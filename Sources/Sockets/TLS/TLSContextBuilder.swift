@@ -5,7 +5,7 @@ internal import COpenSSL
     let pointer: OpaquePointer
     let options: TLSOptions
 
-    /// Ciphertext that is received with one system call.
+    /// The maximum amount of ciphertext read with one system call.
     private static let readAheadBytes = 64 << 10
 
     func configureProtocol() throws(TLSError) {
@@ -56,7 +56,8 @@ internal import COpenSSL
         guard authorities.allSatisfy({ unsafe X509_STORE_add_cert(store, $0.pointer) == 1 }),
             unsafe options.trust != .system || SSL_CTX_set_default_verify_paths(pointer) == 1
         else { throw TLSError(library: "cannot load the trusted certificates") }
-        // With the names, a browser offers no certificate of another authority and prompts for none.
+        // Advertising the CA names keeps browsers from offering or prompting for unrelated
+        // certificates.
         guard case .optional = options.trust else { return }
         guard authorities.allSatisfy({ unsafe SSL_CTX_add_client_CA(pointer, $0.pointer) == 1 })
         else { throw TLSError(library: "cannot load the trusted certificates") }

@@ -1,19 +1,20 @@
 internal import Synchronization
 
-/// How one kind of connection is secured: those that a listener accepts, or those that a client dials.
+/// The TLS policy of one listener, or of one kind of outgoing connection.
 ///
-/// The policy can be replaced at any time, and applies to open connections too. Accepted ones that it
-/// would refuse are closed; the owners of dialed ones get ``ConnectionEvents/outdated()``.
+/// The policy can be replaced at any time, and also applies to open connections. Incoming
+/// connections that violate it are closed, and outgoing connections receive
+/// ``ConnectionEvents/outdated()``.
 public final class TLSEndpoint: Sendable {
-    /// What is spoken.
+    /// Whether connections use TLS, and with which context.
     public enum Policy: Sendable {
         /// No TLS.
         case plaintext
-        /// A listener accepts both; a client dials without TLS.
+        /// A listener accepts both TLS and plaintext; a client dials without TLS.
         case optional(TLSContext)
         /// Only TLS.
         case required(TLSContext)
-        /// Nothing: the configuration is broken, for this reason.
+        /// All connections fail, because the configuration is invalid for the given reason.
         case unavailable(String)
 
         /// The context, if there is one.
@@ -51,9 +52,9 @@ public final class TLSEndpoint: Sendable {
         }
     }
 
-    /// What status and metrics call it.
+    /// The endpoint's name in status reports and metrics.
     public let name: String
-    /// Whether it accepts or dials.
+    /// Whether the endpoint accepts or dials connections.
     public let side: TLSOptions.Side
     private let state: Mutex<State>
 
@@ -73,7 +74,7 @@ public final class TLSEndpoint: Sendable {
         return (side == .server ? policy.context == nil : policy.allowsPlaintext) ? "http" : "https"
     }
 
-    /// What a listener has seen.
+    /// The listener's counts of plaintext and refused connections.
     public var statistics: TLSStatistics {
         state.withLock {
             $0.statistics.forgetPastPeers()
@@ -81,7 +82,7 @@ public final class TLSEndpoint: Sendable {
         }
     }
 
-    /// Has `load` give the policy when it is first needed: a command reads only the keys that it uses.
+    /// Loads the policy lazily, so that a command reads only the keys that it uses.
     public func applyAtFirstUse(_ load: @escaping @Sendable () -> Policy) {
         state.withLock { $0.load = load }
     }
@@ -102,7 +103,7 @@ public final class TLSEndpoint: Sendable {
         }
     }
 
-    /// Makes a connection one of this endpoint's, and gives the policy for it.
+    /// Registers a connection with this endpoint, and returns the current policy.
     func adopt(_ connection: Connection) -> Policy {
         release(connection)
         connection.endpoint = self
@@ -127,7 +128,7 @@ public final class TLSEndpoint: Sendable {
         return true
     }
 
-    /// Takes a connection out of the count of its endpoint.
+    /// Removes a connection from its endpoint's count of plaintext connections.
     func release(_ connection: Connection) {
         guard connection.isCountedAsPlaintext else { return }
         connection.isCountedAsPlaintext = false
@@ -140,7 +141,7 @@ public final class TLSEndpoint: Sendable {
         state.withLock { [peer = connection.remoteAddress] in $0.statistics.refused(peer, reason) }
     }
 
-    /// Holds an established connection to the current policy.
+    /// Enforces the current policy on an established connection.
     func review(_ connection: Connection) {
         let policy = policy
         if side == .client {
@@ -184,9 +185,9 @@ extension TLSEndpoint {
     /// Raft connections to masters.
     public static let raftClient = TLSEndpoint("raft_client", .client)
 
-    /// All of them.
+    /// All endpoints.
     public static let all = cluster + [volumePublic]
-    /// Those that `tls.mode` applies to, listeners first.
+    /// The endpoints that `tls.mode` applies to, listeners first.
     public static let cluster = [
         masterHTTP, masterRaft, masterGRPC, volumeHTTP, volumeGRPC, httpClient, grpcClient,
         masterGRPCClient, raftClient,

@@ -1,4 +1,4 @@
-/// Everything that a ``TLSContext`` is made from.
+/// The configuration of a ``TLSContext``.
 public struct TLSOptions: Sendable, Equatable {
     /// Which end of a connection the context is for.
     public enum Side: Sendable {
@@ -7,14 +7,15 @@ public struct TLSOptions: Sendable, Equatable {
 
     /// Which certificates of peers are accepted.
     public enum Trust: Sendable, Equatable {
-        /// A server asks for none, and a client accepts any.
+        /// A server requests no certificate, and a client accepts any certificate.
         case unverified
-        /// Those issued by the system's root authorities.
+        /// Accepts certificates issued by the system's root CAs.
         case system
-        /// Those issued by one of the certificates in the file.
+        /// Accepts certificates issued by a CA in the file.
         case authorities(PEMFile)
-        /// A server asks for one and serves every client; one issued by a certificate in the file
-        /// makes ``Connection/isPeerVerified`` true.
+        /// A server requests a certificate but serves every client.
+        ///
+        /// A certificate issued by a CA in the file sets ``Connection/isPeerVerified``.
         case optional(PEMFile)
 
         var file: PEMFile? {
@@ -25,7 +26,7 @@ public struct TLSOptions: Sendable, Equatable {
         }
     }
 
-    /// A protocol version; earlier ones are never spoken.
+    /// A supported protocol version.
     public enum Version: CInt, Sendable {
         case tls12 = 0x0303
         case tls13 = 0x0304
@@ -41,7 +42,7 @@ public struct TLSOptions: Sendable, Equatable {
     public var verifiesHost = false
     /// Common names that a peer may have; any, if this and `allowedSuffix` are empty.
     public var allowedNames: [String] = []
-    /// A suffix of further common names that a peer may have.
+    /// Common names that end in this suffix are allowed too.
     public var allowedSuffix = ""
     /// The ALPN name.
     ///
@@ -89,11 +90,11 @@ public struct TLSIdentity: Sendable, Equatable {
 ///
 /// It prints as its name, because it may hold a key.
 public struct PEMFile: Sendable, Equatable, CustomStringConvertible {
-    /// What errors call the file.
+    /// The file's name in error messages.
     public let description: String
     let bytes: [UInt8]
 
-    /// Contents, and what errors call them.
+    /// Wraps PEM data; `name` identifies it in error messages.
     public init(name: String, bytes: [UInt8]) {
         description = name
         self.bytes = bytes

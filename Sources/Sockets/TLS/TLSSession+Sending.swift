@@ -2,7 +2,7 @@ internal import Bytes
 internal import CPosix
 internal import Glibc
 
-/// What the TLS connections of one loop share, so that an idle one holds no buffer.
+/// State shared by the TLS connections of one event loop, so that idle connections hold no buffers.
 struct TLSScratch {
     lazy var method = TLSSession.Method()
     var plaintext = ByteBuffer()
@@ -11,10 +11,11 @@ struct TLSScratch {
     var handshakeSteps = 0
 }
 
-/// Sending, with the results of the plain calls: plaintext bytes sent, or a negative `errno`.
+/// The send path; as with a plain socket, the result is the plaintext bytes sent or a negative
+/// `errno`.
 ///
-/// Plaintext is reported as sent only when all its ciphertext has left. Until then the caller offers the
-/// same bytes again, so its counts of unsent bytes hold without knowing about TLS.
+/// Plaintext is reported as sent only when all its ciphertext is written. Until then the caller
+/// retries with the same bytes, so its accounting does not depend on TLS.
 extension TLSSession {
     /// Plaintext that is encrypted for one system call: eight full records.
     private static let batchBytes = 128 << 10
@@ -31,7 +32,7 @@ extension TLSSession {
                 UnsafeRawBufferPointer(rebasing: first.prefix(TLSSession.batchBytes)),
                 moreFollows: moreFollows || first.count > TLSSession.batchBytes)
         }
-        // Joined, so that a head and its body share a record.
+        // The parts are joined so that headers and body share a TLS record.
         return withPlaintextBuffer { joined in
             for index in parts.indices {
                 let count = unsafe min(
@@ -62,7 +63,7 @@ extension TLSSession {
         }
     }
 
-    /// Sends ``output``: 0 when all of it has left, else a negative `errno`.
+    /// Writes ``output`` to the socket; returns 0 if it is drained, or a negative `errno`.
     func flush() -> Int {
         guard hasOutput else { return 0 }
         let result = sendOutput(moreFollows: false)

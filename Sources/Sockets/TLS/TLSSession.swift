@@ -2,10 +2,10 @@ internal import Bytes
 internal import COpenSSL
 internal import Glibc
 
-/// The TLS state of one connection, between its owner's bytes and the socket.
+/// Encrypts and decrypts the traffic of one connection.
 ///
-/// OpenSSL reads from the socket through a BIO of ours, and writes into ``output``, so a write never
-/// has to be repeated. Confined to the connection's loop.
+/// OpenSSL reads from the socket through a custom BIO and writes into ``output``, so a write never
+/// has to be retried. Confined to the connection's event loop.
 @safe final class TLSSession {
     let ssl: OpaquePointer
     unowned let connection: Connection
@@ -14,11 +14,11 @@ internal import Glibc
     /// On a server: picks the context for the ALPN list of a ClientHello; `nil` refuses the client.
     var selectContext: (([UInt8]) -> TLSContext?)?
 
-    /// Ciphertext that the socket has not taken.
+    /// Ciphertext that has not been written to the socket yet.
     var output = ByteBuffer()
-    /// The plaintext bytes behind `output`; they count as sent when all of it has left.
+    /// The number of plaintext bytes in `output`; they count as sent once `output` is drained.
     var bytesInOutput = 0
-    /// Whether ``receive(into:)`` has something to give that epoll cannot see.
+    /// Whether ``receive(into:)`` has buffered input, which epoll cannot report.
     private(set) var hasBufferedInput = false
     /// Why the session is unusable.
     private(set) var failure: SocketError?
@@ -32,7 +32,7 @@ internal import Glibc
     /// Whether the socket was read during this call; epoll reports what is left in it.
     private var hasReadSocket = false
 
-    /// More than any handshake or batch: only a peer that provokes alerts and never reads gets here.
+    /// The cap on ``output``, reached only if a peer provokes alerts and never reads them.
     private static let outputLimit = 1 << 20
 
     /// A session that has not begun its handshake; a client names the `host` that it dialed.
@@ -75,9 +75,7 @@ internal import Glibc
 
     // MARK: - Handshake
 
-    /// Continues the handshake; true once it is complete.
-    ///
-    /// Check ``failure`` otherwise.
+    /// Continues the handshake, and returns whether it is complete; if not, check ``failure``.
     func advanceHandshake() -> Bool {
         ERR_clear_error()
         hasReadSocket = false
@@ -101,7 +99,7 @@ internal import Glibc
         return true
     }
 
-    /// OpenSSL's ClientHello callback: certificate and verification both follow the protocol offered.
+    /// Handles the ClientHello by switching to the context for the offered ALPN protocol.
     func chooseContext(alert: UnsafeMutablePointer<CInt>?) -> CInt {
         var start: UnsafePointer<UInt8>? = nil
         var count = 0
@@ -117,7 +115,8 @@ internal import Glibc
         return SSL_CLIENT_HELLO_SUCCESS
     }
 
-    /// Moves an accepted session under another context's trust; false if that rejects its client.
+    /// Verifies the client against a new context and adopts it; returns false if the client is
+    /// rejected.
     func verifyAgain(with other: TLSContext) -> Bool {
         isPeerVerified = unsafe other.trustsClient(of: ssl)
         guard isPeerVerified || !other.requiresPeer else { return false }
@@ -127,7 +126,7 @@ internal import Glibc
 
     // MARK: - Records
 
-    /// Decrypts what has arrived: the count, 0 at the end, or a negative `errno`.
+    /// Decrypts available input; returns the byte count, 0 at end of input, or a negative `errno`.
     func receive(into buffer: UnsafeMutableRawBufferPointer) -> Int {
         guard failure == nil else { return -Int(EPROTO) }
         var total = 0
@@ -138,7 +137,7 @@ internal import Glibc
             let count = unsafe SSL_read(ssl, buffer.baseAddress?.advanced(by: total), room)
             guard count > 0 else {
                 let result = outcome(of: count)
-                // An end behind data is reported by the next call.
+                // An error or end of input that follows data is reported by the next call.
                 hasBufferedInput = total > 0 && result != -Int(EAGAIN)
                 return total > 0 ? total : result
             }
@@ -169,7 +168,7 @@ internal import Glibc
         return true
     }
 
-    /// What a call without progress means: 0 for the end of input, else a negative `errno`.
+    /// Maps an unsuccessful OpenSSL call to 0 for end of input, or to a negative `errno`.
     private func outcome(of result: CInt) -> Int {
         switch unsafe SSL_get_error(ssl, result) {
         case SSL_ERROR_WANT_READ: return -Int(EAGAIN)
@@ -206,7 +205,9 @@ internal import Glibc
         return -Int(EPROTO)
     }
 
-    /// A master sends the alert if it uses TLS for only one of the two protocols on its HTTP port.
+    /// Errors that indicate a plaintext peer.
+    ///
+    /// A master sends the ALPN alert if only one of the two protocols on its HTTP port uses TLS.
     private static let signsOfPlaintext = [
         SSL_R_WRONG_VERSION_NUMBER, SSL_AD_REASON_OFFSET + SSL_AD_NO_APPLICATION_PROTOCOL,
     ]
@@ -259,7 +260,7 @@ internal import Glibc
         let retry = BIO_FLAGS_READ | BIO_FLAGS_SHOULD_RETRY
         unsafe BIO_clear_flags(bio, retry)
         let count = hasReadSocket ? -Int(EAGAIN) : unsafe connection.receiveFromSocket(into: buffer)
-        // One read for each call: a peer that sends only empty records cannot hold the loop.
+        // Each call reads once, so that a peer sending only empty records cannot starve the loop.
         hasReadSocket = true
         if count == 0 { hasInputEnded = true }
         if count >= 0 { return CInt(count) }

@@ -1,4 +1,4 @@
-/// Who uses a listener without TLS, and who was refused.
+/// Counts the plaintext and refused connections of a listener.
 public struct TLSStatistics: Sendable {
     private struct Peer {
         var open = 0

@@ -18,11 +18,11 @@ public struct TLSStatus: Sendable {
         public let name: String
         /// Its certificates and settings.
         public let context: TLSContext
-        /// What a listener has seen; `nil` for a client.
+        /// The listener's connection counts; `nil` for a client.
         public let statistics: TLSStatistics?
     }
 
-    /// The stage.
+    /// The rollout stage, derived from the endpoints' policies.
     public let mode: Mode
     /// The endpoints with TLS.
     public let entries: [Entry]

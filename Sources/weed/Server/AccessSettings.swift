@@ -43,7 +43,7 @@ final class AccessSettings: Sendable {
         self.flags.withLock { $0 = new }
     }
 
-    /// Validates settings, and returns what puts them into effect.
+    /// Validates settings, and returns a closure that applies them.
     func prepare(_ security: SecuritySettings) throws(SecurityError) -> () -> Void {
         try UnknownSettings(security).check()
         let (flags, old) = (flags.withLock { $0 }, control.policy)
@@ -103,7 +103,7 @@ final class AccessSettings: Sendable {
     /// Whether the value of a setting must never be shown.
     static func isSecret(_ name: String) -> Bool { name.hasSuffix("key") || name.hasSuffix("keys") }
 
-    /// What leaves the server less protected than its settings suggest.
+    /// Returns warnings about settings that protect the server less than they appear to.
     func warnings(_ security: SecuritySettings) -> [String] {
         let policy = control.policy
         var lines =

@@ -1,13 +1,13 @@
 internal import Flags
 internal import Volume
 
-/// When an answer to a write may leave.
+/// The value of `-sync`, which determines when a write is acknowledged.
 enum SyncChoice: Sendable, Equatable, FlagValue, CustomStringConvertible {
-    /// After the bytes are on disk.
+    /// Acknowledges a write after it is synced to disk.
     case always
-    /// At once; the bytes are on disk within so many milliseconds.
+    /// Acknowledges a write immediately, and syncs it within the interval.
     case interval(milliseconds: Int)
-    /// At once; the system writes when it likes.
+    /// Acknowledges a write immediately, and leaves writeback to the kernel.
     case none
 
     init?(argument: String) {
@@ -33,7 +33,7 @@ enum SyncChoice: Sendable, Equatable, FlagValue, CustomStringConvertible {
         }
     }
 
-    /// What it means for who uploads a file.
+    /// The durability guarantee, as shown in the startup report.
     var meaning: String {
         switch self {
         case .always: "acknowledged writes are on disk"
@@ -46,17 +46,17 @@ enum SyncChoice: Sendable, Equatable, FlagValue, CustomStringConvertible {
 
 extension ReadMode: FlagValue {}
 
-/// The free space below which a directory takes nothing more, as the Go original writes it: a number
-/// up to 100 is percent, anything else bytes, `10GiB`.
+/// The free space below which a directory stops accepting writes.
+///
+/// As in SeaweedFS, a number up to 100 is a percentage, and anything else is a size such as
+/// `10GiB`.
 enum FreeSpaceChoice: Sendable, Equatable, FlagValue {
-    /// A share of the disk.
     case percent(Double)
-    /// A number of bytes.
     case bytes(UInt64)
-    /// One for each directory, written with commas.
+    /// A comma-separated list with one value per directory.
     case each([FreeSpaceChoice])
 
-    /// The single values.
+    /// The per-directory values, or this value alone.
     var values: [FreeSpaceChoice] { if case .each(let values) = self { values } else { [self] } }
 
     init?(argument: String) {

@@ -5,12 +5,12 @@ internal import Platform
 internal import Sockets
 internal import Synchronization
 
-/// The parts of a server that have metrics; they come when they have started.
+/// Collects the metrics of the process and its components, which register as they start.
 final class MetricsSources: Sendable {
-    /// Writes the metrics of a part.
+    /// Writes the metrics of one component.
     typealias Source = @Sendable (inout MetricsText) async -> Void
 
-    /// What the text is called in HTTP.
+    /// The content type of the Prometheus text format.
     static let contentType = "text/plain; version=0.0.4; charset=utf-8"
 
     private let sources = Mutex<[(part: String, write: Source)]>([])
@@ -19,12 +19,12 @@ final class MetricsSources: Sendable {
 
     init(access: AccessControl) { self.access = access }
 
-    /// Adds a part, by the name that the original's metrics give it.
+    /// Registers a component under the name that it has in SeaweedFS's metrics.
     func add(_ part: String, _ write: @escaping Source) {
         sources.withLock { $0.append((part, write)) }
     }
 
-    /// The metrics of the process and of its parts, or of one of them.
+    /// Renders the process metrics and those of all components, or of the component named `only`.
     func text(of only: String? = nil) async -> String {
         var text = MetricsText()
         writeProcess(to: &text)
@@ -46,7 +46,7 @@ final class MetricsSources: Sendable {
         return text.text
     }
 
-    /// What every process is asked, by the names that others use for it.
+    /// Writes the process-wide metrics under their standard Prometheus and SeaweedFS names.
     private func writeProcess(to text: inout MetricsText) {
         let platform = Version.platform.split(separator: " ")
         text.gauge("SeaweedFS_build_info", "Build information; always 1.") {
@@ -86,7 +86,7 @@ final class MetricsSources: Sendable {
     private static var openDescriptors: Int {
         guard let folder = unsafe opendir("/proc/self/fd") else { return 0 }
         defer { unsafe closedir(folder) }
-        // without itself, `.` and `..`
+        // The count excludes `.`, `..` and the descriptor opened for this listing.
         var count = -3
         while unsafe readdir(folder) != nil { count += 1 }
         return count

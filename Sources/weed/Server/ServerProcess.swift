@@ -7,46 +7,42 @@ internal import Platform
 internal import Raft
 internal import Sockets
 
-/// The process of a server: starts everything, says so, waits for a signal, stops everything.
+/// The lifecycle of a server process: startup, readiness report, reloads and graceful shutdown.
 struct ServerProcess: Sendable {
-    /// What the parts of a server are started with.
+    /// The resources shared by the process's components, the master and the volume server.
     struct Context: Sendable {
-        /// Event loops.
         let loops: Loops
-        /// Where to log.
         let logger: Logger
-        /// The addresses that are listened on.
         let listening: ListenAddress
-        /// Takes what has metrics.
         let metrics: MetricsSources
-        /// The cluster that the master is to join, if it asked for this start.
+        /// The cluster that the master will join, if the master requested this restart.
         let departure: Departure?
-        /// Stops all parts gracefully and starts them again, for the master to join another cluster.
+        /// Restarts all components gracefully, so that the master can join another cluster.
         let restart: @Sendable (Departure) -> Void
-        /// Stops the process gracefully, because it must not go on; of several reasons the first counts.
+        /// Stops the process gracefully after a fatal error; only the first failure is reported.
         let fail: @Sendable (CommandFailure) -> Void
     }
 
-    /// A server that runs.
+    /// The lifecycle hooks of a started server.
     struct Running: Sendable {
-        /// What to wait for before it is called ready; a stop is possible meanwhile.
+        /// Waits until the server is ready; shutdown may begin during the wait.
         var settle: @Sendable () async -> Void = {}
-        /// What to say of a start that took so long, one line each.
+        /// Returns the lines of the startup report, given the startup duration.
         let report: @Sendable (Duration) -> [String]
-        /// Looks for volumes that were put into the directories, and says what it found.
+        /// Loads volumes that were added to the data directories, and returns lines to log.
         var loadNewVolumes: @Sendable () async throws -> [String] = { [] }
-        /// What stops it, in this order.
+        /// The shutdown steps, in order.
         let stops: [@Sendable () async -> Void]
     }
 
-    /// Seconds that requests under way may take to finish once a stop was asked for.
+    /// The time that in-flight requests have to finish during shutdown.
     static let graceSeconds: Int64 = 25
 
     private let settings: ProcessSettings
     private let logger: Logger
     private let start: @Sendable (Context) async throws -> Running
 
-    /// A process that runs what `start` starts, and logs what and how `flags` say.
+    /// Creates a process whose components are launched by `start`; `flags` configure logging.
     init(
         _ settings: ProcessSettings, _ flags: ProcessFlags,
         start: @escaping @Sendable (Context) async throws -> Running
@@ -90,11 +86,11 @@ struct ServerProcess: Sendable {
             try await serve(context, signals, until: ending)
             departure = try ending.takeRestart()
         } while departure != nil
-        // the event loops end with the process: connections of peers may still have timers on them
+        // The event loops run until exit, because peer connections may still have timers on them.
         Terminal.error("weed: stopped; all acknowledged writes are on disk")
     }
 
-    /// Starts all parts, and stops them when that is asked for.
+    /// Starts all components, and stops them when a shutdown or restart is requested.
     private func serve(_ context: Context, _ signals: StopSignals, until ending: ShutdownRequest)
         async throws
     {
@@ -148,22 +144,23 @@ struct ServerProcess: Sendable {
 
 /// A command that starts a server.
 protocol ServerRunnable {
-    /// What every server is told.
+    /// The flags common to all servers.
     var process: ProcessFlags { get }
 }
 
-/// Descriptors that the process may have open.
+/// The process's limit on open file descriptors.
 enum OpenFiles {
-    /// Takes as many as the system allows: a connection takes one, and a volume two.
+    /// Raises the soft limit to the hard limit; a connection needs one descriptor, and a volume
+    /// two.
     static func raiseLimit() {
         guard var limit else { return }
         limit.rlim_cur = limit.rlim_max
         _ = unsafe setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
     }
 
-    /// What to say when volumes leave few descriptors to connections; `nil` while there are plenty.
+    /// Returns a warning if the volumes leave too few descriptors for connections.
     ///
-    /// `limit` is what the process may have open, if not what the system says.
+    /// `limit` overrides the process's actual limit.
     static func shortage(volumes: Int, limit: Int? = nil) -> String? {
         let limit = limit ?? self.limit.map { Int(clamping: $0.rlim_cur) } ?? .max
         let left = max(0, limit - 2 * volumes)
@@ -173,7 +170,7 @@ enum OpenFiles {
             + "for connections: raise the hard limit (ulimit -Hn, or LimitNOFILE= in systemd)"
     }
 
-    /// Connections that are enough for a server.
+    /// The number of free descriptors that is considered sufficient.
     private static let plenty = 4096
 
     private static var limit: rlimit? {

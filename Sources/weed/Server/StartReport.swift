@@ -4,33 +4,30 @@ internal import Platform
 internal import Security
 internal import Sockets
 
-/// What a start found and did, for the lines it prints; parts that did not start are `nil`.
+/// The input of the startup report; components that this process does not run are `nil`.
 struct StartFacts: Sendable {
-    /// What the process was told.
     var process: ProcessSettings
     /// The master, and the ports it listens on.
     var master: (settings: MasterSettings, ports: Ports)?
-    /// The master's host as others are told.
+    /// The master's advertised host.
     var masterHost: String?
-    /// Where the master stands: its cluster, who leads or why nobody, one line each.
+    /// Lines that name the master's cluster and its leader, or explain why there is no leader.
     var cluster: [String] = []
     /// The volume server, and the ports it listens on.
     var volume: (settings: VolumeSettings, ports: Ports)?
     /// Seconds that recovery of the volumes took.
     var recoverySeconds: Double = 0
-    /// How many volumes there are.
     var volumeCount: Int = 0
-    /// What recovery had to say, one line each.
+    /// The messages from volume recovery.
     var recoveryLines: [String] = []
 
     /// Ports a server listens on.
     struct Ports: Sendable {
-        /// For HTTP.
         var http: Int
-        /// For gRPC.
         var grpc: Int
 
-        /// Whether others find the gRPC port without being told.
+        /// Whether the gRPC port is at the default offset from the HTTP port, so that peers can
+        /// derive it.
         var areUsual: Bool { grpc == http + PeerAddress.grpcOffset }
     }
 }
@@ -40,7 +37,7 @@ struct StartReport {
     /// The lines, without line ends.
     private(set) var lines: [String] = []
 
-    /// The report of a start that took `took`, and listens on `listening`.
+    /// Builds the report; `took` is the startup duration.
     init(_ facts: StartFacts, took: Duration, listening: ListenAddress? = nil) {
         let host = StartReport.bracketed(facts.process.address.host)
         lines.append(
@@ -87,7 +84,7 @@ struct StartReport {
         }
     }
 
-    /// A host as it stands in an address.
+    /// Encloses an IPv6 address in brackets, for use with a port.
     private static func bracketed(_ host: String) -> String {
         host.contains(":") && !host.hasPrefix("[") ? "[\(host)]" : host
     }
@@ -121,7 +118,7 @@ struct StartReport {
         if let line = OpenFiles.shortage(volumes: facts.volumeCount) { add("open files", line) }
     }
 
-    /// A duration as people read it: `0.8 ms`, `35 ms`, `1.25 s`.
+    /// Formats a duration, such as `0.8 ms`, `35 ms` or `1.25 s`.
     static func seconds(_ duration: Duration) -> String {
         let (whole, attoseconds) = duration.components
         let microseconds = whole * 1_000_000 + attoseconds / 1_000_000_000_000

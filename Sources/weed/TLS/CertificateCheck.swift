@@ -124,7 +124,7 @@ struct CertificateCheck: Sendable {
         uses.flatMap { use in use.flaws(of: use.chain).map { Finding(use: use, flaw: $0) } }
     }
 
-    /// Each flaw of each certificate once, the fatal ones first.
+    /// The distinct flaws of each certificate, fatal flaws first.
     var findings: [Finding] {
         let all = all.filter { $0.isFatal || $0.use.severity($0.flaw) != .usual }
         return (all.filter(\.isFatal) + all.filter { !$0.isFatal }).reduce(into: []) { kept, next in

@@ -3,7 +3,8 @@ internal import Glibc
 internal import Platform
 internal import Sockets
 
-/// The directory of `weed certs`: `ca`, `client` and `hosts/<host>`, each written whole or not at all.
+/// The output directory of `weed certs`; `ca`, `client` and `hosts/<host>` are each created
+/// atomically.
 struct CertificateDirectory {
     /// Days that a new authority is valid.
     static let authorityDays = 3650
@@ -113,7 +114,7 @@ struct CertificateDirectory {
         throw CommandFailure("\(DiskError(call: "mkdir", path: path, code: errno))")
     }
 
-    /// Whether the name is taken, if only by a broken link.
+    /// Returns whether the path exists, even as a broken symbolic link.
     private static func exists(_ path: String) -> Bool {
         var status = stat()
         return unsafe lstat(PathText.path(path), &status) == 0

@@ -6,7 +6,7 @@ internal import Sockets
 
 /// The `grpc`, `https` and `tls` sections of the security settings, as options for each endpoint.
 ///
-/// Settings that are given in part are errors: they must not be taken for "no TLS".
+/// An incomplete section is an error, so that a mistake cannot silently disable TLS.
 struct TLSConfiguration {
     var settings: SecuritySettings
     /// Whether this process runs a master.
@@ -48,7 +48,7 @@ struct TLSConfiguration {
         return sections.flatMap { section, keys in keys.map { "\(section).\($0)" } }
     }()
 
-    /// What an endpoint is to speak; the context of `previous` is kept if nothing about it has changed.
+    /// Returns an endpoint's policy, reusing the `previous` context if its options are unchanged.
     func policy(
         for endpoint: TLSEndpoint, previous: TLSContext? = nil
     ) throws(SecurityError) -> TLSEndpoint.Policy {
@@ -149,7 +149,7 @@ struct TLSConfiguration {
             side: .server, identity: identity,
             trust: authorities.map { .authorities($0) } ?? .unverified)
         options.applicationProtocol = "http/1.1"
-        // A certificate that may do everything over gRPC admits on the HTTPS port too.
+        // A client certificate with full gRPC access is also accepted on the HTTPS port.
         if authorities == nil, let mutual = try grpc(role, .server, "h2"),
             case .authorities(let file) = mutual.trust
         {
@@ -213,7 +213,7 @@ struct TLSConfiguration {
 
     func file(_ name: String) throws(SecurityError) -> PEMFile? {
         guard let path = settings[name] else { return nil }
-        // Errors quote the path, which must not turn out to be the key itself, as PEM or in base64.
+        // Errors quote the path, so a key pasted in its place (as PEM or base64) would leak.
         guard !path.contains("-----"), !path.contains("\n"), !path.hasPrefix("LS0tLS")
         else { throw settings.error(name, "must be the path of a PEM file, not its contents") }
         do {

@@ -2,7 +2,7 @@ internal import ClusterClient
 internal import Model
 internal import Sockets
 
-/// What a server says at `/stats/tls`.
+/// A server's response to `/stats/tls`.
 struct TLSReport: Decodable, Sendable {
     private struct Endpoint: Decodable {
         struct Peer: Decodable {
@@ -29,7 +29,7 @@ struct TLSReport: Decodable, Sendable {
     private let mode: String
     private let endpoints: [Endpoint]
 
-    /// Servers that are asked at once.
+    /// The maximum number of servers queried concurrently.
     private static let concurrency = 32
 
     init(from decoder: any Decoder) throws {

@@ -6,14 +6,15 @@ internal import Synchronization
 
 /// Puts the TLS settings of this process into effect.
 enum TLSSetup {
-    /// How often the refused connections of a listener are logged at most.
+    /// The minimum interval between log lines about a listener's refused connections.
     private static let logInterval = Duration.seconds(10)
     /// The certificates that a server uses; `nil` until it has started.
     private static let installed = Mutex<CertificateCheck?>(nil)
     /// The settings that a command has connected with; `nil` if it has made no connection.
     private static let commandSettings = Mutex<SecuritySettings?>(nil)
 
-    /// Makes every connection of a command follow the settings; if they are broken, it fails.
+    /// Applies the settings to a command's outgoing connections, which fail if the settings are
+    /// invalid.
     static func prepareCommand() {
         for endpoint in TLSEndpoint.all where endpoint.side == .client {
             endpoint.applyAtFirstUse {
@@ -29,7 +30,8 @@ enum TLSSetup {
         }
     }
 
-    /// The flaws of a command's certificates, which may explain its failure; a peer's alert names none.
+    /// The flaws of a command's certificates, which may explain a failure better than the peer's
+    /// alert.
     static var commandFlaws: [CertificateCheck.Finding] {
         guard let settings = commandSettings.withLock({ $0 }) else { return [] }
         return (try? CertificateCheck(TLSConfiguration(settings: settings)))?.findings ?? []
@@ -108,7 +110,7 @@ enum TLSSetup {
         return policies
     }
 
-    /// Logs refusals in sum: a client that is refused tries again many times a second.
+    /// Logs refused connections in aggregate, because a refused client retries many times a second.
     private static func logRefusals() async {
         var logged: [String: (count: UInt64, at: ContinuousClock.Instant)] = [:]
         while (try? await Task.sleep(for: .seconds(1))) != nil {

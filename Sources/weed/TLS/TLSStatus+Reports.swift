@@ -4,7 +4,7 @@ internal import Platform
 internal import Sockets
 
 extension TLSStatus {
-    /// What the start report says; nothing without TLS.
+    /// The TLS lines of the startup report; empty if TLS is off.
     var reportLines: [String] {
         guard mode != .off else { return [] }
         let listeners = entries.filter { $0.statistics != nil }.map(\.name)
