@@ -1,8 +1,8 @@
 // Written by tools/generate-messages from heartbeat.proto: change that, not this.
 // swift-format-ignore-file
 
-/// What a volume server reports: a full list, a delta, or a list of erasure coded shards. An empty
-/// list says nothing unless the matching has_no_ flag is set.
+/// A volume server's report: a full list, a delta, or a list of erasure coded shards. An empty list is ignored unless
+/// the matching has_no_ flag is set.
 public struct MasterPb_Heartbeat: WireMessage {
     public var ip = ""
     public var port: UInt32 = 0
@@ -150,7 +150,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     }
 }
 
-/// What the leader answers to the first report, and whenever it has something to say.
+/// Sent by the leader after the first heartbeat, and whenever it has an update.
 public struct MasterPb_HeartbeatResponse: WireMessage {
     public var volumeSizeLimit: UInt64 = 0
     public var leader = ""

@@ -89,7 +89,7 @@ public enum MasterPb_Seaweed {
     >("/master_pb.Seaweed/RequestReplicaChange")
 }
 
-/// A tool has copied a volume to the calling server, or wants it deleted there. Answered when the change is done.
+/// A tool has copied a volume to the calling server, or wants it deleted there. Returns when the change is done.
 /// url is the caller's host:port. kind: 1 join, 2 remove. only_empty: refuse to remove a replica that has files.
 public struct MasterPb_ReplicaChangeRequest: WireMessage {
     public var volumeID: UInt32 = 0
@@ -154,7 +154,7 @@ public struct MasterPb_KeepConnectedRequest: WireMessage {
     }
 }
 
-/// Volumes that came to or left a server; in one message additions win over removals.
+/// Volumes added to or removed from a server; within a message, additions take precedence.
 public struct MasterPb_VolumeLocation: WireMessage {
     public var url = ""
     public var publicURL = ""
@@ -203,7 +203,7 @@ public struct MasterPb_VolumeLocation: WireMessage {
     }
 }
 
-/// A filer, gateway, broker or master came or went.
+/// A filer, gateway, broker or master joined or left.
 public struct MasterPb_ClusterNodeUpdate: WireMessage {
     public var nodeType = ""
     public var address = ""
@@ -231,7 +231,7 @@ public struct MasterPb_ClusterNodeUpdate: WireMessage {
     }
 }
 
-/// Three fields, of which those present count; not a oneof.
+/// Any combination of the fields may be set; this is not a oneof.
 public struct MasterPb_KeepConnectedResponse: WireMessage {
     public var volumeLocation: MasterPb_VolumeLocation {
         get { _volumeLocation ?? .init() }
@@ -385,7 +385,7 @@ public struct MasterPb_Location: WireMessage {
     }
 }
 
-/// count file ids; 0 is 1.
+/// Requests count file ids; a count of 0 means 1.
 public struct MasterPb_AssignRequest: WireMessage {
     public var count: UInt64 = 0
     public var replication = ""
@@ -909,7 +909,7 @@ public struct MasterPb_ListClusterNodesResponse: WireMessage {
     }
 }
 
-/// A lease is renewed by naming both of its previous values.
+/// To renew a lease, pass its previous token and lock time.
 public struct MasterPb_LeaseAdminTokenRequest: WireMessage {
     public var previousToken: Int64 = 0
     public var previousLockTime: Int64 = 0

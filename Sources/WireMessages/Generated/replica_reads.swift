@@ -8,9 +8,12 @@ public enum VolumeServerPb_ReplicaReads {
     >("/volume_server_pb.ReplicaReads/ReadReplica")
 }
 
-/// query: 1 which of the ranges have other live files than sum and files say, 2 the files and tombstones of the one
-/// range, 3 the newest records of the keys, the first from offset on, 4 which of the keys are being changed; the replica
-/// must be active in epoch. With fence, the replica must be fenced in that epoch.
+/// query selects the result:
+/// 1 the ranges whose live files do not match sum and files;
+/// 2 the files and tombstones of a single range;
+/// 3 the newest records of the keys, starting at offset in the first record;
+/// 4 the keys with changes in flight, for which the replica must be active in epoch.
+/// If fence is set, the replica must be fenced in that epoch.
 public struct VolumeServerPb_ReadReplicaRequest: WireMessage {
     public struct KeyRange: WireMessage {
         public var first: UInt64 = 0

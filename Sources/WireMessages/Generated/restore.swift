@@ -8,8 +8,9 @@ public enum VolumeServerPb_Restore {
     >("/volume_server_pb.Restore/RestoreFile")
 }
 
-/// A record as it lies in a data file of that version, in pieces. The first piece has the other fields and at least the
-/// record's header. The file is written on all members, like an upload; without overwrites only if it is not there.
+/// One piece of a record, in the on-disk format of the given version. The first piece carries the other fields and at
+/// least the record's header. The file is written to all members, like an upload. An existing file is replaced only if
+/// overwrites is set.
 public struct VolumeServerPb_RestoreFileRequest: WireMessage {
     public var volumeID: UInt32 = 0
     public var version: UInt32 = 0
@@ -34,7 +35,7 @@ public struct VolumeServerPb_RestoreFileRequest: WireMessage {
     }
 }
 
-/// exists: the file is there, and was left as it is.
+/// exists: the file already existed and was left unchanged.
 public struct VolumeServerPb_RestoreFileResponse: WireMessage {
     public var exists = false
     public var unknownFields: [UInt8] = []

@@ -1,8 +1,8 @@
 // Written by tools/generate-messages from volume_copy.proto: change that, not this.
 // swift-format-ignore-file
 
-/// is_moving is of this project: the copy is going to take the place of the source. Changes that clients send wait
-/// until VolumeHold lets them through, and what the source takes meanwhile is fetched later.
+/// is_moving (weed extension): the copy will replace the source. Client writes wait until VolumeHold releases them,
+/// and writes that the source accepts during the copy are fetched later.
 /// is_joining is sent by a leader with a catalog: the copy may lag, and stays inactive until the leader reconciles it.
 public struct VolumeServerPb_VolumeCopyRequest: WireMessage {
     public var volumeID: UInt32 = 0
@@ -43,7 +43,7 @@ public struct VolumeServerPb_VolumeCopyRequest: WireMessage {
     }
 }
 
-/// compaction_revision is of this project, and that of the copy.
+/// compaction_revision (weed extension) is the revision of the new replica.
 public struct VolumeServerPb_VolumeCopyResponse: WireMessage {
     public var lastAppendAtNs: UInt64 = 0
     public var processedBytes: Int64 = 0
@@ -65,8 +65,8 @@ public struct VolumeServerPb_VolumeCopyResponse: WireMessage {
     }
 }
 
-/// compaction_revision 4294967295 is any. start_offset and holder are of this project: what lies before the
-/// one in a data file is there already; the other, host:port, is going to hold the volume.
+/// A compaction_revision of 4294967295 matches any revision. start_offset and holder are weed extensions: the caller
+/// already has the data file up to start_offset, and holder is the host:port of the destination server.
 public struct VolumeServerPb_CopyFileRequest: WireMessage {
     public var volumeID: UInt32 = 0
     public var ext = ""
@@ -106,8 +106,8 @@ public struct VolumeServerPb_CopyFileRequest: WireMessage {
     }
 }
 
-/// modified_ts_ns only in the first piece. start_offset is of this project, and in every piece: that of the
-/// request; 0 from who does not know it and sends the whole file.
+/// modified_ts_ns is set only in the first piece. start_offset (weed extension) echoes the request in every piece; a
+/// server that does not support it returns 0 and sends the whole file.
 public struct VolumeServerPb_CopyFileResponse: WireMessage {
     public var fileContent: [UInt8] = []
     public var modifiedTsNs: Int64 = 0
@@ -245,8 +245,8 @@ public struct VolumeServerPb_WriteNeedleBlobResponse: WireMessage {
     public init() {}
 }
 
-/// start_offset and compaction_revision are of this project: with an offset every record is wanted that lies there or
-/// behind it, as soon as there is no more the answers end, and after a compaction they are an error.
+/// start_offset and compaction_revision are weed extensions. With an offset, the server sends every record from that
+/// offset on and then ends the stream. The call fails if the volume has since been compacted.
 public struct VolumeServerPb_VolumeTailSenderRequest: WireMessage {
     public var volumeID: UInt32 = 0
     public var sinceNs: UInt64 = 0
@@ -274,7 +274,7 @@ public struct VolumeServerPb_VolumeTailSenderRequest: WireMessage {
     }
 }
 
-/// end_offset is of this project: everything in front of it was sent.
+/// end_offset (weed extension): all records before this offset have been sent.
 public struct VolumeServerPb_VolumeTailSenderResponse: WireMessage {
     public var needleHeader: [UInt8] = []
     public var needleBody: [UInt8] = []
@@ -362,8 +362,8 @@ public struct VolumeServerPb_ReadVolumeFileStatusRequest: WireMessage {
     }
 }
 
-/// gap_bytes and is_read_only_for_gaps are of this project: the bytes of damage over which the index was rebuilt without
-/// knowing what they held. A server that sends gap_bytes, even 0, has every other damaged file in its index.
+/// gap_bytes and is_read_only_for_gaps are weed extensions. A gap is a damaged region of unknown content that an index
+/// rebuild skipped. A server that sends gap_bytes, even 0, has every other damaged file in its index.
 public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
     public var volumeID: UInt32 = 0
     public var idxFileTimestampSeconds: UInt64 = 0
@@ -728,7 +728,7 @@ public struct VolumeServerPb_ReadAllNeedlesResponse: WireMessage {
     }
 }
 
-/// Either of both: info first, then pieces.
+/// The first message carries info, and each later message a piece of the file.
 public struct VolumeServerPb_ReceiveFileRequest: WireMessage {
     public var info: VolumeServerPb_ReceiveFileInfo {
         get { _info ?? .init() }

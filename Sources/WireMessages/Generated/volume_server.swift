@@ -110,8 +110,8 @@ public enum VolumeServerPb_VolumeServer {
     >("/volume_server_pb.VolumeServer/Direct")
 }
 
-/// step: 0 nothing, 1 new changes wait and those under way are over, 2 nothing changes any more, 3 changes go on.
-/// term grows with every leader of the masters: of two the later is obeyed.
+/// step: 0 no action, 1 pause new writes and drain those in flight, 2 freeze the volume, 3 resume writes.
+/// term increases with each new leader; the request with the higher term wins.
 public struct VolumeServerPb_VolumeHoldRequest: WireMessage {
     public var volumeID: UInt32 = 0
     public var step: UInt32 = 0
@@ -138,7 +138,7 @@ public struct VolumeServerPb_VolumeHoldResponse: WireMessage {
     public init() {}
 }
 
-/// Deletes here only; the caller goes to every copy itself.
+/// Deletes only on this server; the caller contacts each replica itself.
 public struct VolumeServerPb_BatchDeleteRequest: WireMessage {
     public var fileIds: [String] = []
     public var skipCookieCheck = false
@@ -232,7 +232,7 @@ public struct VolumeServerPb_VacuumVolumeCompactRequest: WireMessage {
     }
 }
 
-/// Progress.
+/// Reports the progress of a compaction.
 public struct VolumeServerPb_VacuumVolumeCompactResponse: WireMessage {
     public var processedBytes: Int64 = 0
     public var loadAvg1M: Float = 0
@@ -320,8 +320,8 @@ public struct VolumeServerPb_AllocateVolumeRequest: WireMessage {
     }
 }
 
-/// keep_remote_data: leave what was moved to another tier. is_from_leader is of this project: the server deletes
-/// the volume itself, without asking the leader to remove the replica.
+/// keep_remote_data: keep data that was moved to another tier. is_from_leader (weed extension): the server deletes the
+/// volume itself, without asking the leader to remove the replica.
 public struct VolumeServerPb_VolumeDeleteRequest: WireMessage {
     public var volumeID: UInt32 = 0
     public var onlyEmpty = false
@@ -352,7 +352,7 @@ public struct VolumeServerPb_VolumeDeleteRequest: WireMessage {
     }
 }
 
-/// persist: also after a restart. can_delete: deletes stay allowed.
+/// persist: the mark survives a restart. can_delete: deletes stay allowed.
 public struct VolumeServerPb_VolumeMarkReadonlyRequest: WireMessage {
     public var volumeID: UInt32 = 0
     public var persist = false
@@ -719,7 +719,7 @@ public struct VolumeServerPb_VolumeConfigureRequest: WireMessage {
     }
 }
 
-/// An error is told here, not as the status of the call.
+/// Errors are reported in this message, not in the gRPC status.
 public struct VolumeServerPb_VolumeConfigureResponse: WireMessage {
     public var error = ""
     public var unknownFields: [UInt8] = []
