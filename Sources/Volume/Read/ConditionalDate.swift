@@ -1,13 +1,12 @@
-/// The time of a `Last-Modified` header: `Tue, 13 May 2014 16:53:20 GMT` (RFC 9110, section 5.6.7).
+/// Formats a `Last-Modified` date: `Tue, 13 May 2014 16:53:20 GMT` (RFC 9110, section 5.6.7).
 ///
-/// Written for every file that is read, so it allocates nothing; and whatever was stored comes
-/// back, even if that is the year 36812.
+/// It is used on every read, so it does not allocate. It supports all storable times, up to the
+/// year 36812.
 struct LastModified {
     private var text = [32 of UInt8](repeating: 0x20)
     private var count = 0
 
-    /// The text of a time in Unix seconds; only the low 40 bits, which is all that is ever stored,
-    /// count.
+    /// Formats a time in Unix seconds, using only the low 40 bits that a needle stores.
     init(_ seconds: UInt64) {
         let seconds = seconds & 0xff_ffff_ffff
         let days = seconds / 86_400
@@ -36,7 +35,7 @@ struct LastModified {
         put("GMT", 0)
     }
 
-    /// Lends the bytes of the text.
+    /// Calls `body` with the formatted date.
     func withSpan<R>(_ body: (Span<UInt8>) -> R) -> R { body(text.span.extracting(0..<count)) }
 
     @inline(__always)
@@ -45,16 +44,16 @@ struct LastModified {
         count += 1
     }
 
-    /// One of several names of three letters.
+    /// Appends the three-letter name at `index` in `names`.
     @inline(__always)
     private mutating func put(_ names: StaticString, _ index: Int) {
         precondition(index * 3 + 3 <= names.utf8CodeUnitCount, "no such name")
-        // in bounds, as was just checked
+        // The precondition keeps the index in bounds.
         for i in 0..<3 { text[count + i] = unsafe names.utf8Start[index * 3 + i] }
         count += 3
     }
 
-    /// Two digits.
+    /// Appends a two-digit number.
     @inline(__always)
     private mutating func put(_ value: Int) {
         let value = UInt32(truncatingIfNeeded: value)
@@ -63,7 +62,7 @@ struct LastModified {
         count += 2
     }
 
-    /// The date of a day since 1970 in the Gregorian calendar.
+    /// Converts days since 1970 to a Gregorian date.
     ///
     /// Years are counted from March, so that the leap day comes last.
     private static func civil(_ days: UInt64) -> (year: Int, month: Int, day: Int) {

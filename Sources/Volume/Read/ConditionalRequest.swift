@@ -1,33 +1,25 @@
 import HTTPServer
 import Needles
 
-/// The conditions of a request, and what comes of them (RFC 9110, section 13).
+/// The precondition headers of a request, and their evaluation (RFC 9110, section 13).
 struct ConditionalRequest: Sendable {
-    /// The `If-Match` header.
     var ifMatch: String?
-    /// The `If-Unmodified-Since` header.
     var ifUnmodifiedSince: String?
-    /// The `If-None-Match` header.
     var ifNoneMatch: String?
-    /// The `If-Modified-Since` header.
     var ifModifiedSince: String?
-    /// The `If-Range` header.
     var ifRange: String?
 
-    /// What the conditions say of a file.
+    /// The result of evaluating the preconditions.
     enum Verdict {
-        /// They are met.
         case met
-        /// The copy that the client has is still good: 304.
+        /// The client's cached version is current: 304.
         case notModified
-        /// The file is not the one that the client means: 412.
+        /// `If-Match` or `If-Unmodified-Since` failed: 412.
         case failed
     }
 
-    /// No conditions.
     init() {}
 
-    /// The conditions of a request.
     init(_ request: HTTPRequest) {
         ifMatch = request.list("if-match")
         ifUnmodifiedSince = request.header("if-unmodified-since")
@@ -36,7 +28,7 @@ struct ConditionalRequest: Sendable {
         ifRange = request.header("if-range")
     }
 
-    /// The conditions of a request that changes a file; `nil` without any.
+    /// Returns the preconditions of an upload or delete, or `nil` if it has none.
     static func ofChange(_ request: HTTPRequest) -> ConditionalRequest? {
         guard request.hasHeader(prefix: "if-") else { return nil }
         let found = ConditionalRequest(request)
@@ -44,9 +36,10 @@ struct ConditionalRequest: Sendable {
         return names.contains { $0 != nil } ? found : nil
     }
 
-    /// Whether a file may be changed that is as `needle` here, `nil`: is not there.
+    /// Whether the preconditions allow changing `needle`, which is `nil` if the file does not
+    /// exist.
     ///
-    /// A tag names the file in both of its forms.
+    /// The tags of the gzip and identity representations both match.
     func allowChange(of needle: StoredNeedle?) -> Bool {
         guard let needle else { return ifMatch == nil }
         let tags = [false, true].map { EntityTag(needle.checksum, isPacked: $0) }
@@ -60,8 +53,8 @@ struct ConditionalRequest: Sendable {
         return !tags.contains { tag in ifNoneMatch.map { tag.isIn($0) } ?? false }
     }
 
-    /// What they say, in the order of section 13.2.2: a tag tells more than a date, which is not
-    /// looked at beside one.
+    /// Evaluates a read in the order of section 13.2.2, where entity tags take precedence over
+    /// dates.
     func verdict(tag: EntityTag, lastModified: UInt64?) -> Verdict {
         if let ifMatch {
             guard tag.isIn(ifMatch, isStrong: true) else { return .failed }
@@ -77,10 +70,10 @@ struct ConditionalRequest: Sendable {
         return .met
     }
 
-    /// Whether a part of the file belongs to the parts that the client has.
+    /// Whether `If-Range` permits a partial response.
     ///
-    /// A date says so only when its second is over: until then the file may change once more under the
-    /// same date (section 8.8.2.2).
+    /// A date matches only after its second has passed, because until then the file can change
+    /// again under the same date (section 8.8.2.2).
     func allowsRange(
         tag: EntityTag, lastModified: UInt64?, now: @autoclosure () -> UInt64
     ) -> Bool {
@@ -90,7 +83,7 @@ struct ConditionalRequest: Sendable {
         return date == Int64(clamping: lastModified) && lastModified < now()
     }
 
-    /// Whether a tag is named by one of the conditions.
+    /// Whether any precondition lists `tag`.
     func names(_ tag: EntityTag) -> Bool {
         [ifRange, ifNoneMatch, ifMatch].contains { $0.map { tag.isIn($0) } ?? false }
     }
@@ -100,26 +93,26 @@ struct ConditionalRequest: Sendable {
     }
 }
 
-/// The entity tag of a file: the CRC-32C of the stored bytes, eight digits in quotation marks.
+/// The entity tag of a file: the CRC-32C of the stored bytes, as eight quoted hex digits.
 ///
-/// A file that is stored packed has two forms with a strong tag each, because their bytes differ.
+/// The gzip and identity representations of a compressed file have distinct strong tags.
 struct EntityTag {
     private var text = [20 of UInt8](repeating: 0x22)
     private var count = 10
 
-    /// The tag of a checksum; `isPacked`: of the form whose content is gzip.
+    /// Creates the tag for a checksum; `isPacked` selects the gzip representation.
     @inline(__always)
     init(_ checksum: UInt32, isPacked: Bool = false) {
         write(checksum, at: 1)
         guard isPacked else { return }
-        // -gz
+        // Append "-gz".
         text[9] = 0x2d
         text[10] = 0x67
         text[11] = 0x7a
         count = 13
     }
 
-    /// The tag of an image that was made of the file with `checksum`.
+    /// Creates the tag of a resized image derived from the file with `checksum`.
     init(_ checksum: UInt32, variant: UInt32) {
         write(checksum, at: 1)
         text[9] = 0x2d
@@ -135,24 +128,23 @@ struct EntityTag {
         }
     }
 
-    /// Lends the bytes, quotation marks included.
+    /// Calls `body` with the tag, including its quotes.
     func withSpan<R>(_ body: (Span<UInt8>) -> R) -> R { body(text.span.extracting(0..<count)) }
 
-    /// Whether other bytes are the same tag.
     func equals(_ other: Span<UInt8>) -> Bool {
         guard other.count == count else { return false }
         for i in 0..<count where text[i] != other[i] { return false }
         return true
     }
 
-    /// Whether a list of entity tags names this one; `*` names any.
+    /// Whether a list of entity tags contains this tag or `*`.
     ///
-    /// `isStrong`: weak ones, which promise less than equal bytes, do not count.
+    /// With `isStrong`, weak tags (`W/`) do not match.
     func isIn(_ text: String, isStrong: Bool = false) -> Bool {
         let list = text.utf8.span
         var start = 0
         while start < list.count {
-            // Tags may hold commas, so the end is looked for outside of quotation marks.
+            // Tags may contain commas, so split only outside quotes.
             var end = start
             var isQuoted = false
             while end < list.count, isQuoted || list[end] != 0x2c {

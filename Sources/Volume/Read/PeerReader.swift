@@ -15,7 +15,7 @@ struct PeerReader: ChunkFetcher {
     let locationCache: LocationCache
     let instruments: Instruments
     let access: AccessControl
-    /// Chunks that need not be asked for again.
+    /// The remote chunks that were recently confirmed to exist.
     let seen = ChunksSeen()
     let silentPeers = SilentPeers()
 
@@ -39,9 +39,9 @@ struct PeerReader: ChunkFetcher {
         access.policy.readTokens.sign(chunk.description, for: .server)
     }
 
-    /// Reads a chunk from one of these servers, or from wherever it has moved.
+    /// Returns a reader of a chunk at `locations`, or at its new location if it has moved.
     ///
-    /// `fallback` supplies a reader if none of them answers before the first byte.
+    /// `fallback` supplies a reader if all servers are unavailable from the start.
     func reader(
         of chunk: FileID, at locations: [String], on loop: Loop, fallback: ChunkOpener? = nil
     ) -> any ContentReader {
@@ -77,9 +77,9 @@ private final class RemoteChunk: ContentReader {
     private let token: String?
     private let loop: Loop
     private var locations: [String]
-    /// The servers that it began with, until the master has been asked for others.
+    /// The initial locations; cleared when the master is asked for others, which happens only once.
     private var initialLocations: [String]?
-    /// Until a server has said something of the chunk.
+    /// Opens the chunk if all servers are unavailable; cleared by any response other than 503.
     private var fallback: ChunkOpener?
     private var replacement: (any ContentReader)?
 
@@ -127,7 +127,7 @@ private final class RemoteChunk: ContentReader {
             case .failure(let fault):
                 error = ChunkError(status: 502, fileID: chunk, reason: fault.description)
             }
-            // The next replica is asked, now and for the rest of the chunk.
+            // Fail over to the next replica for the rest of the chunk.
             guard locations.count > 1 else {
                 return findAnother { isFound in
                     isFound

@@ -2,36 +2,33 @@ import HTTPServer
 
 /// Part of a file: `length` bytes from `start`.
 struct ByteRange: Sendable, Hashable {
-    /// The first byte.
     var start: UInt64
-    /// How many, one at least in a `Range`.
+    /// The number of bytes; at least 1 for a range from a `Range` header.
     var length: UInt64
 
-    /// As `Content-Range` says it, `0-4/11`.
+    /// Formats the range for `Content-Range`, such as `0-4/11`.
     func text(of size: UInt64) -> String { "\(start)-\(start + max(length, 1) - 1)/\(size)" }
 }
 
-/// What a `Range` header asks of a file of known size.
+/// A `Range` header, resolved against the size of a file.
 enum RangeHeader: Sendable, Equatable {
-    /// Everything: nothing was asked for, in a unit that is not known, or more than a server need put
-    /// up with.
+    /// The whole file: the header is empty, uses an unknown unit, or exceeds the limits.
     case whole
-    /// One part.
     case single(ByteRange)
-    /// Several parts, in the order asked for.
+    /// Several ranges, in request order.
     case several([ByteRange])
-    /// Every part lies behind the end: 416 with the size.
+    /// Every range starts past the end of the file: 416.
     case unsatisfiable
-    /// Not a range: 416.
+    /// The header is malformed: 416.
     case invalid
 
-    /// Parts in one answer; a request for more gets everything instead.
+    /// The maximum number of ranges; a request for more gets the whole file.
     static let maxRanges = 128
 
-    /// Reads `bytes=0-4,6-,-5`.
+    /// Parses a header value such as `bytes=0-4,6-,-5`.
     ///
-    /// Parts behind the end are left out. Parts that together are more than the file are a known
-    /// way to make a server send much for little, so such a request gets the whole file once.
+    /// Ranges past the end are dropped. Ranges that add up to more than the file yield the whole
+    /// file, to prevent amplification attacks.
     static func parse(_ header: Span<UInt8>, size: UInt64) -> RangeHeader {
         guard header.count > 6, matches(header, 0..<6, "bytes=") else { return .whole }
         var ranges: [ByteRange] = []
@@ -55,7 +52,7 @@ enum RangeHeader: Sendable, Equatable {
             }
         }
         guard let first = ranges.first else { return isBehind ? .unsatisfiable : .whole }
-        // the last bytes of an empty file are all there is of it
+        // A suffix range of an empty file has length 0, and selects the whole file.
         guard first.length > 0, sum <= size else { return .whole }
         return ranges.count == 1 ? .single(first) : .several(ranges)
     }
@@ -87,7 +84,7 @@ enum RangeHeader: Sendable, Equatable {
         return first < size ? .range(ByteRange(start: first, length: size - first)) : .behind
     }
 
-    /// A number; one that is too large for any file is the largest (RFC 9110, section 14.1.2).
+    /// Parses a decimal number, saturating on overflow (RFC 9110, section 14.1.2).
     private static func decimal(_ text: Span<UInt8>) -> UInt64? {
         guard text.count > 0 else { return nil }
         var value: UInt64 = 0
@@ -102,7 +99,7 @@ enum RangeHeader: Sendable, Equatable {
 }
 
 extension Span<UInt8> {
-    /// The bounds of a part without the blanks and tabs at both ends.
+    /// Returns `part` without leading and trailing spaces and tabs.
     func trimming(_ part: Range<Int>) -> Range<Int> {
         var low = part.lowerBound
         var high = part.upperBound

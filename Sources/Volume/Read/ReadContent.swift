@@ -4,18 +4,18 @@ internal import Platform
 internal import Sockets
 import Synchronization
 
-/// The bytes of a file as they are sent, wherever they are.
+/// The source of a file's bytes in a response.
 enum ReadContent: Sendable {
-    /// In memory.
+    /// Bytes in memory.
     case bytes(ByteBuffer)
-    /// In the data file.
+    /// A range of the volume's data file.
     case file(FileBody)
-    /// Stored as gzip, sent unpacked, too large to unpack at once.
+    /// Gzip data that is too large to buffer, and is decompressed while it is sent.
     case inflated(StoredNeedle.Body, length: UInt64)
-    /// In chunks that are files themselves.
+    /// A large file whose chunks are stored as separate files.
     case chunks(ChunkManifest)
 
-    /// Bytes in the file.
+    /// The length as sent, in bytes.
     var length: UInt64 {
         switch self {
         case .bytes(let buffer): UInt64(buffer.readableBytes)
@@ -25,7 +25,7 @@ enum ReadContent: Sendable {
         }
     }
 
-    /// The content of a body that is sent as it is stored.
+    /// Wraps a body that is sent as stored.
     init(_ body: StoredNeedle.Body) {
         switch body {
         case .bytes(let buffer): self = .bytes(buffer)
@@ -33,26 +33,25 @@ enum ReadContent: Sendable {
         }
     }
 
-    /// Bytes that a streamed body asks for at a time.
+    /// The read size for streamed bodies.
     ///
-    /// Measured over loopback with 64 MB files, GB a second: 64 KiB 2.0, 128 KiB 1.4 to 2.7, 160 KiB
-    /// 2.8, 256 KiB 1.8, 2 MiB 2.2; `sendfile` 1.5.
+    /// Throughput in GB/s over loopback with 64 MB files: 2.0 at 64 KiB, 1.4 to 2.7 at 128 KiB, 2.8
+    /// at 160 KiB, 1.8 at 256 KiB, 2.2 at 2 MiB, and 1.5 with `sendfile`.
     static let pieceBytes = 160 << 10
 }
 
-/// Hands out parts of a file.
+/// Reads byte ranges of a file asynchronously.
 ///
-/// Confined to its event loop; one read at a time.
+/// Confined to its event loop, with one read at a time.
 protocol ContentReader: AnyObject {
-    /// Reads between 1 and `count` bytes from `offset`; the caller stays inside of the content.
+    /// Reads between 1 and `count` bytes at `offset`; the range must lie within the content.
     ///
-    /// `then` is called once, on the loop, perhaps before this returns.
+    /// `then` is called once on the loop, possibly synchronously.
     func read(
         at offset: UInt64, count: Int, then: @escaping (Result<ByteBuffer, any Error>) -> Void)
 }
 
 extension ReadContent {
-    /// A reader of this content.
     func makeReader(_ context: ReadContext, pool: WorkerPool, on loop: Loop) -> any ContentReader {
         switch self {
         case .bytes(let buffer): StoredReader(.bytes(buffer), pool: pool, on: loop)
@@ -66,23 +65,20 @@ extension ReadContent {
 
 /// The content ended before its announced length.
 struct ContentEndedEarly: Error, CustomStringConvertible {
-    /// Where it ended.
     let offset: UInt64
-    /// What happened.
     var description: String { "content is truncated at byte \(offset)" }
 }
 
-/// Reads stored bytes as they are.
+/// Reads stored bytes without decoding them.
 ///
-/// What memory holds is read on the event loop, the rest on a thread that may wait for the disk.
+/// Cached data is read on the event loop, and everything else on the worker pool.
 final class StoredReader: ContentReader {
     private let body: StoredNeedle.Body
     private let pool: WorkerPool
     private let loop: Loop
-    /// The piece before, used again once it has been sent.
+    /// The buffer of the previous read, reused once it has been sent.
     private var piece = ByteBuffer()
 
-    /// A reader of a body; reads from the file are made on `pool`.
     init(_ body: StoredNeedle.Body, pool: WorkerPool, on loop: Loop) {
         self.body = body
         self.pool = pool
@@ -118,9 +114,9 @@ final class StoredReader: ContentReader {
 }
 
 extension StoredNeedle.Body {
-    /// Part of the body, cut at its end; an error behind it.
+    /// Reads up to `count` bytes, and throws if `offset` is at or past the end.
     ///
-    /// Blocks when the body is in the file.
+    /// Blocks if the body is on disk.
     fileprivate func part(at offset: UInt64, count: Int) throws -> ByteBuffer {
         let bytes = try read(at: offset, count: count)
         guard bytes.readableBytes > 0 else { throw ContentEndedEarly(offset: offset) }
@@ -128,15 +124,14 @@ extension StoredNeedle.Body {
     }
 }
 
-/// Reads gzip data unpacked.
+/// Decompresses a gzip body as it is read.
 ///
-/// Going forward is cheap, going back starts again at the front.
+/// Seeking backward restarts decompression from the beginning.
 final class InflateReader: ContentReader {
     private let state: Inflating
     private let pool: WorkerPool
     private let loop: Loop
 
-    /// A reader of a gzip body.
     init(_ body: StoredNeedle.Body, pool: WorkerPool, on loop: Loop) {
         state = Inflating(body)
         self.pool = pool
@@ -149,7 +144,7 @@ final class InflateReader: ContentReader {
         loop.run({ [state] in try state.read(at: offset, count: count) }, on: pool, then: then)
     }
 
-    /// What the threads of the pool work on, one after the other.
+    /// The decompression state, used by one pool thread at a time.
     private final class Inflating: Sendable {
         private let body: StoredNeedle.Body
         private let inflater = Mutex<Inflater?>(nil)
@@ -178,13 +173,12 @@ final class InflateReader: ContentReader {
     }
 }
 
-/// Reads what waits in a spool.
+/// Reads an upload that is buffered in a spool.
 final class SpoolReader: ContentReader {
     private let spool: Spool
     private let pool: WorkerPool
     private let loop: Loop
 
-    /// A reader of a spool; reads are made on `pool`.
     init(_ spool: Spool, pool: WorkerPool, on loop: Loop) {
         self.spool = spool
         self.pool = pool

@@ -7,30 +7,28 @@ internal import Platform
 import Replication
 import Synchronization
 
-/// What serving reads takes; one per server.
+/// The dependencies and settings that all reads of a server share.
 final class ReadContext: Sendable {
-    /// The volumes here.
     let store: VolumeStore
-    /// Says which of them may be stale.
+    /// Determines whether a local replica may be stale.
     let replicas: ReplicaHost
     /// Threads for reads that may block on a disk.
     let directories: Directories
     let access: AccessControl
-    /// What to do with volumes that are not here.
+    /// How reads of volumes on other servers are handled.
     let readMode: ReadMode
     /// The value of the `Server` header.
     let serverHeader: String
-    /// The header lines that all direct answers begin with.
+    /// The preformatted headers that start every response of `ReadPath.serveDirectly`.
     let directLines: [UInt8]
     /// Finds the chunks of large files.
     let chunks: any ChunkFetcher
-    /// Knows where other volumes are; `nil` on a server without a master.
+    /// The locations of volumes; `nil` on a server without a master.
     let locationCache: LocationCache?
-    /// Fetches from other servers; without one, `proxy` answers 404 for what is not here.
+    /// Proxies reads to other servers; if `nil`, such reads get 404.
     let forwarder: PeerReader?
     /// Resizes images; `nil` if that is disabled.
     let images: ImageProcessor?
-    /// Where faults are told.
     let failures: ReadFailureLog
 
     init(
@@ -57,28 +55,25 @@ final class ReadContext: Sendable {
     }
 }
 
-/// Tells of each damaged file once, however often clients ask for it.
+/// Tracks failed reads, and logs each file only once however often it is requested.
 final class ReadFailureLog: Sendable {
-    /// Files remembered as told; then all are forgotten and may be told again.
+    /// The maximum number of tracked files; at this limit the history is cleared.
     static let maxRemembered = 4096
 
     private struct Memory {
         var told: Set<FileID> = []
-        /// Files whose bytes are not what was written, and what was found.
+        /// The offset and error message of each damaged record.
         var damaged: [FileID: (offset: UInt64, text: String)] = [:]
     }
 
     private let memory = Mutex(Memory())
     private let logger: Logger
-    /// Reads that met a damaged record.
+    /// The number of reads that hit a damaged record.
     let damagedReads = Atomic<UInt64>(0)
 
-    /// An empty memory.
     init(_ logger: Logger) { self.logger = logger }
 
-    /// Logs a failed read, unless the file was told of before.
-    ///
-    /// Returns whether it was logged.
+    /// Records a failed read, and returns whether it was the file's first and therefore logged.
     @discardableResult
     func report(_ id: FileID, _ error: any Error) -> Bool {
         let isNew = memory.withLock { memory in
@@ -93,12 +88,13 @@ final class ReadFailureLog: Sendable {
         return isNew
     }
 
-    /// Files that were damaged when a client asked for them and still are, and what was found in their place.
+    /// Returns the files that are still damaged with their errors, and forgets the repaired ones.
     func damaged(in store: VolumeStore) -> [FileID: String] {
         let all = memory.withLock { $0.damaged }
         let healed = all.filter { id, damage in
             guard let volume = store.volume(id.volume) else { return true }
-            // one that is damaged throws, and what is not in memory stays what it was
+            // A damaged record throws. An uncached file counts as repaired only if it has a newer
+            // record.
             switch try? volume.readCached(id.key, cookie: id.cookie) {
             case .found?, .notFound?: return true
             case .wouldBlock?: return volume.hasRecord(of: id.key, behind: damage.offset)

@@ -36,7 +36,7 @@ struct ReadJob: Sendable {
     /// Whether deleted files are shown.
     var includesDeleted: Bool { ask.query?.includesDeleted ?? false }
 
-    /// Answers from the local replica.
+    /// Serves the read from the local replica.
     func read(_ volume: Volume) {
         if let isOutdated = volume.mayBeOutdatedCached(fileID.key) {
             return read(volume, mayBeOutdated: isOutdated)
@@ -70,7 +70,7 @@ struct ReadJob: Sendable {
         }
     }
 
-    /// Answers with a file that was found on the event loop.
+    /// Responds with a needle, moving to the worker pool if planning would block.
     func respond(_ needle: StoredNeedle) {
         if let wanted = ask.query?.resize { return resize(needle, wanted) }
         do {
@@ -84,7 +84,7 @@ struct ReadJob: Sendable {
         }
     }
 
-    /// Reads and plans on a thread that may block, then answers.
+    /// Reads the needle and plans the response on the worker pool, then responds.
     func onReadThread(
         in volume: Volume?, _ read: @escaping @Sendable () throws -> StoredNeedle?
     ) {
@@ -110,8 +110,9 @@ struct ReadJob: Sendable {
         }
     }
 
-    /// Answers 404, unless this replica may be stale, or may have missed the file in compatibility mode:
-    /// then another one may have it.
+    /// Responds to a local miss with 404, or with 503 if the replica may be stale.
+    ///
+    /// In compatibility mode the replica may have missed the write, so the others are tried first.
     func notFound(_ volume: Volume?) {
         guard isConfirmed else { return send(.unavailable) }
         guard let volume, volume.replication.copies > 1,
@@ -197,7 +198,7 @@ struct ReadJob: Sendable {
         }
     }
 
-    /// Answers that a chunk cannot be read.
+    /// Responds with 500 for an unreadable chunk.
     func refuse(_ response: ReadResponse, _ error: ChunkError) {
         context.failures.report(fileID, error)
         var response = response
@@ -205,7 +206,7 @@ struct ReadJob: Sendable {
         send(response)
     }
 
-    /// Reads ahead, so that a missing chunk is an error and not a broken connection.
+    /// Reads the first piece before the head is sent, so that a failure can still set the status.
     private func prefetch(
         _ response: ReadResponse, _ content: ReadContent, _ parts: [ReadPart]
     ) {
@@ -219,7 +220,7 @@ struct ReadJob: Sendable {
         }
     }
 
-    /// Sends an answer; `stream` is its body when that comes in pieces.
+    /// Sends a response, using `stream` for the body if it was prefetched.
     func send(_ response: ReadResponse, _ stream: ReadStream? = nil) {
         exchange.respond(response.status, body: makeBody(response, stream)) { headers in
             response.write(&headers, server: context.serverHeader, hasOrigin: ask.hasOrigin)
@@ -250,9 +251,9 @@ struct ReadJob: Sendable {
         ReadStream(parts, from: content.makeReader(context, pool: pool, on: exchange.loop))
     }
 
-    /// Answers that the file cannot be read.
+    /// Handles a failed read by trying other replicas or responding with an error.
     ///
-    /// Clients learn the reason only of faults in a manifest.
+    /// A 500 response includes the reason only for an invalid manifest.
     func fail(_ error: any Error) {
         // The volume has moved away since the read began.
         if case .closed? = error as? NeedleError, context.store.volume(fileID.volume) == nil {

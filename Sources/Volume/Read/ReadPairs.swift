@@ -1,19 +1,18 @@
 internal import Bytes
 internal import FoundationEssentials
 
-/// Headers that were stored with a file.
+/// Parses the custom headers stored with a file, which SeaweedFS calls pairs.
 enum ReadPairs {
-    /// Headers that describe the answer itself, or the connection; a stored one never replaces
-    /// them.
+    /// The headers that the server controls, and that stored headers cannot override.
     private static let reserved: Set<String> = [
         "accept-ranges", "connection", "content-length", "content-range", "date", "etag",
         "keep-alive", "last-modified", "proxy-connection", "server", "te", "trailer",
         "transfer-encoding", "upgrade", "x-file-store",
     ]
 
-    /// Reads the JSON object of strings that is stored, in the order of its keys.
+    /// Parses a stored JSON object of strings into headers, sorted by name.
     ///
-    /// Anything else is no headers; names that no header can have are left out.
+    /// Malformed JSON yields no headers. Invalid and reserved names are dropped.
     static func parse(_ json: ByteBuffer?) -> [(name: String, value: String)] {
         guard let json, json.readableBytes > 0 else { return [] }
         let data = unsafe json.withUnsafeReadableBytes { unsafe Data($0) }
@@ -24,7 +23,7 @@ enum ReadPairs {
             .sorted { $0.key < $1.key }.map { (name: $0.key, value: $0.value) }
     }
 
-    /// Whether a text is a token of RFC 9110, section 5.6.2.
+    /// Whether `text` is a valid header name (RFC 9110, section 5.6.2).
     static func isName(_ text: String) -> Bool {
         !text.isEmpty
             && text.utf8.allSatisfy { byte in

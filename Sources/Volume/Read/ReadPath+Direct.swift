@@ -6,19 +6,19 @@ import Replication
 internal import Sockets
 
 extension ReadPath {
-    /// Bytes of the loop's buffer to begin with; a larger record gets more.
+    /// The initial capacity of the record buffer, which grows for larger records.
     private static let recordBytes = 4 << 10
-    /// Further attempts for a record that is on its way from the disk.
+    /// The maximum number of retries while a record is being loaded into the page cache.
     static let retryLimit = 4
 
-    /// Answers the usual read, a whole small file that memory holds, without a copy: the head of the
-    /// answer is put in front of the data where the record was read to, and both leave in one write.
+    /// The fast path for a plain read of a small, cached file; called on the event loop.
     ///
-    /// `false`, and nothing was done: it takes ``serve(_:_:fileID:urlName:context:)``, whose answer would
-    /// have been the same to the byte. Called on the event loop.
+    /// The response head is written in front of the data in the record buffer, so both are sent in
+    /// one write without a copy. A cache miss starts the disk read and is retried in the next few
+    /// loop iterations, which avoids waking a thread if the disk is fast.
     ///
-    /// The attempt starts the read of a record that is on disk. It is repeated in the loop's next few turns:
-    /// by then a fast disk has delivered, and no thread has to be woken.
+    /// - Returns: `false` if the caller must use ``serve(_:_:fileID:urlName:context:)``. Both paths
+    ///   produce identical responses.
     static func serveDirectly(
         _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, context: ReadContext,
         retries: Int = retryLimit
@@ -54,14 +54,14 @@ extension ReadPath {
         return true
     }
 
-    /// Whether nothing but the file decides about the answer.
+    /// Whether the request has no query or header that affects the response.
     private static func isPlain(_ request: HTTPRequest) -> Bool {
         !request.hasQuery && !request.hasHeader("range") && !request.hasHeader("if-none-match")
             && !request.hasHeader("if-modified-since") && !request.hasHeader("if-match")
             && !request.hasHeader("if-unmodified-since") && !request.hasHeader("origin")
     }
 
-    /// Writes the lines that tell of the file, in the order of `ReadResponse.write`.
+    /// Writes the file's headers, in the same order as `ReadResponse.write`.
     private static func describe(
         _ found: NeedleRanges, _ record: ByteBuffer, _ headers: inout HeaderWriter
     ) {

@@ -4,12 +4,13 @@ internal import Needles
 import Replication
 internal import Sockets
 
-/// Answers GET and HEAD of files.
+/// Serves GET and HEAD requests for files.
 ///
-/// What the page cache holds is answered on the event loop, in one write; the rest goes to a read
-/// thread first. The answer is planned without touching the connection (`ReadPlan`) and then sent.
+/// Data in the page cache is served on the event loop; other reads go through a worker pool.
+/// `ReadPlan` builds the response without touching the connection, and `ReadJob` sends it.
 enum ReadPath {
-    /// Answers a read.
+    /// Serves a read from the local replica, or from another server if it is absent or may be
+    /// stale.
     ///
     /// `urlName` is the last part of `/3/01637037d6/name.jpg`, or the extension that follows the
     /// file id in the comma form. Called on the event loop.
@@ -39,7 +40,8 @@ enum ReadPath {
 }
 
 extension ReplicaHost {
-    /// Calls `then` on `loop` with the rule for reading a volume, at once unless that is pending.
+    /// Calls `then` on `loop` with the volume's read rule, synchronously unless the rule is
+    /// pending.
     func withReadRule(of volume: Volume, on loop: Loop, _ then: @escaping (ReadRule) -> Void) {
         let rule = readRule(of: volume)
         guard case .pending = rule else { return then(rule) }

@@ -5,19 +5,21 @@ internal import Model
 internal import Needles
 internal import Platform
 
-/// Decides how a file that was found is answered.
+/// Builds the response for a stored file: status, headers and byte ranges.
 enum ReadPlan {
-    /// Stored gzip data up to this size is unpacked on the event loop: it takes microseconds.
+    /// The maximum compressed size that is decompressed on the event loop, which takes
+    /// microseconds.
     static let inlineStoredBytes = 16 << 10
-    /// Unpacked data up to this size is made on the event loop; more is started again on a read
-    /// thread.
+    /// The maximum output of decompression on the event loop; larger files restart on a worker.
     static let inlineUnpackedBytes = 128 << 10
-    /// Unpacked data up to this size is held in memory; more is unpacked twice, piece by piece.
+    /// The maximum decompressed size that is buffered.
+    ///
+    /// Larger files are decompressed twice: once to find the length, and once while sending.
     static let heldBytes = 1 << 20
 
-    /// The answer for a file, or for the image `resized` that was made of it.
+    /// Returns the response for a file, or for its `resized` image.
     ///
-    /// `nil`: it takes blocking or much work; ask again on a read thread with `mayBlock`.
+    /// Returns `nil` if that would block or take long; retry on a worker with `mayBlock`.
     ///
     /// - Throws: `InflateError`, `ChunkManifestError` or `NeedleError` when the file is unreadable.
     static func response(
@@ -63,10 +65,11 @@ enum ReadPlan {
         return response
     }
 
-    /// Whether a packed file is sent as it is stored.
+    /// Whether a compressed file is sent as gzip.
     ///
-    /// A client that takes both forms and names the tag of the unpacked one has that, or a part of it. Who wants
-    /// a part and names no tag gets one of the file: few can unpack the middle of a packed one.
+    /// A client that accepts both encodings gets the one whose entity tag it names. Otherwise a
+    /// range request gets decompressed bytes, because few clients can use a fragment of a gzip
+    /// stream.
     private static func sendsPacked(_ checksum: UInt32, _ ask: ReadRequest) -> Bool {
         guard ask.codings.takesGzip else { return false }
         guard ask.codings.takesPlain else { return true }
@@ -74,7 +77,7 @@ enum ReadPlan {
         return ask.range == nil && !ask.conditions.names(EntityTag(checksum))
     }
 
-    /// Type, name, encoding and the headers that writers and clients add.
+    /// Sets the content type, file name, encoding and custom headers.
     private static func describe(
         _ needle: StoredNeedle, _ source: Source, _ ask: ReadRequest,
         in response: inout ReadResponse
@@ -108,13 +111,13 @@ enum ReadPlan {
         addStored(needle, ask, renamed: newName, to: &response)
     }
 
-    /// The headers that writers and clients add; `renamed` is the name of an image in another format.
+    /// Adds the stored headers and query overrides; `renamed` is the name of a converted image.
     private static func addStored(
         _ needle: StoredNeedle, _ ask: ReadRequest, renamed: HeaderText = .none,
         to response: inout ReadResponse
     ) {
         if needle.pairs != nil { apply(ReadPairs.parse(needle.pairs), to: &response) }
-        // A stored disposition names the stored format.
+        // A stored disposition has the extension from before the conversion, so replace its name.
         if !renamed.isNone, case .verbatim(let stored) = response.naming {
             let isAttachment = stored.lowercased().hasPrefix("attachment")
             response.naming = .named(
@@ -123,8 +126,7 @@ enum ReadPlan {
         if let query = ask.query, !query.overrides.isEmpty { apply(query.overrides, to: &response) }
     }
 
-    /// Stored headers come first: what the server knows of type and encoding replaces them, a
-    /// stored disposition stays.
+    /// Applies stored headers: type and encoding only as defaults, the disposition unconditionally.
     private static func apply(
         _ pairs: [(name: String, value: String)], to response: inout ReadResponse
     ) {
@@ -155,7 +157,7 @@ enum ReadPlan {
         }
     }
 
-    /// Which bytes are sent.
+    /// Sets the status and body according to the `Range` header.
     private static func choose(
         _ content: ReadContent, _ range: String?, in response: inout ReadResponse
     ) {
@@ -188,8 +190,8 @@ enum ReadPlan {
         }
     }
 
-    /// Guesses the type that nobody told from how the file begins, whatever part is sent: all parts
-    /// are of one type.
+    /// Sniffs a missing content type from the start of the file, so that all ranges get the same
+    /// type.
     private static func guess(_ content: ReadContent, in response: inout ReadResponse) {
         guard response.contentType.isNone, response.encoding.isNone, content.length > 0 else {
             return

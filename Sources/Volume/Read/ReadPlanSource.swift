@@ -4,28 +4,26 @@ internal import Model
 internal import Needles
 
 extension ReadPlan {
-    /// What is sent of a stored file: the bytes as they are, unpacked, or put together from chunks.
+    /// The representation of a file to send: as stored, decompressed, resized, or assembled from
+    /// chunks.
     struct Source {
-        /// The bytes.
         let content: ReadContent
-        /// They are gzip and said to be.
+        /// Whether the content is sent with `Content-Encoding: gzip`.
         var isGzip = false
-        /// The manifest that describes them.
+        /// The manifest, if the file is chunked.
         var manifest: ChunkManifest?
-        /// Their format, if they are an image that was made of the stored file.
+        /// The image format, if the content is a resized image.
         var format: ImageFormat?
 
-        /// An image that was made of the stored file.
         init(_ resized: ResizedImage) {
             content = .bytes(resized.image.bytes)
             manifest = resized.manifest
             format = resized.format
         }
 
-        /// Finds out.
+        /// Chooses the representation of a needle; with `isPacked`, gzip data stays compressed.
         ///
-        /// `isPacked`: what is stored as gzip is sent so. `nil`: that takes a read thread, and `mayBlock`
-        /// says this is none.
+        /// Returns `nil` if this needs a worker thread and `mayBlock` is false.
         init?(
             _ needle: StoredNeedle, id: FileID, _ ask: ReadRequest, isPacked: Bool, mayBlock: Bool
         ) throws {
@@ -44,7 +42,7 @@ extension ReadPlan {
             if case .file = needle.body, !mayBlock { return nil }
             let front = try needle.body.read(at: 0, count: 2)
             guard Inflater.isGzip(front.readableBytesUInt8Span) else {
-                // The writer said gzip and sent something else: it gets back what it sent.
+                // The upload was mislabelled as gzip, so return it unchanged.
                 content = ReadContent(needle.body)
                 return
             }

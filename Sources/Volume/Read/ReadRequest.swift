@@ -1,32 +1,28 @@
 import HTTPServer
 import Images
 
-/// What a read asks for, as far as the answer depends on it.
+/// The parts of a GET or HEAD request that affect the response.
 struct ReadRequest: Sendable {
-    /// HEAD: the head of the answer only.
     var isHead = false
     /// The `Range` header.
     var range: String?
-    /// Its conditions.
     var conditions = ConditionalRequest()
-    /// Which forms of a packed file the client takes.
-    ///
-    /// Looked up only for files that are stored so.
+    /// The encodings that the client accepts; parsed only for compressed files.
     var codings = AcceptedCodings()
-    /// Whether the request comes from a page of another site.
+    /// Whether the request has an `Origin` header.
     var hasOrigin = false
     /// The file name in the URL; empty when there is none.
     var name = ""
-    /// Parameters; `nil` when there are none.
+    /// The query parameters, if any.
     var query: ReadQuery?
 
     /// A plain GET.
     init() {}
 
-    /// What a request asks for.
+    /// Parses a request.
     ///
-    /// `urlName` is the last part of `/3/01637037d6/name.jpg`, or what follows the file id in
-    /// `3,01637037d6.jpg`; an extension alone is no name.
+    /// `urlName` is the last part of `/3/01637037d6/name.jpg`, or the suffix of `3,01637037d6.jpg`.
+    /// A bare extension is not used as a name.
     init(_ request: HTTPRequest, urlName: String?) {
         isHead = request.method == .head
         range = request.header("range")
@@ -39,17 +35,17 @@ struct ReadRequest: Sendable {
 
 /// The parameters of a read.
 struct ReadQuery: Sendable {
-    /// Show the file although it was deleted, while its bytes are still there.
+    /// Whether to serve a deleted file that has not been vacuumed yet.
     var includesDeleted = false
-    /// Answer with the chunk manifest, not with what it describes.
+    /// Whether to return the chunk manifest instead of the assembled file.
     var wantsManifest = false
-    /// Have browsers save the file, not show it.
+    /// Whether to send the file as an attachment.
     var isDownload = false
-    /// Another server sent this client here, or asks for it.
+    /// Whether another server redirected or proxied this request.
     var isProxied = false
-    /// The size and region wanted of an image.
+    /// The requested image size and crop.
     var resize: Resize?
-    /// Headers that the client wants otherwise.
+    /// The response headers that the client overrides.
     var overrides: [(header: StaticString, value: String)] = []
 
     /// The parameters that can replace headers.
@@ -62,15 +58,13 @@ struct ReadQuery: Sendable {
         ("response-expires", "Expires"),
     ]
 
-    /// No parameters.
     init() {}
 
-    /// The parameters of a query.
     init(_ query: Query) {
         self.init(query.items)
     }
 
-    /// The parameters among names and values; the first of each name counts.
+    /// Parses query items, using the first value of each name.
     init(_ items: [(name: String, value: String)]) {
         func first(_ name: String) -> String? { items.first { $0.name == name }?.value }
         includesDeleted = first("readDeleted") == "true"

@@ -1,28 +1,23 @@
 internal import Bytes
 import HTTPServer
 
-/// A text that becomes a header, in whatever form it is at hand: nothing is copied before it is
-/// written.
+/// An optional header value, kept as a string or as stored bytes to avoid a copy.
 enum HeaderText: Sendable, Equatable {
-    /// There is none.
     case none
-    /// A text.
     case text(String)
-    /// Bytes as stored.
     case bytes(ByteBuffer)
 
-    /// Bytes as stored; absent and empty ones count as none.
+    /// Wraps stored bytes; a missing or empty buffer becomes `none`.
     init(_ buffer: ByteBuffer?) {
         if let buffer, buffer.readableBytes > 0 { self = .bytes(buffer) } else { self = .none }
     }
 
-    /// A text; an empty one counts as none.
+    /// Wraps a string; an empty string becomes `none`.
     init(_ text: String) { self = text.isEmpty ? .none : .text(text) }
 
-    /// Whether there is no text.
     var isNone: Bool { if case .none = self { true } else { false } }
 
-    /// Lends the bytes; none when there is no text.
+    /// Calls `body` with the value's bytes, which are empty for `none`.
     func withSpan<R>(_ body: (Span<UInt8>) -> R) -> R {
         switch self {
         case .none: body(Span<UInt8>())
@@ -34,71 +29,62 @@ enum HeaderText: Sendable, Equatable {
 
 /// One piece of a composed body.
 enum ReadPart: Sendable {
-    /// Bytes of the answer itself.
+    /// Bytes that are ready to send, such as multipart framing.
     case literal(ByteBuffer)
-    /// Bytes of the file.
+    /// A range of the file that has yet to be read.
     case content(ByteRange)
 }
 
-/// The answer to a read, decided but not yet sent: everything that depends on the file and the
-/// request, nothing that touches a connection.
+/// A planned response to a read, independent of any connection.
 struct ReadResponse: Sendable {
-    /// What follows the head.
     enum Body: Sendable {
         /// No body, and no length: 304.
         case none
         /// Bytes in memory.
         case bytes(ByteBuffer)
-        /// One part of the file.
+        /// One range of the file.
         case content(ReadContent, ByteRange)
-        /// Several parts of the file with text between them; how long it is together.
+        /// Several ranges with multipart framing, and their total length.
         case parts(ReadContent, [ReadPart], length: UInt64)
     }
 
-    /// How the name of the file is told.
+    /// The source of the `Content-Disposition` header.
     enum Naming: Sendable {
-        /// It has none.
         case none
-        /// Under this name.
+        /// A header that is formatted from a file name.
         case named(HeaderText, isAttachment: Bool)
-        /// In the very words of the client or the writer.
+        /// A complete header value from the query or the stored headers.
         case verbatim(String)
     }
 
-    /// The status.
     var status: HTTPStatus = 200
-    /// The type of the content.
     var contentType = HeaderText.none
-    /// The type is to be guessed from the first bytes sent.
+    /// Whether the content type still has to be sniffed from the start of the file.
     var needsSniff = false
-    /// The name of the file.
     var naming = Naming.none
-    /// How the content is encoded.
+    /// The `Content-Encoding` header.
     var encoding = HeaderText.none
-    /// Which part this is.
     var contentRange: String?
-    /// The entity tag.
     var tag: EntityTag?
-    /// Unix seconds.
+    /// The modification time, in Unix seconds.
     var lastModified: UInt64?
-    /// Whether the file is stored packed, so that clients who take gzip get another answer than others.
+    /// Whether to send `Vary: Accept-Encoding`, because the file is stored compressed.
     var dependsOnCodings = false
-    /// Whether parts may be asked for.
+    /// Whether to send `Accept-Ranges`.
     var acceptsRanges = false
     /// Whether the file is stored as chunks.
     var isChunked = false
-    /// Whether the body is text of ours that browsers must not take for anything else.
+    /// Whether the body is an error message, which is sent with `nosniff`.
     var isMessage = false
     /// Headers stored with the file.
     var pairs: [(name: String, value: String)] = []
-    /// Headers that the client asked for.
+    /// Additional headers, such as overrides from the query.
     var extras: [(header: StaticString, value: String)] = []
-    /// What follows the head.
     var body = Body.none
 
-    /// The answer that says why there is none; text, or no body at all.
+    /// Turns this response into an error with a plain-text body, which may be empty.
     ///
-    /// Nothing stays that describes the file: a cache would keep the error as long as the file.
+    /// The file's headers are dropped, or a cache would keep the error as long as the file.
     mutating func become(_ status: HTTPStatus, message: String) {
         let old = self
         self = ReadResponse()
@@ -111,8 +97,8 @@ struct ReadResponse: Sendable {
         isMessage = true
     }
 
-    /// The answer to a client whose copy is still good: what guides caches, as the file would have had it
-    /// (RFC 9110, section 15.4.5).
+    /// Turns this response into a 304, keeping the cache and CORS headers (RFC 9110, section
+    /// 15.4.5).
     mutating func becomeNotModified() {
         status = 304
         contentType = .none
@@ -129,7 +115,7 @@ struct ReadResponse: Sendable {
         "cache-control", "content-location", "expires", "vary",
     ]
 
-    /// An answer with a text, or without a body.
+    /// Returns an error response with an optional plain-text body.
     static func failure(_ status: HTTPStatus, message: String = "") -> ReadResponse {
         var response = ReadResponse()
         response.become(status, message: message)
@@ -139,7 +125,8 @@ struct ReadResponse: Sendable {
     /// Writes the header lines.
     func write(_ headers: inout HeaderWriter, server: String, hasOrigin: Bool) {
         headers.add("Server", server)
-        // Told whether the request has an `Origin` or not: a cache gives the answer to both.
+        // Send this even without an `Origin`, because a cache may reuse the response for a CORS
+        // request.
         if !pairs.contains(where: { $0.name.lowercased() == "access-control-allow-origin" }) {
             headers.add("Access-Control-Allow-Origin", "*")
             if hasOrigin { headers.add("Access-Control-Allow-Credentials", "true") }

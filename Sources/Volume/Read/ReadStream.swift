@@ -1,23 +1,19 @@
 internal import Bytes
 import HTTPServer
 
-/// Sends parts of a file piece by piece.
+/// Streams a response body that consists of file ranges and literal bytes.
 ///
 /// Confined to its event loop.
 final class ReadStream: BodySource {
     private var parts: ArraySlice<ReadPart>
     private var reader: (any ContentReader)?
 
-    /// A stream of parts that `reader` reads.
     init(_ parts: [ReadPart], from reader: any ContentReader) {
         self.parts = parts[...]
         self.reader = reader
     }
 
-    /// Reads the first bytes of the file that will be sent, so that a failure can still become an
-    /// answer.
-    ///
-    /// They are kept for `next`.
+    /// Buffers the first file bytes for `next`, so that a read failure can still set the status.
     func prefetch(
         _ limit: Int = ReadContent.pieceBytes,
         then: @escaping (Result<ByteBuffer, any Error>) -> Void
@@ -27,7 +23,7 @@ final class ReadStream: BodySource {
             return read(range, limit) { [self] result in
                 if case .success(let bytes) = result, parts.indices.contains(i) {
                     take(bytes.readableBytes, of: range, at: i)
-                    // The text before the first part goes ahead of its bytes.
+                    // Insert the bytes in place, after any multipart framing that precedes them.
                     parts.insert(.literal(bytes), at: i)
                 }
                 then(result)
@@ -67,7 +63,7 @@ final class ReadStream: BodySource {
         guard let reader else { return then(.failure(ContentEndedEarly(offset: range.start))) }
         let count = Int(min(range.length, UInt64(limit)))
         reader.read(at: range.start, count: count) { result in
-            // A reader that gives nothing, or more than it was asked for, would break the framing.
+            // An empty or oversized read would break the framing.
             if case .success(let bytes) = result,
                 bytes.readableBytes == 0 || bytes.readableBytes > count
             {

@@ -33,7 +33,7 @@ struct ReadMisses {
 }
 
 extension ReadResponse {
-    /// The client is to try again soon.
+    /// A 503 response that asks the client to retry after a second.
     static var unavailable: ReadResponse {
         var response = ReadResponse.failure(503)
         response.extras = [("Retry-After", "1")]
@@ -47,13 +47,13 @@ private struct VolumeUnusable: Error, CustomStringConvertible {
     var description: String { "its volume is unavailable: \(reason)" }
 }
 
-/// Answers reads that this server cannot answer from its own disk.
+/// Serves reads that the local disk cannot satisfy, by proxying or redirecting them.
 enum RemoteRead {
-    /// Answers a read of a volume that does not serve here: 404, or what another server has, as the
-    /// read mode says; for one that is here and cannot be used, or not yet, others are always asked.
+    /// Serves a read of a volume that is not open here, according to the read mode.
     ///
-    /// A request that another server sent here is not sent on, so stale locations cannot make it
-    /// go round in circles; only if the volume has just left it is, as the other one may not know.
+    /// If the local replica has failed or is still opening, other servers are tried in every mode.
+    /// To prevent loops, a request from another server is forwarded only if the volume has just
+    /// moved away.
     static func serve(
         _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, context: ReadContext
     ) {
@@ -76,7 +76,7 @@ enum RemoteRead {
                 guard let mode else { return giveUp(job, missing) }
                 respond(job, locations, mode, else: missing)
             case .failure(let error):
-                // while volumes are being opened the master may not be known yet
+                // Do not log while the volume is opening, because the master may not be known yet.
                 if missing.status != 503 {
                     let reason = error.message(for: fileID.volume, copies: 1)
                     context.failures.report(fileID, VolumeUnusable(reason: reason))
@@ -86,7 +86,7 @@ enum RemoteRead {
         }
     }
 
-    /// How a file is fetched whose volume does not serve here; `nil`: not at all.
+    /// Returns how to reach the file on another server, or `nil` if the read must stay local.
     private static func remoteMode(_ job: ReadJob) -> ReadMode? {
         let context = job.context
         var mode = context.readMode
@@ -99,7 +99,8 @@ enum RemoteRead {
         return mode == .redirect || context.forwarder != nil ? mode : nil
     }
 
-    /// Serves a read from `peers` because the local replica may be stale; calls `otherwise` if none can tell.
+    /// Proxies a read because the local replica may be stale; calls `otherwise` if no peer is
+    /// available.
     ///
     /// A request from another server gets `refusal`, so that it sees neither stale content nor a second hop.
     static func ask(
@@ -130,10 +131,10 @@ enum RemoteRead {
         }
     }
 
-    /// Asks the other replicas for a file whose copy here is missing or damaged, and sends `failure`
-    /// when none has it.
+    /// Tries the other replicas for a file that is unreadable here, and sends `failure` if none has
+    /// it.
     ///
-    /// `false`: there is nobody to ask.
+    /// Returns `false`, without responding, if the read cannot be forwarded.
     static func tryOthers(_ job: ReadJob, else failure: ReadResponse) -> Bool {
         let context = job.context
         guard let locationCache = context.locationCache, let forwarder = context.forwarder,
@@ -153,10 +154,9 @@ enum RemoteRead {
         return true
     }
 
-    /// What clients get when no other server has the volume.
+    /// Returns the response to send if no other server has the volume.
     ///
-    /// A volume that is here and cannot be used is not one that never was: nobody may conclude that
-    /// its files do not exist.
+    /// An unusable local volume never yields 404, because its files may still exist.
     private static func missing(_ job: ReadJob) -> ReadResponse {
         switch job.context.store.lookup(job.fileID.volume) {
         case .absent: return .failure(404)
@@ -173,7 +173,7 @@ enum RemoteRead {
         }
     }
 
-    /// Sends that, and says why when the volume may lie in a directory that cannot be used.
+    /// Sends `missing`, and logs the reason if the volume may be in an unusable directory.
     private static func giveUp(_ job: ReadJob, _ missing: ReadResponse) {
         if case .outOfReach(let reason) = job.context.store.lookup(job.fileID.volume) {
             job.context.failures.report(job.fileID, VolumeUnusable(reason: reason))
@@ -181,8 +181,9 @@ enum RemoteRead {
         job.send(missing)
     }
 
-    /// Answers another server, which takes 404 for "no such file": that is said only of a volume that
-    /// exists nowhere.
+    /// Sends `missing`, but turns a 404 into 503 unless the master knows no such volume.
+    ///
+    /// A peer would take the 404 as proof that the file does not exist.
     private static func giveUpIfUnknown(
         _ job: ReadJob, _ missing: ReadResponse, _ locationCache: LocationCache
     ) {
@@ -208,7 +209,7 @@ enum RemoteRead {
         var response = ReadResponse()
         response.status = 301
         response.body = .bytes(ByteBuffer())
-        // A moved volume may come back: without this clients go there for ever.
+        // Forbid caching of the permanent redirect, because the volume may move back.
         response.extras = [
             ("Cache-Control", "no-store"), ("Location", location(of: job.request, at: server)),
         ]
@@ -224,7 +225,7 @@ enum RemoteRead {
         }
         forwarder.forward(job, to: locations.shuffled()) { misses in
             guard misses.isUncertain else {
-                // a replica in a directory that cannot be used would say the same
+                // All peers returned 404, so a replica in an unusable local directory would too.
                 guard case .outOfReach = context.store.lookup(volume) else {
                     return job.send(missing)
                 }
@@ -239,8 +240,7 @@ enum RemoteRead {
         }
     }
 
-    /// The address of what a request asks for on another server; it says that this server sent the client
-    /// there.
+    /// Returns the redirect URL on another server, marked with `proxied=true`.
     static func location(of request: HTTPRequest, at server: PublicURL) -> String {
         let query = request.hasQuery ? "\(request.rawQuery)&proxied=true" : "proxied=true"
         return server.url(path: request.path, query: query)

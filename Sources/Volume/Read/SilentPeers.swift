@@ -1,8 +1,9 @@
 import Synchronization
 
-/// The servers that have not answered a read lately, so that one which hangs does not delay every read.
+/// The peers that recently timed out on a read, tracked so that a hung peer does not delay every
+/// read.
 final class SilentPeers: Sendable {
-    /// How long a server gets to begin its answer.
+    /// The timeout for a peer to start its response.
     static let timeout = Duration.seconds(2)
     private static let memory = Duration.seconds(10)
 
@@ -10,7 +11,7 @@ final class SilentPeers: Sendable {
 
     func note(_ peer: String) { times.withLock { $0[peer] = .now } }
 
-    /// Those of some servers that are worth asking.
+    /// Returns the peers that have not timed out recently.
     func others(of peers: [String]) -> [String] {
         times.withLock { times in
             times = times.filter { .now - $0.value < SilentPeers.memory }

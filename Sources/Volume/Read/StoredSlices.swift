@@ -4,18 +4,17 @@ internal import Needles
 internal import Platform
 internal import Sockets
 
-/// Sends part of a stored file without a copy of ours.
+/// Sends a range of a stored file from the page cache, without copying it.
 ///
-/// The system sends from the page cache. What is not there, or was not verified a moment ago, a thread
-/// reads and verifies first: the event loop would wait for the disk, and every connection with it. Confined
-/// to its event loop.
+/// A slice that is not cached and recently verified is first read and verified on a worker, so that
+/// the event loop does not block on the disk. Confined to its event loop.
 final class StoredSlices: FileSource {
-    /// Bytes sent before the next look at the page cache.
+    /// The number of bytes sent between checks of the page cache.
     static let sliceBytes: UInt64 = 1 << 20
-    /// Bytes that are verified before the head of an answer leaves.
+    /// The number of bytes that are verified before the response head is sent.
     ///
-    /// Damage in them is answered with another replica's file or 500; damage behind them closes
-    /// the connection.
+    /// Damage within them causes a failover to another replica, or a 500. Later damage closes the
+    /// connection.
     static let verifiedAhead: UInt64 = 16 << 20
 
     private let file: FileBody
@@ -24,7 +23,6 @@ final class StoredSlices: FileSource {
     private let loop: Loop
     private let onFailure: (any Error) -> Void
 
-    /// Parts of `file`; `pool` has the threads that may wait for the disk.
     init(
         _ file: FileBody, _ range: ByteRange, pool: WorkerPool, on loop: Loop,
         onFailure: @escaping (any Error) -> Void
@@ -36,7 +34,7 @@ final class StoredSlices: FileSource {
         self.loop = loop
     }
 
-    /// All of it, if that is not much; for a caller that has just verified it.
+    /// The entire range, if it fits into one slice; the caller must have just verified it.
     var whole: FileSlice? { range.length <= StoredSlices.sliceBytes ? slice(range) : nil }
 
     private func slice(_ range: ByteRange) -> FileSlice? {
