@@ -4,9 +4,9 @@ import Sockets
 import Synchronization
 
 extension PeerReader {
-    /// Chunks on other servers that are asked for before an answer; later ones when they are read.
+    /// The maximum number of remote chunks that are checked before a response starts.
     static let checkLimit = 256
-    /// Chunks asked for at a time.
+    /// The maximum number of concurrent checks.
     static let checkWidth = 8
 
     func firstMissing(of chunks: [FileID], on loop: Loop, then: @escaping (ChunkError?) -> Void) {
@@ -15,7 +15,7 @@ extension PeerReader {
     }
 }
 
-/// Asks the replicas of chunks whether they have them, a few at a time.
+/// Checks with concurrent HEAD requests that chunks exist on other servers.
 ///
 /// Confined to its event loop.
 private final class ChunkInquiry {
@@ -59,9 +59,10 @@ private final class ChunkInquiry {
         }
     }
 
-    /// Asks one replica after the other, and ends with `error` if none can serve the chunk.
+    /// Tries each replica in turn, and ends with `error` if none can serve the chunk.
     ///
-    /// When `all` have failed to answer, the volume is looked up once more: it may have moved.
+    /// After a failure other than 404, the volume is looked up once more, because it may have
+    /// moved.
     private func ask(_ locations: ArraySlice<String>, of all: [String]?, else error: ChunkError) {
         let chunk = error.fileID
         guard let location = locations.first else {
@@ -70,7 +71,8 @@ private final class ChunkInquiry {
                 ask($0[...], of: nil, else: error)
             }
         }
-        // Then nothing of its content is looked at: what is there is "not modified".
+        // With this condition, the peer responds 304 for an existing chunk without decoding its
+        // content.
         var headers = [(name: "If-None-Match", value: "*")]
         if let token = reader.token(chunk) {
             headers.append((name: "Authorization", value: "Bearer \(token)"))
@@ -111,17 +113,17 @@ private final class ChunkInquiry {
     }
 }
 
-/// Chunks that another server was seen to have, for a few seconds: parts of a large file are often asked
-/// for one after the other.
+/// A short-lived cache of the remote chunks that are known to exist.
+///
+/// It saves repeated checks when a client reads a large file range by range.
 final class ChunksSeen: Sendable {
-    /// Chunks remembered; then all are forgotten.
+    /// The maximum number of entries; a full cache is cleared.
     static let limit = 65_536
-    /// How long one is remembered.
+    /// The lifetime of an entry.
     static let time = Duration.seconds(10)
 
     private let until = Mutex<[FileID: ContinuousClock.Instant]>([:])
 
-    /// Remembers one.
     func add(_ chunk: FileID) {
         until.withLock { until in
             if until.count >= ChunksSeen.limit { until.removeAll(keepingCapacity: true) }
@@ -129,7 +131,7 @@ final class ChunksSeen: Sendable {
         }
     }
 
-    /// Those that were not seen a short time ago.
+    /// Returns the chunks that have no valid entry.
     func unknown(of chunks: ArraySlice<FileID>) -> [FileID] {
         let now = ContinuousClock.now
         return until.withLock { until in chunks.filter { (until[$0] ?? now) <= now } }

@@ -7,32 +7,29 @@ internal import Sockets
 
 /// A chunk could not be read.
 struct ChunkError: Error, Equatable, CustomStringConvertible {
-    /// The status with which a server answered, or would answer, a request for the chunk.
+    /// The HTTP status that a request for the chunk got, or would get.
     let status: Int
-    /// Which chunk.
     let fileID: FileID
-    /// What was wrong; empty when the status says it.
+    /// Details of the failure; empty if the status is sufficient.
     var reason = ""
 
-    /// The text that clients get.
+    /// The error message for clients.
     var description: String {
         "Read chunk needle error: [\(status)] \(fileID)" + (reason.isEmpty ? "" : ": \(reason)")
     }
 }
 
-/// Finds the chunks of large files.
+/// Locates and opens the chunks of large files.
 ///
-/// Called on the event loop, on which `then` is called once, perhaps before the call returns.
+/// Methods are called on the event loop, and call `then` on it once, possibly synchronously.
 protocol ChunkFetcher: Sendable {
-    /// Prepares to read a chunk, its content unpacked.
-    ///
-    /// Fails with `ChunkError`.
+    /// Opens a reader of a chunk's decompressed content, or fails with `ChunkError`.
     func open(
         _ chunk: FileID, on loop: Loop,
         then: @escaping (Result<any ContentReader, any Error>) -> Void)
-    /// Finds the first of some chunks that is gone or that no server can serve; `nil` when none is.
+    /// Reports the first chunk that is missing or unavailable, or `nil` if there is none.
     ///
-    /// Asked before an answer begins. Looks at a bounded number of them.
+    /// Called before a response starts. Checks a bounded number of chunks.
     func firstMissing(of chunks: [FileID], on loop: Loop, then: @escaping (ChunkError?) -> Void)
 }
 
@@ -43,7 +40,7 @@ struct LocalChunkFetcher: ChunkFetcher {
     private let directories: Directories
     private let remote: PeerReader?
 
-    /// A fetcher; without `remote`, chunks of volumes that are not here are not found.
+    /// Creates a fetcher; without `remote`, only local chunks are found.
     init(
         store: VolumeStore, replicas: ReplicaHost, directories: Directories,
         remote: PeerReader?
@@ -104,7 +101,7 @@ struct LocalChunkFetcher: ChunkFetcher {
                     guard !isMissing, !members.isEmpty else { return then(.failure(error)) }
                     return then(.success(remote.reader(of: chunk, at: members, on: loop)))
                 }
-                // Another replica may have a copy that is whole.
+                // Another replica may have the chunk intact.
                 guard let remote, volume.replication.copies > 1 else {
                     return then(.failure(error))
                 }
@@ -113,12 +110,12 @@ struct LocalChunkFetcher: ChunkFetcher {
         }
     }
 
-    /// Chunks here that are looked up before an answer; each costs a look into the index.
+    /// The maximum number of chunks that are looked up in the index before a response starts.
     static let checkLimit = 10_000
-    /// Bytes after which no further chunk is verified before an answer; each delays its first byte.
+    /// The byte budget for verifying chunks before a response starts, which bounds its delay.
     static let verifiedBytes: UInt64 = 16 << 20
 
-    /// What the look at the chunks of a file has found so far.
+    /// The accumulated results of checking a file's chunks.
     private struct Findings {
         var missing: ChunkError?
         var damaged: ChunkError?
@@ -132,7 +129,7 @@ struct LocalChunkFetcher: ChunkFetcher {
         )
     }
 
-    /// Looks at the next chunks that lie in one directory, on a thread of that directory.
+    /// Checks the chunks in runs that share a directory, each on that directory's pool.
     private func look(
         at chunks: ArraySlice<FileID>, after found: Findings, on loop: Loop,
         then: @escaping (ChunkError?) -> Void
@@ -147,7 +144,7 @@ struct LocalChunkFetcher: ChunkFetcher {
         let run = chunks.prefix { (store.directory(of: $0.volume) ?? directory) == directory }
         let pool = directory.map { directories.all[$0].disk } ?? directories.shared
         loop.run({ check(run, after: found) }, on: pool) { result in
-            // a look-up that fails says nothing; the read itself will
+            // A failed check is inconclusive; the read itself will report any error.
             look(
                 at: chunks.dropFirst(run.count), after: (try? result.get()) ?? found, on: loop,
                 then: then)
@@ -181,17 +178,17 @@ struct LocalChunkFetcher: ChunkFetcher {
         return found
     }
 
-    /// Whether a chunk is here; `nil` when another server may have it.
+    /// Whether a chunk is presumed to exist locally; `nil` if another server must be asked.
     private func isHere(_ chunk: FileID) -> Bool? {
         switch store.lookup(chunk.volume) {
         case .absent, .outOfReach: return nil
-        // what cannot be looked up is found out when it is read
+        // The index is unavailable, so leave any error to the read.
         case .opening, .failed: return true
         case .open(let volume):
             switch replicas.readRule(of: volume) {
             case .local: break
             case .witnesses(_, isMember: false): return nil
-            // the read finds out, with or without a witness
+            // The replica may be stale, so leave the decision to the read.
             case .witnesses, .remembered, .unconfirmed, .pending: return true
             }
             if volume.mayBeOutdated(chunk.key) || (try? volume.isLive(chunk.key)) ?? true {
@@ -203,9 +200,7 @@ struct LocalChunkFetcher: ChunkFetcher {
         }
     }
 
-    /// Why a chunk's volume does not serve.
-    ///
-    /// Only one that is not here at all makes the chunk missing.
+    /// Returns the error for a chunk whose volume is not open; only an absent volume yields 404.
     private func absence(of chunk: FileID) -> ChunkError {
         switch store.lookup(chunk.volume) {
         case .absent: ChunkError(status: 404, fileID: chunk)
@@ -216,7 +211,7 @@ struct LocalChunkFetcher: ChunkFetcher {
         }
     }
 
-    /// Where the content of a chunk is, and whether it is packed.
+    /// Returns a chunk's stored body, and whether it is gzip-compressed.
     private static func find(
         _ chunk: FileID, in volume: Volume
     ) throws(ChunkError) -> (body: StoredNeedle.Body, isGzip: Bool) {
@@ -227,8 +222,7 @@ struct LocalChunkFetcher: ChunkFetcher {
             guard let needle = try volume.read(chunk.key, cookie: chunk.cookie) else {
                 throw ChunkError(status: 404, fileID: chunk)
             }
-            // A manifest is not followed into another: nobody writes them, and a circle of them has
-            // no end.
+            // Reject nested manifests: clients do not write them, and they could form a cycle.
             guard !needle.isChunkManifest else {
                 throw ChunkError(
                     status: 500, fileID: chunk, reason: "nested chunk manifests are not supported")
@@ -249,7 +243,6 @@ final class ChunkManifestReader: ContentReader {
     private let loop: Loop
     private var open: (index: Int, reader: any ContentReader)?
 
-    /// A reader of the file that a manifest describes.
     init(_ manifest: ChunkManifest, fetcher: any ChunkFetcher, on loop: Loop) {
         self.manifest = manifest
         self.fetcher = fetcher
@@ -298,7 +291,7 @@ final class ChunkManifestReader: ContentReader {
 }
 
 extension ChunkManifest {
-    /// The chunks that parts of the whole touch, in order, none twice.
+    /// Returns the chunks that overlap `ranges`, in file order and once each.
     func chunks(in ranges: [ByteRange]) -> [FileID] {
         var taken = Set<Int>()
         for range in ranges where range.length > 0 {

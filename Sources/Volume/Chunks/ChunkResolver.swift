@@ -9,7 +9,7 @@ enum ChunkDeletionError: Error, Sendable, Equatable, CustomStringConvertible {
     case manifest(String)
     case chunk(String)
 
-    /// The message as clients know it.
+    /// The error message for clients.
     var description: String {
         switch self {
         case .manifest(let text): "Load chunks manifest error: \(text)"
@@ -18,13 +18,13 @@ enum ChunkDeletionError: Error, Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// Deletes chunks wherever they are.
+/// Deletes chunks on whichever server holds them.
 protocol ChunkResolver: Sendable {
-    /// Deletes a chunk; one that is gone already counts as deleted.
+    /// Deletes a chunk, and succeeds if it is already gone.
     func delete(_ chunk: FileID) async throws(ChunkDeletionError)
 }
 
-/// Deletes chunks here and on other servers.
+/// Deletes local and remote chunks through the write path.
 struct ChunksAnywhere: ChunkResolver {
     let path: WritePath
 
@@ -41,10 +41,11 @@ struct ChunksAnywhere: ChunkResolver {
 
 /// Deletes the chunks that a manifest names.
 enum ManifestDeletion {
-    /// Chunks being deleted at a time.
+    /// The maximum number of concurrent deletes.
     static let width = 16
 
-    /// Deletes every chunk; returns the size that the manifest tells of the whole file, `nil` if it is none.
+    /// Deletes every chunk, and returns the total file size, or `nil` if the needle is not a
+    /// manifest.
     static func run(
         _ needle: StoredNeedle, pool: WorkerPool, chunks resolver: some ChunkResolver
     ) async -> Result<UInt64?, ChunkDeletionError> {
