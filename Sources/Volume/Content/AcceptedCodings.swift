@@ -1,21 +1,20 @@
 import HTTPServer
 
-/// Which forms of a packed file a client takes, by its `Accept-Encoding` (RFC 9110, section 12.5.3).
+/// The encodings that a client's `Accept-Encoding` header allows (RFC 9110, section 12.5.3).
 struct AcceptedCodings: Sendable, Equatable {
-    /// Whether gzip is taken, and not liked less than plain bytes.
+    /// Whether gzip is acceptable and weighted at least as high as `identity`.
     var takesGzip = false
-    /// Whether plain bytes are taken; a client that refuses both forms gets them all the same.
+    /// Whether `identity` is acceptable; it is also sent if the client rejects both encodings.
     var takesPlain = true
 
-    /// What a client takes that says nothing.
+    /// Creates the default for a request without the header.
     init() {}
 
-    /// What a request says.
     init(_ request: HTTPRequest) {
         self.init((request.list("accept-encoding") ?? "").utf8.span)
     }
 
-    /// What a list such as `gzip;q=0.5, identity` says.
+    /// Parses a header value such as `gzip;q=0.5, identity`.
     init(_ list: Span<UInt8>) {
         var gzip: Int?
         var plain: Int?
@@ -39,12 +38,12 @@ struct AcceptedCodings: Sendable, Equatable {
             }
         }
         takesPlain = (plain ?? others ?? 1) > 0
-        // With `*` alone both are equally good, and plain bytes are what everybody can read.
+        // A wildcard alone selects `identity`, which every client can read.
         let quality = gzip ?? (takesPlain ? 0 : others ?? 0)
         takesGzip = quality > 0 && (!takesPlain || quality >= plain ?? 0)
     }
 
-    /// Thousandths of `;q=0.5`; all of them without a weight that can be read.
+    /// Parses a weight such as `;q=0.5` into thousandths; a missing or invalid weight is 1000.
     private static func weight(_ parameter: Span<UInt8>) -> Int {
         var text: [UInt8] = []
         for i in parameter.indices where parameter[i] != 0x20 && parameter[i] != 0x09 {
@@ -61,17 +60,17 @@ struct AcceptedCodings: Sendable, Equatable {
     }
 }
 
-/// How a body that a client sends is coded (RFC 9110, section 8.4).
+/// The `Content-Encoding` of an upload (RFC 9110, section 8.4).
 struct ContentCoding: Sendable, Equatable {
-    /// It is gzip and nothing else.
+    /// Whether gzip is the only encoding.
     var isGzip = false
-    /// What else it is, in the client's words; clients that read the file are told so.
+    /// Any other list of encodings, which is passed on to readers of the file.
     var other = ""
 
-    /// As it is.
+    /// Creates the identity encoding.
     init() {}
 
-    /// What a `Content-Encoding` says.
+    /// Parses a header value.
     init(_ header: String) {
         let codings = header.split(separator: ",").map { $0.utf8.trimmedText }
             .filter { !$0.isEmpty && $0.lowercased() != "identity" }
@@ -79,7 +78,7 @@ struct ContentCoding: Sendable, Equatable {
         if !isGzip { other = codings.joined(separator: ", ") }
     }
 
-    /// Whether a name is that of gzip, in any case.
+    /// Whether `name` is `gzip` or `x-gzip`, ignoring case.
     static func isGzip(_ name: Span<UInt8>) -> Bool {
         matches(name, 0..<name.count, "gzip") || matches(name, 0..<name.count, "x-gzip")
     }

@@ -1,9 +1,8 @@
 import HTTPServer
 
-/// What kind of content a file holds, from its name or its first bytes.
+/// Infers a file's MIME type from its name or its first bytes.
 enum ContentType {
-    /// The type that an extension implies, `text/html; charset=utf-8` for `html`, `.HTML` or
-    /// `.html`; `nil` for an unknown one.
+    /// Returns the type for an extension such as `html` or `.HTML`, or `nil` if it is unknown.
     static func forExtension(_ ext: String) -> String? {
         let bytes = ext.utf8.span
         let start = bytes.count > 0 && bytes[0] == 0x2e ? 1 : 0
@@ -11,9 +10,7 @@ enum ContentType {
         return table[key]
     }
 
-    /// The type that the extension of a file name implies.
-    ///
-    /// Allocates nothing.
+    /// Returns the type for a file name's extension, without allocating.
     static func forName(_ name: Span<UInt8>) -> String? {
         var i = name.count - 1
         while i >= 0, name[i] != 0x2f {
@@ -28,7 +25,7 @@ enum ContentType {
         return nil
     }
 
-    /// Whether a stored type says nothing: `application/octet-stream`, with or without parameters.
+    /// Whether a type is the generic `application/octet-stream`, with or without parameters.
     static func isOpaque(_ mime: Span<UInt8>) -> Bool {
         let prefix: StaticString = "application/octet-stream"
         return mime.starts(with: prefix)
@@ -46,14 +43,12 @@ enum ContentType {
     }()
 }
 
-/// Up to sixteen bytes of an extension in two words, so that looking one up needs no string.
+/// A file extension of up to 16 bytes, packed into two words so that lookups need no `String`.
 private struct ExtensionKey: Hashable {
     private var high: UInt64 = 0
     private var low: UInt64 = 0
 
-    /// A key; ASCII letters count as lower case.
-    ///
-    /// `nil` if there is nothing or too much to hold.
+    /// Creates a lowercased key, or returns `nil` if the extension is empty or too long.
     init?(_ ext: Span<UInt8>) {
         guard ext.count > 0, ext.count <= 16 else { return nil }
         for i in ext.indices {
@@ -73,7 +68,7 @@ extension Span<UInt8> {
         }
     }
 
-    /// Whether the bytes are an ASCII text.
+    /// Whether the bytes equal `text`.
     func equals(_ text: StaticString) -> Bool {
         count == text.utf8CodeUnitCount && starts(with: text)
     }

@@ -1,12 +1,10 @@
 extension ContentType {
-    /// How many bytes at the front decide; more are not looked at.
+    /// The number of leading bytes that are examined.
     static let sniffBytes = 512
 
-    /// The type that the first bytes of a file betray, `application/octet-stream` when they betray
-    /// nothing.
+    /// Detects the type from a file's first bytes, defaulting to `application/octet-stream`.
     ///
-    /// The table is that of the WHATWG MIME Sniffing Standard, in the order and with the names that
-    /// the Go original's HTTP library answers.
+    /// Follows the WHATWG MIME Sniffing Standard, with the same order and type names as SeaweedFS.
     static func sniff(_ content: Span<UInt8>) -> String {
         let data = content.extracting(0..<min(content.count, sniffBytes))
         var blank = 0
@@ -28,7 +26,7 @@ extension ContentType {
 
     private typealias Signature = (magic: [UInt8], type: String)
 
-    /// Signatures that start at the first byte and come before those with gaps.
+    /// The prefix signatures that are checked before the RIFF, MP4 and embedded font patterns.
     private static let front: [Signature] = [
         (Array("%PDF-".utf8), "application/pdf"),
         (Array("%!PS-Adobe-".utf8), "application/postscript"),
@@ -45,7 +43,7 @@ extension ContentType {
         ([0x1a, 0x45, 0xdf, 0xa3], "video/webm"),
     ]
 
-    /// Signatures that start at the first byte and come after those with gaps.
+    /// The prefix signatures that are checked last.
     private static let back: [Signature] = [
         ([0x00, 0x01, 0x00, 0x00], "font/ttf"),
         (Array("OTTO".utf8), "font/otf"),
@@ -59,18 +57,18 @@ extension ContentType {
         ([0x00, 0x61, 0x73, 0x6d], "application/wasm"),
     ]
 
-    /// Whether a signature begins with a byte: most files are looked up in no list.
+    /// For each byte value, whether a signature starts with it; lets most files skip both lists.
     private static let openings = (0..<256).map { byte in
         (front + back).contains { $0.magic.first == UInt8(byte) }
     }
 
-    /// Openings of HTML; the byte behind must be a blank or `>`.
+    /// The tags that identify HTML when followed by a space or `>`.
     private static let tags = [
         "<!DOCTYPE HTML", "<HTML", "<HEAD", "<SCRIPT", "<IFRAME", "<H1", "<DIV", "<FONT",
         "<TABLE", "<A", "<STYLE", "<TITLE", "<B", "<BODY", "<BR", "<P", "<!--",
     ].map { Array($0.utf8) }
 
-    /// HTML or XML; `text` has no leading blanks.
+    /// Detects HTML or XML in `text`, which must have no leading whitespace.
     private static func markup(_ text: Span<UInt8>) -> String? {
         guard text.count > 0, text[0] == 0x3c else { return nil }
         if text.starts(with: Array("<?xml".utf8)) { return "text/xml; charset=utf-8" }
@@ -82,7 +80,7 @@ extension ContentType {
         return nil
     }
 
-    /// Text with a byte order mark, which is looked for only when a byte follows it.
+    /// Detects a byte order mark in data of at least four bytes.
     private static func byteOrderMark(_ data: Span<UInt8>) -> String? {
         guard data.count >= 4 else { return nil }
         if data.starts(with: [0xfe, 0xff]) { return "text/plain; charset=utf-16be" }
@@ -98,7 +96,7 @@ extension ContentType {
         return true
     }
 
-    /// Containers that name their content at byte 8.
+    /// Detects RIFF and AIFF containers by the format tag at byte 8.
     private static func riff(_ data: Span<UInt8>) -> String? {
         guard data.count >= 12 else { return nil }
         let kind = data.extracting(8..<data.count)
@@ -114,7 +112,7 @@ extension ContentType {
         return "application/vnd.ms-fontobject"
     }
 
-    /// An ISO media file: a first box `ftyp` that names a brand beginning with `mp4`.
+    /// Whether the data starts with an `ftyp` box that lists a brand beginning with `mp4`.
     private static func isMP4(_ data: Span<UInt8>) -> Bool {
         guard data.count >= 12, data.extracting(4..<8).starts(with: "ftyp") else { return false }
         var size = 0
@@ -131,10 +129,10 @@ extension ContentType {
         var i = 0
         while i < data.count {
             if data.count - i >= 8 {
-                // in bounds: checked just now
+                // The check above keeps this load in bounds.
                 let eight = unsafe data.bytes.unsafeLoadUnaligned(
                     fromByteOffset: i, as: UInt64.self)
-                // none of them below 0x20
+                // Skip all eight bytes if none is below 0x20.
                 if (eight &- 0x2020_2020_2020_2020) & ~eight & 0x8080_8080_8080_8080 == 0 {
                     i += 8
                     continue
@@ -154,7 +152,6 @@ extension ContentType {
 }
 
 extension Span<UInt8> {
-    /// Whether the bytes begin with others.
     fileprivate func starts(with prefix: [UInt8]) -> Bool {
         guard count >= prefix.count else { return false }
         for i in prefix.indices where prefix[i] != self[i] { return false }

@@ -1,8 +1,8 @@
 extension ContentType {
-    /// Types and the extensions that imply them.
+    /// The known MIME types and their file extensions.
     ///
-    /// Text types carry the character set that browsers are to assume; what the Go original knows
-    /// without a system table answers the same here.
+    /// Text types include a charset for browsers. Extensions built into SeaweedFS map to the same
+    /// types.
     static let known: [(type: String, extensions: String)] = documents + media + packages
 
     private static let documents: [(type: String, extensions: String)] = [

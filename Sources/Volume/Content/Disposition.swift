@@ -1,19 +1,19 @@
-/// The `Content-Disposition` of a file: whether browsers show or save it, and under which name.
+/// Formats the `Content-Disposition` header of a file.
 ///
-/// Three forms: a token stands as it is, other ASCII in quotation marks, everything else as
-/// `filename*=utf-8''` with percent escapes (RFC 6266, RFC 8187).
+/// A name that is an HTTP token is written as is, other printable ASCII is quoted, and anything
+/// else uses `filename*=utf-8''` with percent escapes (RFC 6266, RFC 8187).
 struct Disposition {
     private var short = [256 of UInt8](repeating: 0)
     private var count = 0
-    /// Takes over when the text does not fit.
+    /// Heap storage for a value that does not fit into `short`.
     private var long: [UInt8] = []
 
-    /// A disposition; `name` must not be empty.
+    /// Formats the header value; `name` must not be empty.
     init(name: Span<UInt8>, isAttachment: Bool) {
         let form = Disposition.form(of: name)
         let start: StaticString = isAttachment ? "attachment; filename" : "inline; filename"
         count = start.utf8CodeUnitCount
-        // in bounds: the literal has as many bytes
+        // The index is bounded by the literal's length.
         for i in 0..<count { short[i] = unsafe start.utf8Start[i] }
         guard form == .escaped || name.count > Disposition.shortName else {
             putShort(name, isQuoted: form == .quoted)
@@ -44,15 +44,15 @@ struct Disposition {
         }
     }
 
-    /// Lends the bytes of the header's value.
+    /// Calls `body` with the header value.
     func withSpan<R>(_ body: (Span<UInt8>) -> R) -> R {
         long.isEmpty ? body(short.span.extracting(0..<count)) : body(long.span)
     }
 
-    /// Bytes of a name that fits into `short` also if each of them needs another.
+    /// The name length that fits into `short` even if every byte needs a backslash.
     private static let shortName = 100
 
-    /// The end for most names: without a look at each byte whether there is room.
+    /// Appends a short name without per-byte capacity checks.
     private mutating func putShort(_ name: Span<UInt8>, isQuoted: Bool) {
         var end = count
         short[end] = 0x3d
@@ -95,7 +95,7 @@ struct Disposition {
         return isQuoted ? .quoted : .token
     }
 
-    /// What may stand unescaped in the extended form.
+    /// Whether a byte needs no escape in the `filename*` form.
     private static func isPlain(_ byte: UInt8) -> Bool {
         byte > 0x20 && byte < 0x7f && !isSpecial(byte) && byte != 0x2a && byte != 0x27
             && byte != 0x25
@@ -116,7 +116,7 @@ struct Disposition {
     }
 
     private mutating func put(_ text: StaticString) {
-        // in bounds: the literal has as many bytes
+        // The index is bounded by the literal's length.
         for i in 0..<text.utf8CodeUnitCount { put(unsafe text.utf8Start[i]) }
     }
 

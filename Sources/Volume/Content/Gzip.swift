@@ -4,16 +4,16 @@ import Digests
 import Needles
 import Synchronization
 
-/// Compression of whole small bodies.
+/// One-shot gzip compression of small bodies.
 enum Gzip {
-    /// A body is stored compressed if that makes it smaller than this share of itself, in tenths.
+    /// The compressed size, in tenths of the input, below which a body is stored compressed.
     static let worthwhileTenths = 9
 
-    /// The gzip form, if it is worth it; `nil` otherwise.
+    /// Returns the compressed body, or `nil` if compression saves too little.
     static func compress(_ body: ByteBuffer) -> ByteBuffer? {
         let size = body.readableBytes
         guard size > 0 else { return nil }
-        // More output than this is not worth it, so there is never a need for a larger buffer.
+        // Larger output would be discarded, so this size bounds the buffer.
         let room = (size * worthwhileTenths - 1) / 10
         guard room > 0 else { return nil }
         guard let deflater = Deflater.take() else { return nil }
@@ -22,13 +22,11 @@ enum Gzip {
     }
 }
 
-/// A zlib stream that makes gzip.
-///
-/// Its quarter of a megabyte is kept for the next body.
+/// A zlib compression stream, pooled because each one allocates about 256 KiB.
 @safe private final class Deflater: @unchecked Sendable {
     // `@unchecked`: used by the one thread that took it out of `idle`.
 
-    /// Streams kept; as many bodies are compressed at a time without setting up another.
+    /// The maximum number of idle streams in the pool.
     private static let idleLimit = 8
     private static let idle = Mutex<[Deflater]>([])
 
@@ -41,16 +39,16 @@ enum Gzip {
 
     deinit { unsafe weed_gzip_free(stream) }
 
-    /// One that nobody uses; `nil` without memory.
+    /// Returns an idle or new stream, or `nil` if allocation fails.
     static func take() -> Deflater? { idle.withLock { $0.popLast() } ?? Deflater() }
 
-    /// Keeps it for the next body.
+    /// Resets the stream and returns it to the pool.
     func giveBack() {
         unsafe weed_gzip_reset(stream)
         Deflater.idle.withLock { if $0.count < Deflater.idleLimit { $0.append(self) } }
     }
 
-    /// The gzip form of `body` if it takes at most `room` bytes.
+    /// Compresses `body`, or returns `nil` if the output exceeds `room` bytes.
     func deflate(_ body: ByteBuffer, room: Int) -> ByteBuffer? {
         var output = ByteBuffer()
         var status: CInt = 0
@@ -67,13 +65,11 @@ enum Gzip {
     }
 }
 
-/// Learns the true size and the MD5 of an upload while its bytes go by; of what is inside if they
-/// are gzip.
+/// Incrementally computes the uncompressed size and MD5 of an upload.
 ///
-/// Bytes that claim to be gzip and are not count as they are. Used by one thread at a time.
+/// For invalid gzip data, the raw bytes are measured instead. Used by one thread at a time.
 struct UploadDigest: ~Copyable {
-    /// Bytes inside a gzip body beyond which its true size is not looked for: time, not memory, is
-    /// the bound.
+    /// The number of decompressed bytes after which decompression is abandoned, to bound CPU time.
     static let inflatedLimit: UInt64 = 1 << 30
     private static let windowBytes = 64 << 10
 
@@ -88,7 +84,7 @@ struct UploadDigest: ~Copyable {
         inflater = isGzip ? try? Inflater(nil) : nil
     }
 
-    /// Takes the next bytes.
+    /// Adds the next piece of the upload.
     mutating func update(_ piece: ByteBuffer) {
         plainSize += UInt64(piece.readableBytes)
         plain?.update(piece.readableBytesSpan)
@@ -101,11 +97,11 @@ struct UploadDigest: ~Copyable {
             guard part.readableBytes > 0 else { break }
             inflated?.update(part.readableBytesSpan)
         }
-        // Something behind the data is no gzip.
+        // Trailing garbage makes the body invalid as gzip.
         if inflater.isStuck { self.inflater = nil }
     }
 
-    /// The true size, and the MD5 in base64 if it was asked for.
+    /// Returns the uncompressed size, and the base64 MD5 if it was requested.
     consuming func finish() -> (size: UInt64, md5: String?) {
         let isInflated = inflater?.isComplete ?? false
         let digest = isInflated ? inflated.take()?.finish() : plain.take()?.finish()
