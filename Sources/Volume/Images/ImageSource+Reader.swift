@@ -4,9 +4,9 @@ import Model
 import Sockets
 
 extension ImageSource {
-    /// The bytes of a file as a reader on an event loop gives them.
+    /// Creates an image source backed by a `ContentReader`; must be called on `loop`.
     ///
-    /// Called on that loop. `open` is called for the first read, so not for a cached result.
+    /// `open` is called on the first read, so a cache hit opens no reader.
     init(_ file: FileID, length: UInt64, on loop: Loop, open: @escaping () -> any ContentReader) {
         var reader: (any ContentReader)?
         let read = loop.returning { (wanted: (range: Range<UInt64>, deliver: Delivery)) in

@@ -9,16 +9,16 @@ import Sockets
 struct ResizedImage: Sendable {
     let image: EncodedImage
     let format: ImageFormat
-    /// Of the stored file, if that is chunked.
+    /// The manifest of the stored file, if it is chunked.
     let manifest: ChunkManifest?
 }
 
-/// Reads with image parameters.
+/// Handles reads with image resize parameters.
 ///
-/// They begin like any other: token, cookie, TTL, deletion and the state of the replica have been
-/// checked when the file arrives here, so the cache cannot show what a plain read would not.
+/// The token, cookie, TTL, deletion and replica state have already been checked, so the image cache
+/// cannot expose a file that a plain read would refuse.
 extension ReadJob {
-    /// Answers with a file resized, or as it is stored if it is no image.
+    /// Responds with the resized image, or with the stored file if it is not an image.
     func resize(_ needle: StoredNeedle, _ resize: Resize) {
         guard context.images != nil,
             !(needle.isChunkManifest && ask.query?.wantsManifest == true),
@@ -37,7 +37,7 @@ extension ReadJob {
         }
     }
 
-    /// The extension in the URL decides, or else that of the stored name.
+    /// Returns the image format from the extension in the URL, or else in the stored name.
     private func format(of needle: StoredNeedle, _ manifest: ChunkManifest?) -> ImageFormat? {
         let stored = needle.name.map { String(decoding: $0.readableBytesView, as: UTF8.self) }
         for name in [UploadRules.baseName(request.decodedPath), manifest?.name, stored] {
@@ -47,7 +47,7 @@ extension ReadJob {
         return nil
     }
 
-    /// A deleted chunk is as much a reason not to use the cache as a deleted file.
+    /// Resizes after checking that all chunks exist, so that the cache does not serve deleted data.
     private func checkChunks(_ needle: StoredNeedle, _ source: ReadPlan.Source, _ resize: Resize) {
         guard let format = format(of: needle, source.manifest) else {
             return respondAsStored(needle)
@@ -95,7 +95,9 @@ extension ReadJob {
         }
     }
 
-    /// `isTemporary`: a cache is not to keep the whole image under the URL of a thumbnail.
+    /// Responds with the file unchanged.
+    ///
+    /// `isTemporary` forbids HTTP caches to store the full image under the thumbnail's URL.
     private func respondAsStored(_ needle: StoredNeedle, isTemporary: Bool = false) {
         var job = self
         job.ask.query?.resize = nil

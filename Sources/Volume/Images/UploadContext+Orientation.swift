@@ -5,21 +5,22 @@ import Model
 import Needles
 import Sockets
 
-/// `-images.fix.orientation`.
+/// Rotates uploaded JPEG files upright, for `-images.fix.orientation`.
 ///
-/// Only the server that a client uploads to turns the image, before the write is replicated. Others store
-/// what they are sent, so replicas are equal whatever their flags and their versions of libvips.
+/// Only the server that receives the client's upload rotates it, before replication. Replicas are
+/// therefore identical regardless of their flags and libvips versions.
 extension UploadContext {
-    /// Whether an upload may have to be turned.
+    /// Whether an upload is eligible for rotation.
     ///
-    /// A filer records the size of each chunk, and a chunk may be only the beginning of a file.
+    /// A filer's chunks are excluded: it records their sizes, and a chunk may be only part of an
+    /// image.
     func needsOrientation(_ upload: PreparedUpload, _ part: MultipartHeaders) -> Bool {
         handler.configuration.fixesOrientation && !head.isReplicate && !head.isChunkManifest
             && !upload.content.isCompressed && !part.hasIdempotencyKey
             && UploadRules.isJPEG(name: upload.sentName, mime: upload.sentMime)
     }
 
-    /// Stores an upload upright, or as it was sent if it cannot be turned.
+    /// Stores an upload upright, or unchanged if rotation fails.
     ///
     /// Called on the event loop.
     func writeUpright(_ upload: PreparedUpload, for client: ChangeClient) {
