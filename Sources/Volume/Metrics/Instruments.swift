@@ -4,11 +4,11 @@ import Needles
 import Replication
 import Synchronization
 
-/// What a volume server counts for metrics beyond its HTTP traffic.
+/// A volume server's metrics for writes, replication, vacuum and scrubs.
 ///
 /// Writes are timed only once metrics are enabled.
 final class Instruments: Sendable {
-    /// The duration and number in flight of one part of a write.
+    /// The latency and in-flight count of one stage of a write.
     final class Stage: Sendable {
         let durations = SharedDurations()
         let inFlight = Atomic(0)
@@ -24,7 +24,7 @@ final class Instruments: Sendable {
         }
     }
 
-    /// The two halves of a vacuum.
+    /// The outcomes and latency of one vacuum step: compact or commit.
     final class VacuumStep: Sendable {
         let outcomes = EventCounter("success", starting: ["true"], ["false"])
         let durations = SharedDurations()
@@ -53,7 +53,7 @@ final class Instruments: Sendable {
     /// When `ScrubVolume` last ended, by mode; Unix seconds.
     let scrubTimes = Mutex<[String: UInt64]>([:])
 
-    /// `nil` while metrics are off.
+    /// Starts timing a stage, and returns the start time, or `nil` if metrics are disabled.
     func begin(_ stage: Stage) -> ContinuousClock.Instant? {
         isEnabled.load(ordering: .relaxed) ? stage.begin() : nil
     }
@@ -72,7 +72,7 @@ final class Instruments: Sendable {
         mutation.isPut ? replicatedWrites : replicatedDeletes
     }
 
-    /// A change that was refused here before any other replica heard of it is no replication.
+    /// Records a finished replication; a change that was rejected locally is not counted.
     func endReplication(
         of mutation: Mutation, _ start: ContinuousClock.Instant?, targets count: Int,
         _ outcome: Mutation.Outcome

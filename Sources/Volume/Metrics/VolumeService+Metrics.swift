@@ -9,13 +9,13 @@ import Replication
 import Synchronization
 
 extension VolumeService {
-    /// Counts answers from here on, if none were counted before.
+    /// Enables the collection of request metrics.
     public func measure() {
         instruments.isEnabled.store(true, ordering: .relaxed)
         for server in state.withLock({ [$0.server, $0.publicServer] }) { server?.measure() }
     }
 
-    /// Writes what a dashboard asks of a volume server, by the names that the original's know.
+    /// Writes the server's metrics, using SeaweedFS's names where they exist.
     public func write(to text: inout MetricsText) async {
         await writeRequests(to: &text)
         instruments.write(to: &text)
