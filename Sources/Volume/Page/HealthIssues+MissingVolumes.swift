@@ -2,7 +2,7 @@ import Needles
 import Pages
 
 extension VolumeService {
-    /// The volumes that earlier directories at this server's paths held.
+    /// A health issue for each data directory path whose former volumes are missing.
     var missingVolumeIssues: [HealthIssue] {
         store.missingVolumeProblems.sorted { $0.key < $1.key }.map { path, problem in
             HealthIssue(

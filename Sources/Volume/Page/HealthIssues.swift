@@ -9,7 +9,7 @@ import Synchronization
 import WireMessages
 
 extension VolumeService {
-    /// Files that a read or the start found damaged, and what was found.
+    /// The files that are known to be damaged, each with a description of the damage.
     private var knownDamage: [FileID: String] {
         var damaged = reads.failures.damaged(in: store)
         for last in store.volumes.compactMap(\.damagedLastFile) { damaged[last.id] = last.reason }
@@ -17,7 +17,7 @@ extension VolumeService {
         return damaged
     }
 
-    /// Volumes that lost bytes of unknown content, and a line about each.
+    /// The volumes that lost part of their data file, each with a message.
     private var gaps: [(volume: Volume, text: String)] {
         store.volumes.filter { $0.lostBytes > 0 }.sorted { $0.id < $1.id }.map { volume in
             (
@@ -28,7 +28,7 @@ extension VolumeService {
         }
     }
 
-    /// How many damaged files each volume is known to have, by directory, for the master.
+    /// A summary of damaged files and lost data by directory, for heartbeats.
     var damagedVolumes: [String: String] {
         let damaged = Dictionary(grouping: knownDamage.keys, by: \.volume)
         var lines: [String: [String]] = [:]
@@ -47,7 +47,7 @@ extension VolumeService {
         return lines.mapValues { $0.listed(5) }
     }
 
-    /// Everything that is wrong as far as this server knows.
+    /// Returns the health issues to show on the status page.
     func healthIssues(_ directories: [DirectoryRow], _ volumes: [VolumeInfo]) -> [HealthIssue] {
         let reload =
             configuration.access.hasFailedReload ? [HealthIssue.failedReload(on: [url])] : []
@@ -133,7 +133,7 @@ extension VolumeService {
         return healthIssues
     }
 
-    /// What a suggested command needs to find the masters.
+    /// The `-master` flag for suggested commands; empty if no master is known.
     private var masterFlag: String {
         state.withLock { $0.masters.first }.map { " -master=\($0.shellWord)" } ?? ""
     }
@@ -141,7 +141,7 @@ extension VolumeService {
     private var damagedFiles: HealthIssue? {
         let damaged = knownDamage.sorted { $0.key.volume < $1.key.volume }
         guard !damaged.isEmpty else { return nil }
-        // nobody is to be told to delete what there is only once
+        // Suggest deleting a replica only for replicated volumes.
         let copied = Set(damaged.map(\.key.volume)).sorted()
             .filter { store.volume($0)?.info.replication.copies ?? 1 > 1 }
         let flags =
@@ -185,7 +185,7 @@ extension VolumeService {
                 "They are repaired automatically when the other replicas are reachable.")
     }
 
-    /// What each open volume does with changes.
+    /// The replication phase of each open volume.
     var phases: [VolumeID: ReplicaPhase] {
         Dictionary(store.volumes.map { ($0.id, replicas.phase(of: $0)) }) { first, _ in first }
     }

@@ -8,7 +8,7 @@ import Sockets
 import Synchronization
 import ReplicaControl
 
-/// The paths of a volume server that name no file.
+/// The HTTP endpoints of a volume server other than file ids.
 enum FixedRoute: String, CaseIterable {
     case status = "/status"
     case health = "/healthz"
@@ -23,7 +23,7 @@ enum FixedRoute: String, CaseIterable {
     case deleted = "/deleted"
     case undelete = "/undelete"
 
-    /// What a caller needs.
+    /// The permission that a caller needs.
     var permission: Permission {
         switch self {
         case .status, .health, .ready, .overview, .favicon, .disks, .memory, .counters, .tls:
@@ -37,7 +37,7 @@ enum FixedRoute: String, CaseIterable {
 }
 
 extension VolumeService {
-    /// Answers the fixed paths; `false` when the path is none of them.
+    /// Handles a request for a fixed path, or returns `false` for any other path.
     func page(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
         guard let route = FixedRoute(rawValue: request.path) else {
             guard request.path.hasPrefix("/seaweedfsstatic/") else { return false }
@@ -164,7 +164,7 @@ extension VolumeService {
         }
         let showsCookies = configuration.access.showsCookies(to: exchange)
         let address = TableQuery(prefixes: StatusPage.tables) { request.query[$0] }
-        // beside the event loop: a server may have very many volumes
+        // Render off the event loop, because a server may have very many volumes.
         Task {
             let markup = StatusPage.html(self, address).markup
             let html = showsCookies ? markup : CookieMask.text(markup)

@@ -2,9 +2,9 @@ import Model
 import Needles
 import ReplicaControl
 
-/// The status page's JSON.
+/// Writes the parts of the `/status` response.
 enum StatusJSON {
-    /// What the volumes say of themselves, by number.
+    /// Returns the info of each volume, sorted by id.
     static func sorted(_ volumes: [Volume]) -> [VolumeInfo] {
         volumes.map(\.info).sorted { $0.id < $1.id }
     }
@@ -36,7 +36,7 @@ extension StatusJSON {
         }
     }
 
-    /// Writes a volume that only the original serves.
+    /// Writes a volume in a format that only SeaweedFS can serve.
     static func write(_ volume: UnservedVolume, to json: inout JSONWriter) {
         json.object {
             $0.field("Id", UInt64(volume.id))

@@ -5,12 +5,12 @@ import Pages
 import ReplicaControl
 import Synchronization
 
-/// The page of a volume server: first what is wrong, then its directories and volumes.
+/// The HTML status page of a volume server: health issues, then directories and volumes.
 enum StatusPage {
-    /// What the parameters of its tables begin with.
+    /// The query parameter prefixes of the volume and directory tables.
     static let tables = ["", "d-"]
 
-    /// The page of a server.
+    /// Renders the page.
     static func html(_ service: VolumeService, _ address: TableQuery) -> HTML {
         let volumes = StatusJSON.sorted(service.store.volumes)
         let directories = DirectoryRow.rows(service, volumes)
@@ -66,11 +66,11 @@ enum StatusPage {
     }
 }
 
-/// A directory and what is in it.
+/// A row of the data directory table.
 struct DirectoryRow {
     let status: DirectoryStatus
     let type: String
-    /// How many volumes it may hold.
+    /// The maximum number of volumes.
     let limit: Int
     var volumes = 0
     /// Bytes that a compaction of its volumes would free.
@@ -88,20 +88,20 @@ struct DirectoryRow {
         return rows
     }
 
-    /// How much of its disk is used, 0 to 1.
+    /// The used fraction of the disk, from 0 to 1.
     var share: Double {
         status.all > 0 ? Double(min(status.used, status.all)) / Double(status.all) : 0
     }
 }
 
 extension VolumeInfo {
-    /// Whether it has the number, or the text is a part of its collection or state.
+    /// Whether a search text equals the volume's id, or occurs in its collection or state.
     fileprivate func isFound(by text: String) -> Bool {
         text.isEmpty || text == "\(id)" || collection.lowercased().contains(text)
             || state.lowercased().contains(text)
     }
 
-    /// What it does, and why not more.
+    /// The text of the State column.
     fileprivate var state: String {
         readOnlyReason.map { "read-only: \($0)" } ?? "writable"
     }
