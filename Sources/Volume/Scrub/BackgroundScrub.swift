@@ -2,9 +2,9 @@ import Needles
 import Platform
 import Synchronization
 
-/// Runs a ``Scrubber`` for each directory of a store, so that disks are read side by side.
+/// Runs a ``Scrubber`` for each directory of a store, so that disks are scrubbed in parallel.
 final class BackgroundScrub: Sendable {
-    /// Directories that are read at the same time.
+    /// The maximum number of directories that are read concurrently.
     private static let threadLimit = 16
 
     let pool: WorkerPool
@@ -30,7 +30,7 @@ final class BackgroundScrub: Sendable {
     /// Bytes of data files that were scrubbed since the start.
     var bytesRead: UInt64 { scrubbers.reduce(0) { $0 + $1.bytesRead } }
 
-    /// Returns when nothing is read any more and the progress is saved.
+    /// Stops the scrubbers, and waits until their progress is saved.
     func stop() async {
         for scrubber in scrubbers { scrubber.interrupt() }
         for task in tasks { task.cancel() }

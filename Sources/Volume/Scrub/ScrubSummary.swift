@@ -7,10 +7,10 @@ import ReplicaControl
 
 /// The state of the scrub on one server, for `/status`, the page and metrics.
 struct ScrubSummary {
-    /// 0 if the scrub is disabled.
+    /// The scrub period in seconds; 0 if the scrub is disabled.
     private let period: Int
     private let bytesRead: UInt64
-    /// By id.
+    /// The open volumes, sorted by id.
     private let volumes: [(volume: Volume, status: ScrubStatus)]
 
     init(_ service: VolumeService) {
@@ -19,7 +19,7 @@ struct ScrubSummary {
         volumes = service.store.volumes.sorted { $0.id < $1.id }.map { ($0, $0.scrubStatus) }
     }
 
-    /// Seconds for which some record may not have been read.
+    /// The longest time for which a volume has gone unverified, in seconds.
     private var age: UInt64 { volumes.map(\.status.age).max() ?? 0 }
     private var overdue: [(volume: Volume, status: ScrubStatus)] {
         volumes.filter(\.status.isOverdue)
