@@ -3,22 +3,22 @@ import Needles
 import Synchronization
 import WireMessages
 
-/// How a volume is to be copied to this server, and how far it is.
+/// The options and progress of one `VolumeCopy` call to this server.
 final class CopyOrder: Sendable {
-    /// Bytes that a copy may lack which is brought up to date later.
+    /// The number of bytes by which the copy of a move may lag; tailing fetches them later.
     static let laterBytes: UInt64 = 8 << 20
 
-    /// Bytes that may travel in a second; 0 is no limit.
+    /// The rate limit; 0 for none.
     let bytesPerSecond: Int64
-    /// A leader wants the copy, and brings it up to date afterwards; see `VolumeCopyRequest`.
+    /// Whether the leader requested the copy and will bring it up to date; see `VolumeCopyRequest`.
     let mayLag: Bool
-    /// That leader has no catalog, and does so by tailing.
+    /// Whether a leader without a catalog is moving the volume, and will catch up by tailing.
     let isMoving: Bool
-    /// A tool wants the copy, and a leader with a catalog has to make it a member.
+    /// Whether a tool requested the copy, so that the leader must be asked to make it a member.
     let asksToJoin: Bool
-    /// How the copy opens; sealed, it is inactive until the leader has reconciled it.
+    /// The initial hold of the copy; a sealed copy is inactive until the leader has reconciled it.
     let hold: VolumeHold
-    /// Bytes that have come.
+    /// The number of bytes received.
     let copied = Atomic(0)
 
     init(_ request: VolumeServerPb_VolumeCopyRequest, asksToJoin: Bool) {
@@ -32,10 +32,11 @@ final class CopyOrder: Sendable {
     /// Sets up the transfer to the server at `url`.
     func configure(_ transfer: inout VolumeTransfer, to url: String) {
         transfer.bytesPerSecond = Int(clamping: bytesPerSecond)
-        // A joining copy stops no earlier than it must: in compatibility mode nothing reconciles it.
+        // A joining copy catches up as far as possible, because compatibility mode does not
+        // reconcile it.
         transfer.allowedLag = isMoving ? CopyOrder.laterBytes : 0
         transfer.mayLag = mayLag
-        // who moves it sees to what changes meanwhile
+        // A move needs no hints from the source, because tailing picks up concurrent changes.
         transfer.receiver = isMoving ? "" : url
         transfer.onProgress = { self.copied.add($0, ordering: .relaxed) }
     }
