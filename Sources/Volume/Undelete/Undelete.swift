@@ -5,24 +5,24 @@ import Platform
 import ReplicaControl
 import Replication
 
-/// Stores a deleted file again from its record, as a conditional upload.
+/// Restores a deleted file by rewriting its last record as a conditional upload.
 struct Undelete: Sendable {
-    /// What a replica has of the file, or what became of it.
+    /// The result of an undelete or its dry run.
     struct Outcome: Sendable, Decodable {
         enum Status: String, Sendable, Decodable {
-            /// It can be restored; only a dry run ends so.
+            /// The file is deleted and can be restored; returned only by a dry run.
             case deleted
             case restored
-            /// There is a file under its id, which was left as it is.
+            /// A live file has this id, and was left unchanged.
             case exists
         }
 
         var status: Status
-        /// Bytes of its data as stored.
+        /// The stored size of the file's data, in bytes.
         var size: UInt64
-        /// When that version was written on the replica that answers, in unix nanoseconds.
+        /// When this version was written on the responding replica, in Unix nanoseconds.
         var appendedAt: UInt64
-        /// Chunks that were restored, or would be.
+        /// The number of chunks that were restored, or would be.
         var chunks = 0
     }
 
@@ -32,16 +32,17 @@ struct Undelete: Sendable {
         let text: String
     }
 
-    /// Chunks that are restored at a time.
+    /// The maximum number of chunks that are restored concurrently.
     private static let width = 8
 
     let service: VolumeService
     let id: FileID
     var isDryRun = false
-    /// Takes the record of this server's replica, without asking the others.
+    /// Whether to use the local replica's record without consulting other replicas.
     var isLocal = false
     var restoresChunks = true
-    /// Whether a dry run fails if the volume takes no writes; not one that only looks for the latest version.
+    /// Whether a dry run fails if the volume is unwritable; off when probing for the latest
+    /// version.
     var checksWrites = true
 
     func run() async throws(Failure) -> Outcome {
@@ -53,7 +54,7 @@ struct Undelete: Sendable {
             true, true, false, true
         )
         probe.checksWrites = false
-        // A replica that was away may have an earlier version under its tombstone, or none.
+        // Probe every replica, because one that was offline may have an older version or none.
         var best: (server: String?, outcome: Outcome)?
         var failure: Failure?
         for server in (service.store.volume(id.volume) == nil ? [] : [String?.none]) + peers {
@@ -107,7 +108,7 @@ struct Undelete: Sendable {
         var outcome = Outcome(
             status: isDeleted ? .deleted : .exists, size: needle.length,
             appendedAt: needle.appendedAtNanoseconds)
-        // Also of a manifest that exists: a delete that failed halfway has removed some of its chunks.
+        // Restore chunks even for a live manifest: a partly failed delete may have removed some.
         if needle.isChunkManifest, restoresChunks {
             outcome.chunks = try await restoreChunks(of: needle)
         }
@@ -127,7 +128,7 @@ struct Undelete: Sendable {
         return outcome
     }
 
-    /// Throws what a write would fail with, as far as that is known without making it.
+    /// Throws if a write is known to fail, without writing.
     private func checkWritable(_ volume: Volume) async throws(Failure) {
         if let reason = volume.readOnlyReason {
             throw Failure(.local(.readOnly(id.volume, reason: reason)))
@@ -137,7 +138,7 @@ struct Undelete: Sendable {
         }
     }
 
-    /// Restores none unless all can be; returns how many were deleted.
+    /// Restores the deleted chunks if a dry run succeeds for all, and returns their number.
     private func restoreChunks(of manifest: StoredNeedle) async throws(Failure) -> Int {
         let ids = try await onDisk { try manifest.listedChunks()?.chunks ?? [] }
         let deleted = try await undelete(chunks: ids, isDryRun: true)
@@ -145,7 +146,8 @@ struct Undelete: Sendable {
         return deleted.count
     }
 
-    /// Returns those that were deleted; stops at the first failure.
+    /// Undeletes chunks until the first failure, and returns the ids of those that had been
+    /// deleted.
     private func undelete(chunks: [FileID], isDryRun: Bool) async throws(Failure) -> [FileID] {
         var (rest, deleted, failure) = (chunks[...], [FileID](), Failure?.none)
         await withTaskGroup(of: Result<FileID?, Failure>.self) { group in
@@ -192,7 +194,7 @@ struct Undelete: Sendable {
 }
 
 extension Undelete.Outcome {
-    /// A file that exists on any replica is never replaced; otherwise the latest version counts.
+    /// The order of preference among replicas: a live file first, then the latest version.
     fileprivate var rank: (Int, UInt64) { (status == .exists ? 1 : 0, appendedAt) }
 }
 

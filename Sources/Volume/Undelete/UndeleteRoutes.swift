@@ -9,10 +9,10 @@ import Platform
 import ReplicaControl
 
 extension VolumeService {
-    /// Keys that one page of `/deleted` covers.
+    /// The number of keys that one page of `/deleted` covers.
     private static let deletedPageKeys = 4096
 
-    /// Answers `POST /undelete?fid=…`.
+    /// Handles `POST /undelete?fid=…`.
     func undelete(_ request: HTTPRequest, _ exchange: Exchange) {
         guard request.method == .post else {
             return respondEmpty(exchange, to: request, 405) { $0.add("Allow", "POST") }
@@ -29,7 +29,7 @@ extension VolumeService {
         var undelete = Undelete(
             service: self, id: id, isDryRun: query["dryRun"] == "true",
             isLocal: query["local"] == "true", restoresChunks: query["chunks"] != "false")
-        // Servers of 0.2 look for the latest version without saying `check=false`.
+        // Release 0.2 omits `check=false` from its probes, so infer it from the other parameters.
         undelete.checksWrites =
             query["check"].map { $0 == "true" } ?? (!undelete.isLocal || undelete.restoresChunks)
         respondLater(request, exchange) { [undelete] json throws(Undelete.Failure) in
@@ -44,7 +44,7 @@ extension VolumeService {
         }
     }
 
-    /// Answers `GET /deleted?volume=…` with one page of this replica's deleted files.
+    /// Handles `GET /deleted?volume=…`, returning one page of this replica's deleted files.
     func listDeleted(_ request: HTTPRequest, _ exchange: Exchange) {
         let query = request.query
         guard let id = VolumeID(query["volume"] ?? ""), let first = NeedleKey(query["from"] ?? "0"),
@@ -118,13 +118,13 @@ extension DeletedFile {
 extension Undelete {
     fileprivate static let switches = ["dryRun", "local", "chunks", "check"]
 
-    /// Has another server carry it out.
+    /// Runs this undelete on another server.
     func send(to server: String) async throws(Failure) -> Outcome {
         let path =
             "/undelete?fid=\(id)&dryRun=\(isDryRun)&local=\(isLocal)&chunks=\(restoresChunks)"
             + "&check=\(checksWrites)"
         let token = service.peers.writeToken(id).map { [("Authorization", "Bearer \($0)")] } ?? []
-        // Nothing is sent back while chunks are restored.
+        // The peer is silent while it restores chunks, so allow a long timeout.
         let timeout = Duration.seconds(restoresChunks ? 3600 : 120)
         let result = await service.peers.call { _ in
             let head = ClientRequest.head(
@@ -144,7 +144,7 @@ extension Undelete {
             {
                 return outcome
             }
-            // Other releases take the path for a malformed file id.
+            // Releases without this route reject the path as a malformed file id.
             let reason =
                 response.status == 400 ? "it has no undelete" : CopyMessage.reason(response)
             let status = [404, 503].contains(response.status) ? response.status : 500
