@@ -27,7 +27,7 @@ final class Coordination<C: Change>: Sendable {
         /// The epoch in which an earlier attempt reached only some members.
         var partialEpoch: UInt64?
         var lastFailure = ""
-        var hasTurn = false
+        var holdsKeyLock = false
         /// The wall-clock start time of the current attempt.
         var triedAt: UInt64 = 0
 
@@ -76,17 +76,17 @@ final class Coordination<C: Change>: Sendable {
             release()
             inCompatibilityMode(Admission(replica: replica))
         case .replicate(let epoch, let peers, let first):
-            if progress.withLock({ $0.hasTurn }) {
+            if progress.withLock({ $0.holdsKeyLock }) {
                 return replicate(in: epoch, to: peers, first: first)
             }
             let isQueued = host.coordinated.enter(ref) { [self] in
-                progress.withLock { $0.hasTurn = true }
+                progress.withLock { $0.holdsKeyLock = true }
                 start()
             }
             if !isQueued { finish(.failure(.local(.overloaded(ref.volume)))) }
         case .wait(let generation):
             // Unlock the key first, or the changes queued for it would time out one after another.
-            leaveTurn()
+            unlockKey()
             let waits = host.wait(for: replica, since: generation, until: deadline()) { [self] in
                 start()
             }
@@ -271,10 +271,10 @@ final class Coordination<C: Change>: Sendable {
         finish(.failure(.busy("volume \(ref.volume) \(what)\(cause): try again")))
     }
 
-    private func leaveTurn() {
+    private func unlockKey() {
         let (hadTurn, partialEpoch) = progress.withLock { progress in
-            defer { progress.hasTurn = false }
-            return (progress.hasTurn, progress.partialEpoch)
+            defer { progress.holdsKeyLock = false }
+            return (progress.holdsKeyLock, progress.partialEpoch)
         }
         guard hadTurn else { return }
         if let partialEpoch {
@@ -288,7 +288,7 @@ final class Coordination<C: Change>: Sendable {
     /// Suspends the epoch if only some members may have the change, then unblocks the key.
     private func release() {
         if let epoch = progress.withLock({ $0.partialEpoch }) { suspend(epoch) }
-        leaveTurn()
+        unlockKey()
     }
 
     private func finish(_ outcome: Outcome) {

@@ -31,7 +31,7 @@ enum Forwarding {
     static let hopLimit = 4
     /// The timeout for a forwarded change: the receiver may wait for a replica, then for a
     /// new epoch.
-    static let timeout = CopyMessage.timeout + ReplicaHost.changeTimeout + .seconds(2)
+    static let timeout = ReplicaUpload.timeout + ReplicaHost.changeTimeout + .seconds(2)
 
     /// How many servers have forwarded a request.
     static func hops(in query: Query) -> Int { query.items.count { $0 == ("proxied", "true") } }

@@ -212,7 +212,7 @@ extension VolumeService {
         do {
             take(try await master.report(makeReport()))
         } catch {
-            state.withLock { $0.unheard = ($0.unheard?.since ?? .now, "\(error)") }
+            state.withLock { $0.heartbeatFailure = ($0.heartbeatFailure?.since ?? .now, "\(error)") }
             logger.warning("heartbeat failed, retrying: \(error)")
         }
     }
@@ -221,7 +221,7 @@ extension VolumeService {
         state.withLock { state in
             state.volumeSizeLimit = reply.volumeSizeLimit
             state.masters = reply.masters
-            state.unheard = nil
+            state.heartbeatFailure = nil
         }
         if reply.closedDirectories != store.closedDirectories {
             store.closedDirectories = reply.closedDirectories

@@ -39,9 +39,9 @@ final class LocationCache: Sendable {
     ///
     /// After that, the local replica may have been replaced, and its replacement would miss the
     /// change.
-    static let lastTime = Duration.seconds(60)
+    static let staleFallbackTime = Duration.seconds(60)
     /// How long other servers may still list this server for a volume that has moved away.
-    static let leftTime = lastTime + usableTime
+    static let leftTime = staleFallbackTime + usableTime
     /// The maximum number of entries; a full cache is cleared.
     static let limit = 65_536
 
@@ -51,7 +51,7 @@ final class LocationCache: Sendable {
         var publicURLs: [String]
         /// Whether the master listed this server too.
         var isNamed: Bool
-        var learnt: ContinuousClock.Instant
+        var fetchedAt: ContinuousClock.Instant
         /// Whether a replica has failed since the lookup.
         var isInvalidated = false
 
@@ -70,15 +70,15 @@ final class LocationCache: Sendable {
     }
 
     /// A lookup in flight.
-    private struct Question {
+    private struct PendingLookup {
         let number: Int
         let response: Task<Result<Entry, PeerError>, Never>
     }
 
     private struct State {
         var entries: [VolumeID: Entry] = [:]
-        var questions: [VolumeID: Question] = [:]
-        var lastQuestion = 0
+        var pendingLookups: [VolumeID: PendingLookup] = [:]
+        var lastLookupNumber = 0
         /// The volumes that moved away from this server, and when.
         var left: [VolumeID: ContinuousClock.Instant] = [:]
     }
@@ -107,12 +107,12 @@ final class LocationCache: Sendable {
         let now = now()
         let (others, isOld) = state.withLock { state -> ([String]?, Bool) in
             guard let entry = state.entries[volume], entry.count(for: copies) >= copies,
-                now < entry.learnt + entry.usableTime
+                now < entry.fetchedAt + entry.usableTime
             else { return (nil, false) }
-            let isOld = now >= entry.learnt + LocationCache.freshTime
-            return (entry.others, isOld && state.questions[volume] == nil)
+            let isOld = now >= entry.fetchedAt + LocationCache.freshTime
+            return (entry.others, isOld && state.pendingLookups[volume] == nil)
         }
-        if isOld { _ = question(volume) }
+        if isOld { _ = pendingLookup(volume) }
         return others
     }
 
@@ -123,16 +123,16 @@ final class LocationCache: Sendable {
         let shortage = state.withLock { state -> Int? in
             guard let entry = state.entries[volume], !entry.isInvalidated,
                 case let count = entry.count(for: copies), count < copies,
-                now < entry.learnt + LocationCache.shortageTime
+                now < entry.fetchedAt + LocationCache.shortageTime
             else { return nil }
             return count
         }
         if let shortage { return .failure(.tooFew(shortage)) }
-        switch await question(volume).value {
+        switch await pendingLookup(volume).value {
         case .failure(let error):
             // Fall back to a stale entry: a server that no longer has the volume will report that.
             if let old = state.withLock({ $0.entries[volume] }), !old.others.isEmpty,
-                old.count(for: copies) >= copies, now < old.learnt + LocationCache.lastTime
+                old.count(for: copies) >= copies, now < old.fetchedAt + LocationCache.staleFallbackTime
             {
                 return .success(old.others)
             }
@@ -215,7 +215,7 @@ final class LocationCache: Sendable {
             state.left[volume] = hasLeft ? now : nil
             state.entries[volume] = nil
             // Do not cache the result of a lookup that is already in flight.
-            state.questions[volume] = nil
+            state.pendingLookups[volume] = nil
         }
     }
 
@@ -228,13 +228,13 @@ final class LocationCache: Sendable {
     }
 
     /// Returns the lookup in flight for a volume, starting one if needed.
-    private func question(_ volume: VolumeID) -> Task<Result<Entry, PeerError>, Never> {
+    private func pendingLookup(_ volume: VolumeID) -> Task<Result<Entry, PeerError>, Never> {
         state.withLock { state in
-            if let question = state.questions[volume] { return question.response }
-            state.lastQuestion += 1
-            let number = state.lastQuestion
+            if let pendingLookup = state.pendingLookups[volume] { return pendingLookup.response }
+            state.lastLookupNumber += 1
+            let number = state.lastLookupNumber
             let response = Task { await self.ask(volume, number) }
-            state.questions[volume] = Question(number: number, response: response)
+            state.pendingLookups[volume] = PendingLookup(number: number, response: response)
             return response
         }
     }
@@ -252,13 +252,13 @@ final class LocationCache: Sendable {
             result = .success(
                 Entry(
                     others: others.map(\.url), publicURLs: others.map(\.publicURL),
-                    isNamed: all.contains { $0.url == own }, learnt: now()))
+                    isNamed: all.contains { $0.url == own }, fetchedAt: now()))
         } catch {
             result = .failure(error)
         }
         state.withLock { state in
-            guard state.questions[volume]?.number == number else { return }
-            state.questions[volume] = nil
+            guard state.pendingLookups[volume]?.number == number else { return }
+            state.pendingLookups[volume] = nil
             guard case .success(let entry) = result else { return }
             if state.entries.count >= LocationCache.limit { state.entries = [:] }
             state.entries[volume] = entry

@@ -65,7 +65,7 @@ public final class VolumeService: Sendable {
         var volumeSizeLimit: UInt64 = 0
         var masters: [String] = []
         /// When heartbeats began to fail, and the last error.
-        var unheard: (since: ContinuousClock.Instant, why: String)?
+        var heartbeatFailure: (since: ContinuousClock.Instant, why: String)?
     }
 
     /// Opens the store, binds the ports, and starts sending heartbeats to `master`.

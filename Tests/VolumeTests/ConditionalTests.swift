@@ -172,8 +172,8 @@ struct ConditionalTests {
         ] as [(String, Bool, Bool)])
     func codings(list: String, gzip: Bool, plain: Bool) {
         let codings = AcceptedCodings(list.utf8.span)
-        #expect(codings.takesGzip == gzip)
-        #expect(codings.takesPlain == plain)
+        #expect(codings.acceptsGzip == gzip)
+        #expect(codings.acceptsIdentity == plain)
     }
 
     @Test("noise is no date and no crash", arguments: [4, 5] as [UInt64])

@@ -126,7 +126,7 @@ struct FailingReplicaTests {
         #expect(!table.isLeftOut(3))
         // Without a master for so long, another server may have got a copy in place of the one here.
         master.fail()
-        time.withLock { $0 = $0 + LocationCache.lastTime - .seconds(1) }
+        time.withLock { $0 = $0 + LocationCache.staleFallbackTime - .seconds(1) }
         #expect(await table.find(3, copies: 2) == .success(["other:1"]))
         time.withLock { $0 = $0 + .seconds(1) }
         #expect(await table.find(3, copies: 2) == .failure(.unknown("down")))

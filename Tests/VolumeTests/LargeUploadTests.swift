@@ -21,7 +21,7 @@ import Testing
         // Other tests may keep all threads busy while an upload is held open.
         let change = { (it: inout VolumeConfiguration) in it.limits.stallTimeout = .seconds(900) }
         try await ServiceFixture.run(change) { server async throws in
-            let taken = isSpooled ? MemoryBudget.defaultBytes - MemoryBudget.keptBytes : 0
+            let taken = isSpooled ? MemoryBudget.defaultBytes - MemoryBudget.headroomBytes : 0
             #expect(server.service.budget.take(taken))
             try await body(server)
             for _ in 0..<2000 where server.service.budget.used > taken {

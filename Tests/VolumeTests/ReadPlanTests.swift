@@ -197,7 +197,7 @@ struct ReadPlanTests {
         #expect(ReadFixture.body(unpacked) == "hello world")
         #expect(unpacked.encoding.isNone)
         #expect(ReadFixture.tag(unpacked) == "\"c99465aa\"")
-        let asStored = try plan(needle) { $0.codings.takesGzip = true }
+        let asStored = try plan(needle) { $0.codings.acceptsGzip = true }
         #expect(ReadFixture.text(asStored.encoding) == "gzip")
         guard case .bytes(let bytes) = asStored.body else {
             Issue.record("not in memory: \(asStored.body)")
@@ -207,13 +207,13 @@ struct ReadPlanTests {
         let part = try plan(needle) { $0.range = "bytes=6-" }
         #expect(ReadFixture.body(part) == "world")
         let nameless = ReadFixture.needle(packed, isCompressed: true)
-        #expect(try plan(nameless) { $0.codings.takesGzip = true }.contentType.isNone)
+        #expect(try plan(nameless) { $0.codings.acceptsGzip = true }.contentType.isNone)
     }
 
     @Test("data that only claims to be gzip comes back as it was sent")
     func liar() throws {
         let needle = ReadFixture.needle(Self.hello, isCompressed: true)
-        let response = try plan(needle) { $0.codings.takesGzip = true }
+        let response = try plan(needle) { $0.codings.acceptsGzip = true }
         #expect(response.encoding.isNone)
         #expect(ReadFixture.body(response) == "hello world")
     }
@@ -223,7 +223,7 @@ struct ReadPlanTests {
         let packed = Array(ReadFixture.gzip(Self.hello).dropLast(9))
         let needle = ReadFixture.needle(packed, isCompressed: true)
         #expect(throws: InflateError.self) { try plan(needle) }
-        #expect(try plan(needle) { $0.codings.takesGzip = true }.status == 200)
+        #expect(try plan(needle) { $0.codings.acceptsGzip = true }.status == 200)
     }
 
     @Test("what takes long is left to a read thread")

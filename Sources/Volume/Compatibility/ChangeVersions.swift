@@ -16,13 +16,13 @@ struct ChangeVersions {
     static let header: StaticString = "x-change-version"
     /// How long a version is remembered; this covers the time that an older change can be in
     /// flight.
-    static let keepTime = CopyMessage.largeTimeout
+    static let keepTime = ReplicaUpload.largeTimeout
     /// The maximum number of files in `recent`; when it fills up, it replaces `earlier`.
     static let limit = 1 << 17
 
     private var recent: [NeedleRef: UInt64] = [:]
     private var earlier: [NeedleRef: UInt64] = [:]
-    private var turned = ContinuousClock.now
+    private var rotatedAt = ContinuousClock.now
 
     /// Returns the newest known version, or 0 if the file has not changed recently.
     func newest(_ file: NeedleRef) -> UInt64 { recent[file] ?? earlier[file] ?? 0 }
@@ -30,10 +30,10 @@ struct ChangeVersions {
     /// Records a version, which must not be older than the file's newest.
     mutating func note(_ file: NeedleRef, _ version: UInt64) {
         let now = ContinuousClock.now
-        if recent.count >= ChangeVersions.limit || now - turned > ChangeVersions.keepTime {
+        if recent.count >= ChangeVersions.limit || now - rotatedAt > ChangeVersions.keepTime {
             earlier = recent
             recent = [:]
-            turned = now
+            rotatedAt = now
         }
         recent[file] = version
     }

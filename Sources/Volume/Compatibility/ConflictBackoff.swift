@@ -9,7 +9,7 @@ import Sockets
 /// overwrites its partial result on every replica.
 struct ConflictBackoff {
     /// The deadline for all attempts.
-    let until = ContinuousClock.now + CopyMessage.timeout
+    let until = ContinuousClock.now + ReplicaUpload.timeout
     /// The delay before the next attempt.
     private(set) var pause = Duration.milliseconds(20)
 
@@ -18,7 +18,7 @@ struct ConflictBackoff {
 
     /// Returns whether a round lost a conflict and there is still time to retry.
     func mustRepeat<Local: Sendable>(_ outcome: FanOutRound<Local>.Outcome) -> Bool {
-        outcome.givesWay && ContinuousClock.now < until
+        outcome.lostConflict && ContinuousClock.now < until
     }
 
     /// The schedule for the next attempt.

@@ -12,7 +12,7 @@ struct CopiedVolumes {
     static let waitTime = Duration.seconds(1800)
     /// How long tracking continues after the target is listed: the lifetime of a cached lookup,
     /// plus the timeout of a change.
-    static let settleTime = LocationCache.usableTime + CopyMessage.timeout
+    static let settleTime = LocationCache.usableTime + ReplicaUpload.timeout
 
     private struct Copy {
         /// The number of transfers in progress.
@@ -69,7 +69,7 @@ struct CopiedVolumes {
 
     /// Returns the changes missed by targets that the master lists in `locations`, and stops
     /// tracking expired copies.
-    mutating func meet(_ locations: [String], of volume: VolumeID, now: ContinuousClock.Instant)
+    mutating func takeMissedChanges(_ locations: [String], of volume: VolumeID, now: ContinuousClock.Instant)
         -> Finding
     {
         var finding = Finding()

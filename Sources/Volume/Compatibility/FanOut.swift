@@ -69,7 +69,7 @@ struct FanOut: Sendable {
         }
         round.observer = { change.note($0, from: $1) }
         let message = ReplicaRequest(
-            id, file: CopyMessage(mutation), version: hintLog.newVersion(id))
+            id, file: ReplicaUpload(mutation), version: hintLog.newVersion(id))
         let token = replicator.peers.writeToken(id)
         round.start(isConditional: mutation.conditions != nil) { finish in
             change.apply(isRepeated: false, loop.returning(finish))

@@ -19,7 +19,7 @@ final class FanOutRound<Local: Sendable> {
         var isUncertain = false
         /// Whether the change succeeded locally and failed on peers only because it lost a
         /// conflict.
-        var givesWay = false
+        var lostConflict = false
 
         /// Whether the replicas may now differ.
         var needsHint: Bool {
@@ -141,7 +141,7 @@ final class FanOutRound<Local: Sendable> {
         var outcome = Outcome(
             local: local, responses: responses, failures: failures, isUncertain: isUncertain)
         if case .success = local, preceding > 0 {
-            outcome.givesWay = failures.allSatisfy { LegacyError.isConcurrentChange($0.reason) }
+            outcome.lostConflict = failures.allSatisfy { LegacyError.isConcurrentChange($0.reason) }
         }
         completion(outcome)
     }

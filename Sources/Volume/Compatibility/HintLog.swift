@@ -303,7 +303,7 @@ final class HintLog: Sendable {
             }
             if state.replaying[NeedleRef(id)] != nil { state.replaying[NeedleRef(id)] = true }
             state.waiting.append(completion)
-            return (HintLog.takeTurn(&state), isFirst)
+            return (HintLog.claimWriter(&state), isFirst)
         }
         if mustWrite { write() }
         if isFirst { notify() }
@@ -375,10 +375,10 @@ final class HintLog: Sendable {
         let count = state.counts[hint.volume, default: 1] - 1
         state.counts[hint.volume] = count > 0 ? count : nil
         state.changes.append(HintFile.Change(hint: hint, since: 0))
-        return takeTurn(&state)
+        return claimWriter(&state)
     }
 
-    private static func takeTurn(_ state: inout State) -> Bool {
+    private static func claimWriter(_ state: inout State) -> Bool {
         guard !state.isWriting else { return false }
         state.isWriting = true
         return true

@@ -256,7 +256,7 @@ final class HintReplayer: Sendable {
         // makes replicas refuse the failed request, should it still arrive.
         let expires = needle?.ttl.isNone == false || !volume.info.ttl.isNone
         let message = ReplicaRequest(
-            id, file: needle.map { CopyMessage($0, id: id) },
+            id, file: needle.map { ReplicaUpload($0, id: id) },
             version: hintLog.newVersion(id),
             appendedAt: expires ? needle?.appendedAtNanoseconds : nil)
         var problem: Problem?
@@ -293,7 +293,7 @@ final class HintReplayer: Sendable {
         guard hintLog.withCopied({ $0.volumes.contains(volume) }) else { return }
         locationCache.invalidate(volume)
         guard case .success(let found) = await locationCache.find(volume, copies: 1) else { return }
-        let finding = hintLog.withCopied { $0.meet(found, of: volume, now: .now) }
+        let finding = hintLog.withCopied { $0.takeMissedChanges(found, of: volume, now: .now) }
         for id in finding.files { hintLog.recordHint(for: id) {} }
         for address in finding.incomplete {
             logger.error(

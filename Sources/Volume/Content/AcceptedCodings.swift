@@ -3,9 +3,9 @@ import HTTPServer
 /// The encodings that a client's `Accept-Encoding` header allows (RFC 9110, section 12.5.3).
 struct AcceptedCodings: Sendable, Equatable {
     /// Whether gzip is acceptable and weighted at least as high as `identity`.
-    var takesGzip = false
+    var acceptsGzip = false
     /// Whether `identity` is acceptable; it is also sent if the client rejects both encodings.
-    var takesPlain = true
+    var acceptsIdentity = true
 
     /// Creates the default for a request without the header.
     init() {}
@@ -37,10 +37,10 @@ struct AcceptedCodings: Sendable, Equatable {
                 others = weight
             }
         }
-        takesPlain = (plain ?? others ?? 1) > 0
+        acceptsIdentity = (plain ?? others ?? 1) > 0
         // A wildcard alone selects `identity`, which every client can read.
-        let quality = gzip ?? (takesPlain ? 0 : others ?? 0)
-        takesGzip = quality > 0 && (!takesPlain || quality >= plain ?? 0)
+        let quality = gzip ?? (acceptsIdentity ? 0 : others ?? 0)
+        acceptsGzip = quality > 0 && (!acceptsIdentity || quality >= plain ?? 0)
     }
 
     /// Parses a weight such as `;q=0.5` into thousandths; a missing or invalid weight is 1000.

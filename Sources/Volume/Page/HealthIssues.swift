@@ -52,7 +52,7 @@ extension VolumeService {
         let reload =
             configuration.access.hasFailedReload ? [HealthIssue.failedReload(on: [url])] : []
         return diskIssues(directories) + volumeIssues(volumes, directories) + reload
-            + [damagedFiles, lostData, owedCopies, waitingReplicas, unheard, opening, maintenance]
+            + [damagedFiles, lostData, pendingHintsIssue, waitingReplicas, heartbeatFailure, opening, maintenance]
             .compactMap(\.self)
     }
 
@@ -176,7 +176,7 @@ extension VolumeService {
                 + "the loss: `weed volume mark -writable\(masterFlag) \(first)`")
     }
 
-    private var owedCopies: HealthIssue? {
+    private var pendingHintsIssue: HealthIssue? {
         let count = compatibility.hintLog.hintCount
         guard count > 0 else { return nil }
         return HealthIssue(
@@ -201,12 +201,12 @@ extension VolumeService {
                 + "say why: `weed cluster status\(masterFlag)`")
     }
 
-    private var unheard: HealthIssue? {
-        guard let unheard = state.withLock({ $0.unheard }) else { return nil }
+    private var heartbeatFailure: HealthIssue? {
+        guard let heartbeatFailure = state.withLock({ $0.heartbeatFailure }) else { return nil }
         return HealthIssue(
             .unwritable, "Heartbeats are failing: no new files are assigned to this server",
-            seconds: max(0, (ContinuousClock.now - unheard.since).components.seconds),
-            reasons: [unheard.why],
+            seconds: max(0, (ContinuousClock.now - heartbeatFailure.since).components.seconds),
+            reasons: [heartbeatFailure.why],
             remedy: "Existing files can be read. Start a master, or restart this server with "
                 + "`-master=<host:port>`")
     }

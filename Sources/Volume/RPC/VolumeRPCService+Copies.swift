@@ -165,13 +165,13 @@ extension VolumeRPCService {
         let id = request.volumeID
         let (source, status) = try await fileStatus(of: id, at: request.sourceDataNode)
         let isByTool = !request.isMoving && !request.isJoining
-        let order = CopyOrder(
+        let order = VolumeCopyOptions(
             request, asksToJoin: isByTool ? try await hasCatalog("copy volume \(id)") : false)
         let isReplacement = service.store.volume(id) != nil
         let incoming = try await beginCopy(request, status, order)
         let (volume, length): (Volume, UInt64)
         do {
-            (volume, length) = try await VolumeRPCService.keepingInTouch(response) {
+            (volume, length) = try await VolumeRPCService.withKeepalive(response) {
                 .with { $0.processedBytes = Int64(order.copied.load(ordering: .relaxed)) }
             } while: {
                 let fetched = try await fetch(incoming, status, from: source, order)
@@ -199,7 +199,7 @@ extension VolumeRPCService {
 
     /// Reserves the volume id and space for the volume's files.
     private func beginCopy(
-        _ request: VolumeServerPb_VolumeCopyRequest, _ status: FileStatus, _ order: CopyOrder
+        _ request: VolumeServerPb_VolumeCopyRequest, _ status: FileStatus, _ order: VolumeCopyOptions
     ) async throws -> IncomingVolume {
         let (id, url) = (request.volumeID, service.url)
         let here = service.store.volume(id)?.info.diskType
@@ -245,7 +245,7 @@ extension VolumeRPCService {
     /// - Returns: the volume, and how much of the source's data file it has.
     private func fetch(
         _ incoming: IncomingVolume, _ status: FileStatus, from source: PeerAddress,
-        _ order: CopyOrder
+        _ order: VolumeCopyOptions
     ) async throws -> (volume: Volume, length: UInt64) {
         guard let channels else { throw CancellationError() }
         let queues = service.directories.all[incoming.directory]

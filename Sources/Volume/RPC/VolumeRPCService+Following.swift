@@ -36,7 +36,7 @@ extension VolumeRPCService {
         let (count, end) = try await channels.stream(source, timeout: VolumeTransfer.timeout) {
             client -> Result<(Int, UInt64), RPCError> in
             try await client.serverStreaming(Pb.volumeTailSender, wanted) { pieces in
-                var follower = Follower(service: self, volume: volume, source: source)
+                var follower = TailApplier(service: self, volume: volume, source: source)
                 var end: UInt64 = 0
                 for try await piece in pieces {
                     end = max(end, piece.endOffset)
@@ -83,7 +83,7 @@ extension VolumeRPCService {
 }
 
 /// Applies the records of a tail stream to a volume, in order and in batches.
-private struct Follower {
+private struct TailApplier {
     let service: VolumeRPCService
     let volume: Volume
     let source: PeerAddress

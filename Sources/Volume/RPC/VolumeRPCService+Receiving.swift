@@ -4,7 +4,7 @@ import WireMessages
 
 extension VolumeRPCService {
     /// The extensions of a volume's core files.
-    private static let ownEndings: Set<String> = [".dat", ".idx", ".vif"]
+    private static let coreExtensions: Set<String> = [".dat", ".idx", ".vif"]
 
     /// Receives a core file of a new volume, or a companion (auxiliary) file of an existing one.
     ///
@@ -81,7 +81,7 @@ extension VolumeRPCService {
                     "invalid disk_id \(info.diskID): this server has \(directories) directories")
         }
         return try await run(on: disk(info.volumeID)) { store in
-            guard !VolumeRPCService.ownEndings.contains(info.ext) else {
+            guard !VolumeRPCService.coreExtensions.contains(info.ext) else {
                 return try store.receive(
                     info.ext, of: id, collection: info.collection, diskType: info.diskType,
                     length: info.fileSize)

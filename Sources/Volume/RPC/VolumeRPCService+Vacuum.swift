@@ -24,7 +24,7 @@ extension VolumeRPCService {
         let size = service.store.volume(id)?.info.size ?? 0
         let peer = peer
         // If the caller disconnects, the compaction continues until it is discarded.
-        try await VolumeRPCService.keepingInTouch(response) {
+        try await VolumeRPCService.withKeepalive(response) {
             .init()
         } while: {
             try await peer.vacuumCompact(id)
@@ -36,7 +36,7 @@ extension VolumeRPCService {
     static let progressInterval = Duration.seconds(1)
 
     /// Runs `work` while sending keepalives, and cancels it if the caller disconnects.
-    static func keepingInTouch<Response: Sendable, Result: Sendable>(
+    static func withKeepalive<Response: Sendable, Result: Sendable>(
         _ response: RPCWriter<Response>, _ sign: @escaping @Sendable () -> Response,
         while work: @escaping @Sendable () async throws -> Result
     ) async throws -> Result {

@@ -29,7 +29,7 @@ struct ConditionalRequest: Sendable {
     }
 
     /// Returns the preconditions of an upload or delete, or `nil` if it has none.
-    static func ofChange(_ request: HTTPRequest) -> ConditionalRequest? {
+    static func forMutation(_ request: HTTPRequest) -> ConditionalRequest? {
         guard request.hasHeader(prefix: "if-") else { return nil }
         let found = ConditionalRequest(request)
         let names = [found.ifMatch, found.ifNoneMatch, found.ifUnmodifiedSince]

@@ -16,7 +16,7 @@ struct PeerReader: ChunkFetcher {
     let instruments: Instruments
     let access: AccessControl
     /// The remote chunks that were recently confirmed to exist.
-    let seen = ChunksSeen()
+    let seen = RemoteChunkCache()
     let silentPeers = SilentPeers()
 
     /// Responds to a read with the file from the first of `locations` that has it, or else calls `otherwise`.
@@ -112,7 +112,7 @@ private final class RemoteChunk: ContentReader {
             address: location,
             head: ClientRequest.head(
                 "GET", "/\(chunk)?proxied=true", to: location, headers: headers))
-        request.timeout = CopyMessage.timeout
+        request.timeout = ReplicaUpload.timeout
         reader.client.send(request, on: loop) { [self] result in
             if case .success(let response) = result, response.status != 503 { fallback = nil }
             let error: ChunkError

@@ -61,7 +61,7 @@ final class ReadFailureLog: Sendable {
     static let maxRemembered = 4096
 
     private struct Memory {
-        var told: Set<FileID> = []
+        var logged: Set<FileID> = []
         /// The offset and error message of each damaged record.
         var damaged: [FileID: (offset: UInt64, text: String)] = [:]
     }
@@ -77,12 +77,12 @@ final class ReadFailureLog: Sendable {
     @discardableResult
     func report(_ id: FileID, _ error: any Error) -> Bool {
         let isNew = memory.withLock { memory in
-            if memory.told.count >= ReadFailureLog.maxRemembered { memory = Memory() }
+            if memory.logged.count >= ReadFailureLog.maxRemembered { memory = Memory() }
             if case .damaged(_, let offset, _, _)? = error as? NeedleError {
                 memory.damaged[id] = (offset, "\(error)")
                 damagedReads.add(1, ordering: .relaxed)
             }
-            return memory.told.insert(id).inserted
+            return memory.logged.insert(id).inserted
         }
         if isNew { logger.error("read of \(id) failed: \(error)") }
         return isNew
@@ -102,7 +102,7 @@ final class ReadFailureLog: Sendable {
             }
         }.keys
         return memory.withLock { memory in
-            for id in healed { (memory.damaged[id], _) = (nil, memory.told.remove(id)) }
+            for id in healed { (memory.damaged[id], _) = (nil, memory.logged.remove(id)) }
             return memory.damaged.mapValues(\.text)
         }
     }

@@ -30,7 +30,7 @@ enum ReadPlan {
         let checksum = isEmpty ? 0 : needle.checksum
         let lastModified = needle.lastModified == 0 ? nil : needle.lastModified
         let hasTwoForms = needle.isCompressed && resized == nil
-        let isPacked = hasTwoForms && sendsPacked(checksum, ask)
+        let isPacked = hasTwoForms && sendsGzip(checksum, ask)
         let tag =
             resized.map { EntityTag(checksum, variant: $0.image.checksum) }
             ?? EntityTag(checksum, isPacked: isPacked)
@@ -70,9 +70,9 @@ enum ReadPlan {
     /// A client that accepts both encodings gets the one whose entity tag it names. Otherwise a
     /// range request gets decompressed bytes, because few clients can use a fragment of a gzip
     /// stream.
-    private static func sendsPacked(_ checksum: UInt32, _ ask: ReadRequest) -> Bool {
-        guard ask.codings.takesGzip else { return false }
-        guard ask.codings.takesPlain else { return true }
+    private static func sendsGzip(_ checksum: UInt32, _ ask: ReadRequest) -> Bool {
+        guard ask.codings.acceptsGzip else { return false }
+        guard ask.codings.acceptsIdentity else { return true }
         if ask.conditions.names(EntityTag(checksum, isPacked: true)) { return true }
         return ask.range == nil && !ask.conditions.names(EntityTag(checksum))
     }

@@ -146,7 +146,7 @@ extension Undelete {
             }
             // Releases without this route reject the path as a malformed file id.
             let reason =
-                response.status == 400 ? "it has no undelete" : CopyMessage.reason(response)
+                response.status == 400 ? "it has no undelete" : ReplicaUpload.reason(response)
             let status = [404, 503].contains(response.status) ? response.status : 500
             if status == 404 { service.locationCache.invalidate(id.volume) }
             throw Failure(status: status, text: "\(server): \(reason)")

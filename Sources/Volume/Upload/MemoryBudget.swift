@@ -8,7 +8,7 @@ final class MemoryBudget: Sendable {
     /// The default capacity; with several directories, each gets half of this.
     static let defaultBytes = 96 << 20
     /// The headroom that uploads which could be spooled to disk must leave for other uploads.
-    static let keptBytes = 32 << 20
+    static let headroomBytes = 32 << 20
     /// The capacity of the separate budget for puts from other members.
     ///
     /// With a shared budget, two servers full of uploads that replicate to each other would

@@ -67,7 +67,7 @@ final class SpoolWriter {
     private(set) var total: UInt64 = 0
     private var usesSpool = false
     /// Whether a disk job is in progress.
-    private(set) var isAtDisk = false
+    private(set) var isWritingToDisk = false
     private var isDiscarded = false
     private var onFinish: ((Result<UploadedFile, NeedleError>) -> Void)?
 
@@ -118,7 +118,7 @@ final class SpoolWriter {
         waiting = []
         waitingBytes = 0
         onFinish = nil
-        if !isAtDisk { _ = spoolState.take() }
+        if !isWritingToDisk { _ = spoolState.take() }
     }
 
     private func inMemory() -> UploadedFile {
@@ -128,13 +128,13 @@ final class SpoolWriter {
     }
 
     private func writeWaiting(_ wrote: @escaping (Result<Void, NeedleError>) -> Void) {
-        guard !isAtDisk else { return }
+        guard !isWritingToDisk else { return }
         guard !waiting.isEmpty else { return complete() }
         let pieces = waiting
         waiting = []
         waitingBytes = 0
         endsInCopy = false
-        isAtDisk = true
+        isWritingToDisk = true
         let (spoolState, volume) = (spoolState, context.volume)
         let write = { @Sendable in try spoolState.write(pieces, volume) }
         context.exchange.loop.run(write, on: context.handler.directories[volume].disk) {
@@ -152,7 +152,7 @@ final class SpoolWriter {
     private func written(
         _ result: Result<Void, NeedleError>, _ wrote: @escaping (Result<Void, NeedleError>) -> Void
     ) {
-        isAtDisk = false
+        isWritingToDisk = false
         guard !isDiscarded else {
             discard()
             return

@@ -72,7 +72,7 @@ final class PreparedUpload: Sendable {
         var content = NeedleContent(body: file.body)
         content.checksum = file.checksum
         content.isCompressed = headers.coding.isGzip
-        if case .bytes(let bytes) = file.body, PreparedUpload.mayPack(file, head),
+        if case .bytes(let bytes) = file.body, PreparedUpload.mayCompress(file, head),
             PreparedUpload.isCompressible(bytes, mime: mime),
             let compressed = Gzip.compress(bytes)
         {
@@ -124,20 +124,20 @@ final class PreparedUpload: Sendable {
     }
 
     /// Returns whether preparing a file requires a pass over all its bytes.
-    static func takesTime(_ file: UploadedFile, _ head: UploadHead) -> Bool {
+    static func needsFullPass(_ file: UploadedFile, _ head: UploadHead) -> Bool {
         let headers = file.headers
         guard headers.contentMD5.isEmpty, head.contentMD5.isEmpty else { return true }
         guard case .bytes(let bytes) = file.body, !head.isReplicate else { return false }
         if headers.coding.isGzip { return true }
         let name = UploadRules.baseName(headers.filename)
         let mime = UploadRules.mime(headers, name: name, head: head)
-        return mayPack(file, head) && isCompressible(bytes, mime: mime)
+        return mayCompress(file, head) && isCompressible(bytes, mime: mime)
     }
 
     /// Returns whether the server may compress a file; encoded, replicated and large files are
     /// stored as sent.
-    private static func mayPack(_ file: UploadedFile, _ head: UploadHead) -> Bool {
-        file.headers.coding == ContentCoding() && !head.isCoded && !head.isReplicate
+    private static func mayCompress(_ file: UploadedFile, _ head: UploadHead) -> Bool {
+        file.headers.coding == ContentCoding() && !head.hasEncodingPair && !head.isReplicate
             && !file.isLarge
     }
 
@@ -223,7 +223,7 @@ final class UploadContext: Sendable {
         }
         guard case .bytes(let bytes) = file.body,
             bytes.readableBytes > UploadContext.loopWorkLimit,
-            PreparedUpload.takesTime(file, head)
+            PreparedUpload.needsFullPass(file, head)
         else { return write(Result { try PreparedUpload(file, head: head) }, file, client) }
         let pool = handler.directories[volume].disk
         exchange.loop.run({ [head] in try PreparedUpload(file, head: head) }, on: pool) { [self] in

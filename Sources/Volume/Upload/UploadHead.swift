@@ -29,7 +29,7 @@ struct UploadHead: Sendable {
     private(set) var mutation: Mutation
     let pairs: String?
     /// Whether the request has a `Seaweed-Content-Encoding` header.
-    let isCoded: Bool
+    let hasEncodingPair: Bool
 
     /// Whether another server coordinates the write.
     var isReplicate: Bool { !mutation.isFromClient }
@@ -43,7 +43,7 @@ struct UploadHead: Sendable {
         mutation = Mutation(.check, fileID)
         mutation.origin = .member(stamp)
         pairs = nil
-        isCoded = false
+        hasEncodingPair = false
     }
 
     init(_ request: HTTPRequest, fileID: FileID) throws(MultipartError) {
@@ -57,7 +57,7 @@ struct UploadHead: Sendable {
         contentMD5 = request.header("content-md5") ?? ""
         raw = form == .raw ? UploadHead.rawHeaders(request) : MultipartHeaders()
         pairs = Pairs.json(of: request)
-        isCoded = request.hasHeader("seaweed-content-encoding")
+        hasEncodingPair = request.hasHeader("seaweed-content-encoding")
         if let text = query["ts"], let seconds = UInt64(text), seconds > 0 {
             lastModified = seconds
         }

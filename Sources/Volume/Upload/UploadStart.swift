@@ -75,7 +75,7 @@ extension WriteHandler {
         let isSmall = length <= UploadContext.memoryLimit + envelope
         if !isSmall, length <= UploadContext.spareMemoryLimit + envelope,
             length <= configuration.fileSizeLimit,
-            budget.take(length, leaving: min(MemoryBudget.keptBytes, budget.capacity / 2))
+            budget.take(length, leaving: min(MemoryBudget.headroomBytes, budget.capacity / 2))
         {
             return context(length).receiveWhole()
         }

@@ -125,7 +125,7 @@ final class UploadStream: BodySink {
         }
         writer.append(bytes) { [weak self] result in self?.wrote(result) }
         // Pause only during a disk job, because its completion is what resumes reading.
-        if writer.isAtDisk, writer.waitingBytes > UploadStream.queueLimit { pause() }
+        if writer.isWritingToDisk, writer.waitingBytes > UploadStream.queueLimit { pause() }
     }
 
     /// Handles the result of a disk job.

@@ -102,7 +102,7 @@ private struct ForwardAttempt {
         let id = mutation.id
         switch (mutation.kind, response.status) {
         case (.put(let content), 200..<300):
-            let checksum = CopyMessage.checksum(in: response) ?? content.body.checksum
+            let checksum = ReplicaUpload.checksum(in: response) ?? content.body.checksum
             return .success(Mutation.Receipt(checksum: checksum))
         case (.delete, 200..<300):
             return .success(Mutation.Receipt(deletedSize: DeleteMessage.size(response)))

@@ -103,7 +103,7 @@ extension WriteHandler {
         guard mutation.conditions?.allowChange(of: needle) != false else {
             return .success(.failure(.local(.conditionFailed(id.volume, id.key))))
         }
-        let chunks = ChunksAnywhere(path: path)
+        let chunks = WritePathChunkDeleter(path: path)
         let deleted = await ManifestDeletion.run(needle, pool: pool, chunks: chunks)
         // A manifest without chunks must be deleted even if the client has given up, but a file that
         // has replaced it must stay.

@@ -40,14 +40,14 @@ enum MemberMessage {
         _ mutation: Mutation, _ stamp: ChangeStamp, to address: String, token: String?,
         pool: WorkerPool, on loop: Loop
     ) -> ClientRequest {
-        var (fields, body) = (ByteBuffer(), CopyMessage.Body.bytes(ByteBuffer()))
+        var (fields, body) = (ByteBuffer(), ReplicaUpload.Body.bytes(ByteBuffer()))
         if case .put(let content) = mutation.kind {
             fields = encode(content, forcesSync: mutation.forcesSync)
-            body = CopyMessage.Body(content.body)
+            body = ReplicaUpload.Body(content.body)
         }
         var head = ByteBuffer(
             capacity: 256 + fields.readableBytes
-                + (body.length <= UInt64(CopyMessage.joinedBytes) ? Int(body.length) : 0))
+                + (body.length <= UInt64(ReplicaUpload.inlineBodyLimit) ? Int(body.length) : 0))
         if case .delete = mutation.kind {
             head.writeStaticString("DELETE /")
         } else {
@@ -87,15 +87,15 @@ enum MemberMessage {
         switch (response.status, knowsEpochs) {
         case (200..<300, true):
             guard case .put(let content) = mutation.kind,
-                let mismatch = CopyMessage.mismatch(
+                let mismatch = ReplicaUpload.mismatch(
                     response, content.checksum ?? content.body.checksum)
             else { return .success(()) }
             return .failure(.indeterminate(mismatch))
         case (409, true): return .failure(.superseded(ChangeVersions.newest(in: response) ?? 0))
         case (421, true): return .failure(.wrongEpoch(mutation.id.volume))
         case (429, true): return .failure(.overloaded)
-        case (422, true), (401, _): return .failure(.refused(CopyMessage.reason(response)))
-        default: return .failure(.indeterminate(CopyMessage.reason(response)))
+        case (422, true), (401, _): return .failure(.refused(ReplicaUpload.reason(response)))
+        default: return .failure(.indeterminate(ReplicaUpload.reason(response)))
         }
     }
 

@@ -75,7 +75,7 @@ struct Mutation: Sendable {
             appendedAt = request.withHeader(Mutation.appendedHeader, MemberMessage.number)
             return
         }
-        conditions = ConditionalRequest.ofChange(request)
+        conditions = ConditionalRequest.forMutation(request)
         guard let query else { return }
         origin = .client(hops: Forwarding.hops(in: query))
         isRepeated = request.hasHeader(Mutation.repeatedHeader)

@@ -15,16 +15,16 @@ struct ReplicaRequest: Sendable {
         var query = "type=replicate"
         var headers: [(name: String, value: String)] = []
         /// The minimum timeout; a large body may raise it.
-        var timeout = CopyMessage.timeout
+        var timeout = ReplicaUpload.timeout
     }
 
     let id: FileID
     /// The file to store; `nil` for a delete.
-    private let file: CopyMessage?
+    private let file: ReplicaUpload?
     private var envelope = Envelope()
 
     /// Creates a request that replicates a change in compatibility mode; see ``ChangeVersions``.
-    init(_ id: FileID, file: CopyMessage?, version: UInt64, appendedAt: UInt64? = nil) {
+    init(_ id: FileID, file: ReplicaUpload?, version: UInt64, appendedAt: UInt64? = nil) {
         self.id = id
         self.file = file
         envelope.headers = [(ChangeVersions.header.description, String(version))]
@@ -36,7 +36,7 @@ struct ReplicaRequest: Sendable {
     /// Creates a request that forwards a client's change to another coordinator.
     init(forwarding mutation: Mutation) {
         id = mutation.id
-        file = CopyMessage(mutation)
+        file = ReplicaUpload(mutation)
         let marks = Array(repeating: Forwarding.mark, count: mutation.hops + 1)
         let conditions = mutation.conditions
         let headers = [
@@ -68,7 +68,7 @@ struct ReplicaRequest: Sendable {
     /// Returns the error in a response, or `nil` if the replica applied the change.
     func problem(_ response: ClientResponse) -> String? {
         if let file { return file.problem(response) }
-        return [200, 202, 204, 404].contains(response.status) ? nil : CopyMessage.reason(response)
+        return [200, 202, 204, 404].contains(response.status) ? nil : ReplicaUpload.reason(response)
     }
 }
 

@@ -136,7 +136,7 @@ final class ReplicatedWrite: Change {
         var request = MemberMessage.request(
             mutation, stamp, to: peer, token: path.peers.writeToken(mutation.id),
             pool: path.directories[volume].disk, on: loop)
-        if request.timeout == CopyMessage.timeout, hasSpareMember, isFirstTry(stamp) {
+        if request.timeout == ReplicaUpload.timeout, hasSpareMember, isFirstTry(stamp) {
             request.timeout = ReplicatedWrite.spareMemberTimeout
         }
         // `HTTPClient` retries on a closed keep-alive connection, except when the body is streamed.

@@ -82,15 +82,15 @@ struct NewReplicaTests {
         copied.change(ids[1], isLeader: false)
         copied.change(FileID(volume: 4, key: 1, cookie: 9), isLeader: true)
         // an address that held it before is no replica while it copies
-        #expect(copied.meet(["new:1"], of: 3, now: start) == .init())
+        #expect(copied.takeMissedChanges(["new:1"], of: 3, now: start) == .init())
         copied.end(3, to: "new:1", now: start)
-        #expect(copied.meet(["old:1"], of: 3, now: start) == .init())
-        #expect(copied.meet(["old:1", "new:1"], of: 3, now: start).files == Set(ids[0...1]))
+        #expect(copied.takeMissedChanges(["old:1"], of: 3, now: start) == .init())
+        #expect(copied.takeMissedChanges(["old:1", "new:1"], of: 3, now: start).files == Set(ids[0...1]))
         // this server tells it, others may not
         copied.change(ids[2], isLeader: true)
         copied.change(ids[3], isLeader: false)
         let settled = start + CopiedVolumes.settleTime
-        #expect(copied.meet(["new:1"], of: 3, now: settled).files == [ids[3]])
+        #expect(copied.takeMissedChanges(["new:1"], of: 3, now: settled).files == [ids[3]])
         #expect(copied.volumes == [])
 
         copied.begin(3, to: "new:1")
@@ -98,13 +98,13 @@ struct NewReplicaTests {
             copied.change(FileID(volume: 3, key: NeedleKey(key), cookie: 9), isLeader: true)
         }
         copied.end(3, to: "new:1", now: start)
-        let finding = copied.meet(["new:1"], of: 3, now: start)
+        let finding = copied.takeMissedChanges(["new:1"], of: 3, now: start)
         #expect(finding.incomplete == ["new:1"])
         #expect(finding.files.count == CopiedVolumes.fileLimit)
         // one that never comes is not waited for
         copied.begin(3, to: "new:2")
         copied.end(3, to: "new:2", now: start)
-        #expect(copied.meet([], of: 3, now: start + CopiedVolumes.waitTime) == .init())
+        #expect(copied.takeMissedChanges([], of: 3, now: start + CopiedVolumes.waitTime) == .init())
         #expect(copied.volumes == [])
     }
 }

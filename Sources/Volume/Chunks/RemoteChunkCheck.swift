@@ -11,14 +11,14 @@ extension PeerReader {
 
     func firstMissing(of chunks: [FileID], on loop: Loop, then: @escaping (ChunkError?) -> Void) {
         let unknown = seen.unknown(of: chunks.prefix(PeerReader.checkLimit))
-        ChunkInquiry(self, unknown, on: loop, then).begin()
+        RemoteChunkCheck(self, unknown, on: loop, then).begin()
     }
 }
 
 /// Checks with concurrent HEAD requests that chunks exist on other servers.
 ///
 /// Confined to its event loop.
-private final class ChunkInquiry {
+private final class RemoteChunkCheck {
     private let reader: PeerReader
     private let loop: Loop
     private let then: (ChunkError?) -> Void
@@ -82,7 +82,7 @@ private final class ChunkInquiry {
             head: ClientRequest.head(
                 "HEAD", "/\(chunk)?proxied=true", to: location, headers: headers))
         request.isHead = true
-        request.timeout = CopyMessage.timeout
+        request.timeout = ReplicaUpload.timeout
         reader.client.send(request, on: loop) { [self] result in
             let rest = locations.dropFirst()
             switch result {
@@ -116,7 +116,7 @@ private final class ChunkInquiry {
 /// A short-lived cache of the remote chunks that are known to exist.
 ///
 /// It saves repeated checks when a client reads a large file range by range.
-final class ChunksSeen: Sendable {
+final class RemoteChunkCache: Sendable {
     /// The maximum number of entries; a full cache is cleared.
     static let limit = 65_536
     /// The lifetime of an entry.
@@ -126,8 +126,8 @@ final class ChunksSeen: Sendable {
 
     func add(_ chunk: FileID) {
         until.withLock { until in
-            if until.count >= ChunksSeen.limit { until.removeAll(keepingCapacity: true) }
-            until[chunk] = .now + ChunksSeen.time
+            if until.count >= RemoteChunkCache.limit { until.removeAll(keepingCapacity: true) }
+            until[chunk] = .now + RemoteChunkCache.time
         }
     }
 

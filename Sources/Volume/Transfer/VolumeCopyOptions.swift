@@ -4,9 +4,9 @@ import Synchronization
 import WireMessages
 
 /// The options and progress of one `VolumeCopy` call to this server.
-final class CopyOrder: Sendable {
+final class VolumeCopyOptions: Sendable {
     /// The number of bytes by which the copy of a move may lag; tailing fetches them later.
-    static let laterBytes: UInt64 = 8 << 20
+    static let moveLagBytes: UInt64 = 8 << 20
 
     /// The rate limit; 0 for none.
     let bytesPerSecond: Int64
@@ -34,7 +34,7 @@ final class CopyOrder: Sendable {
         transfer.bytesPerSecond = Int(clamping: bytesPerSecond)
         // A joining copy catches up as far as possible, because compatibility mode does not
         // reconcile it.
-        transfer.allowedLag = isMoving ? CopyOrder.laterBytes : 0
+        transfer.allowedLag = isMoving ? VolumeCopyOptions.moveLagBytes : 0
         transfer.mayLag = mayLag
         // A move needs no hints from the source, because tailing picks up concurrent changes.
         transfer.receiver = isMoving ? "" : url

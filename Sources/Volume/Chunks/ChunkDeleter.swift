@@ -19,13 +19,13 @@ enum ChunkDeletionError: Error, Sendable, Equatable, CustomStringConvertible {
 }
 
 /// Deletes chunks on whichever server holds them.
-protocol ChunkResolver: Sendable {
+protocol ChunkDeleter: Sendable {
     /// Deletes a chunk, and succeeds if it is already gone.
     func delete(_ chunk: FileID) async throws(ChunkDeletionError)
 }
 
 /// Deletes local and remote chunks through the write path.
-struct ChunksAnywhere: ChunkResolver {
+struct WritePathChunkDeleter: ChunkDeleter {
     let path: WritePath
 
     func delete(_ chunk: FileID) async throws(ChunkDeletionError) {
@@ -47,7 +47,7 @@ enum ManifestDeletion {
     /// Deletes every chunk, and returns the total file size, or `nil` if the needle is not a
     /// manifest.
     static func run(
-        _ needle: StoredNeedle, pool: WorkerPool, chunks resolver: some ChunkResolver
+        _ needle: StoredNeedle, pool: WorkerPool, chunks resolver: some ChunkDeleter
     ) async -> Result<UInt64?, ChunkDeletionError> {
         do {
             guard let parsed = try await pool.run({ try needle.listedChunks() }) else {
@@ -62,7 +62,7 @@ enum ManifestDeletion {
         }
     }
 
-    private static func delete(_ ids: [FileID], _ resolver: some ChunkResolver) async throws {
+    private static func delete(_ ids: [FileID], _ resolver: some ChunkDeleter) async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for (index, id) in ids.enumerated() {
                 if index >= width { try await group.next() }

@@ -12,7 +12,7 @@ import Sockets
 ///
 /// SeaweedFS understands the request too. The body is raw if that preserves all metadata, and
 /// otherwise a multipart form.
-struct CopyMessage: Sendable {
+struct ReplicaUpload: Sendable {
     /// The source of the file's data.
     enum Body: Sendable {
         case bytes(ByteBuffer)
@@ -36,7 +36,7 @@ struct CopyMessage: Sendable {
     }
 
     /// The maximum size of a body that is sent in one write with the request head.
-    static let joinedBytes = 64 << 10
+    static let inlineBodyLimit = 64 << 10
     /// The timeout for a replica's response.
     static let timeout = Duration.seconds(10)
     /// The timeout for a large body, which takes the replica longer to write to disk.
@@ -152,7 +152,7 @@ struct CopyMessage: Sendable {
         _ method: String, to address: String, _ envelope: ReplicaRequest.Envelope, length: UInt64
     ) -> ByteBuffer {
         var head = ByteBuffer(
-            capacity: 512 + (length <= UInt64(CopyMessage.joinedBytes) ? Int(length) : 0))
+            capacity: 512 + (length <= UInt64(ReplicaUpload.inlineBodyLimit) ? Int(length) : 0))
         head.writeString(method)
         head.writeStaticString(" /")
         head.writeString(fileID.description)
@@ -212,7 +212,7 @@ struct CopyMessage: Sendable {
     /// checksum.
     func problem(_ response: ClientResponse) -> String? {
         [200, 201, 204].contains(response.status)
-            ? CopyMessage.mismatch(response, checksum) : CopyMessage.reason(response)
+            ? ReplicaUpload.mismatch(response, checksum) : ReplicaUpload.reason(response)
     }
 
     /// Returns an error message unless the response's ETag matches the expected checksum.
@@ -247,7 +247,7 @@ struct CopyMessage: Sendable {
     }
 }
 
-extension CopyMessage.Body {
+extension ReplicaUpload.Body {
     /// Builds a request that sends this data between `head` and `tail`.
     func request(
         to address: String, _ head: consuming ByteBuffer, tail: ByteBuffer, pool: WorkerPool,
@@ -255,7 +255,7 @@ extension CopyMessage.Body {
     ) -> ClientRequest {
         var request: ClientRequest
         switch self {
-        case .bytes(let bytes) where bytes.readableBytes <= CopyMessage.joinedBytes:
+        case .bytes(let bytes) where bytes.readableBytes <= ReplicaUpload.inlineBodyLimit:
             head.writeImmutableBuffer(bytes)
             head.writeImmutableBuffer(tail)
             request = ClientRequest(address: address, head: head)
@@ -270,7 +270,7 @@ extension CopyMessage.Body {
         }
         request.timeout =
             length <= UInt64(UploadContext.memoryLimit)
-            ? CopyMessage.timeout : CopyMessage.largeTimeout
+            ? ReplicaUpload.timeout : ReplicaUpload.largeTimeout
         return request
     }
 
