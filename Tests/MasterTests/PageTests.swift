@@ -117,7 +117,7 @@ struct PageTests {
         try await report(one, to: core)
         try await report(two, to: core)
         func found(_ text: String) -> [VolumeID] {
-            core.topology.found(ShownVolume.rows(core.topology), by: text).map(\.id)
+            core.topology.found(VolumeTableRow.rows(core.topology), by: text).map(\.id)
         }
         #expect(found("") == Array(1...31))
         #expect(found("3") == [3] && found("31") == [31] && found("1") == [1])

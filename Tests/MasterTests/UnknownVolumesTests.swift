@@ -109,15 +109,15 @@ import Testing
 
     @Test func aNewClusterTakesInTheServersOfALostOne() async throws {
         let core = try await core()
-        #expect(try await core.takesIn(orphan("01234567-89ab-4def-8123-456789abcdef")))
+        #expect(try await core.admitsOrphanedServer(orphan("01234567-89ab-4def-8123-456789abcdef")))
         let server = FakeServer("a:1")
         server.add(VolumeInfo(id: 7))
         try await core.report(server.report, from: server)
         // The others come later.
-        #expect(try await core.takesIn(orphan("01234567-89ab-4def-8123-456789abcdef")))
-        #expect(try await !core.takesIn(orphan("76543210-89ab-4def-8123-456789abcdef")))
+        #expect(try await core.admitsOrphanedServer(orphan("01234567-89ab-4def-8123-456789abcdef")))
+        #expect(try await !core.admitsOrphanedServer(orphan("76543210-89ab-4def-8123-456789abcdef")))
         let next = try await makeCore(state: memory.afterCrash())
-        #expect(try await next.takesIn(orphan("01234567-89ab-4def-8123-456789abcdef")))
+        #expect(try await next.admitsOrphanedServer(orphan("01234567-89ab-4def-8123-456789abcdef")))
     }
 
     @Test func aClusterWithVolumesTakesInNoOthers() async throws {
@@ -125,10 +125,10 @@ import Testing
         let server = FakeServer("a:1")
         server.add(VolumeInfo(id: 7))
         try await core.report(server.report, from: server)
-        #expect(try await !core.takesIn(orphan("01234567-89ab-4def-8123-456789abcdef")))
+        #expect(try await !core.admitsOrphanedServer(orphan("01234567-89ab-4def-8123-456789abcdef")))
         memory.elect(nil)
         await #expect(throws: ProposalError.self) {
-            try await core.takesIn(orphan("01234567-89ab-4def-8123-456789abcdef"))
+            try await core.admitsOrphanedServer(orphan("01234567-89ab-4def-8123-456789abcdef"))
         }
     }
 }

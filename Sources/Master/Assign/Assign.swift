@@ -175,7 +175,7 @@ extension Topology {
 
 extension MasterCore {
     /// The maximum number of times that one request waits for volume creation.
-    static let growthsAwaited = 3
+    static let growthWaitLimit = 3
 
     /// The fast path: assigns without waiting, or returns `nil` if no writable volume or key is
     /// available.
@@ -221,7 +221,7 @@ extension MasterCore {
             case .noVolume:
                 counters.failedPicks.add()
                 if try await awaitHeartbeat(after: stateVersion, until: warmDeadline) { continue }
-                guard waits < MasterCore.growthsAwaited else {
+                guard waits < MasterCore.growthWaitLimit else {
                     throw .growing(request.layout, why: why)
                 }
                 waits += 1

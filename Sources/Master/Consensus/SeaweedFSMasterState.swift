@@ -16,13 +16,13 @@ struct SeaweedFSMasterState: Sendable, Hashable {
 
     /// Returns whether a SeaweedFS master has used `directory`, without reading any file.
     static func isThere(in directory: String) -> Bool {
-        foldersOfPorts(in: directory).contains {
+        portDirectories(in: directory).contains {
             (try? PosixDisk().list($0))?.isEmpty == false
         }
     }
 
     /// Returns the subdirectories that SeaweedFS creates per port, such as `m9333`.
-    private static func foldersOfPorts(in directory: String) -> [String] {
+    private static func portDirectories(in directory: String) -> [String] {
         ((try? PosixDisk().list(directory, prefix: "m")) ?? [])
             .filter { UInt16($0.dropFirst()) != nil }.map { "\(directory)/\($0)" }
     }
@@ -32,7 +32,7 @@ struct SeaweedFSMasterState: Sendable, Hashable {
     static func find(in directory: String) -> SeaweedFSMasterState? {
         let found =
             [look(in: directory, isOwn: false)]
-            + foldersOfPorts(in: directory).map { look(in: $0, isOwn: true) }
+            + portDirectories(in: directory).map { look(in: $0, isOwn: true) }
         return found.compactMap(\.self).reduce(nil) { whole, next in
             guard var whole else { return next }
             if next.largest ?? 0 > whole.largest ?? 0 { whole.directory = next.directory }
@@ -72,7 +72,7 @@ struct SeaweedFSMasterState: Sendable, Hashable {
     private static let mark = Array(#""maxVolumeId":"#.utf8)
     /// The Base64 form of `{"maxVolumeId":`; that is 15 bytes, so the number starts a new Base64
     /// group.
-    private static let packedMark = Array("eyJtYXhWb2x1bWVJZCI6".utf8)
+    private static let base64Marker = Array("eyJtYXhWb2x1bWVJZCI6".utf8)
     /// The number of bytes per read.
     private static let portion = 1 << 20
     /// The overlap between reads, enough for the marker and the longest id in Base64.
@@ -97,13 +97,13 @@ struct SeaweedFSMasterState: Sendable, Hashable {
     /// Returns the largest volume id found in `bytes`.
     static func largest(in bytes: ArraySlice<UInt8>) -> VolumeID? {
         var found: VolumeID?
-        for start in bytes.indices where bytes[start] == mark[0] || bytes[start] == packedMark[0] {
+        for start in bytes.indices where bytes[start] == mark[0] || bytes[start] == base64Marker[0] {
             let rest = bytes[start...]
             let number: VolumeID?
             if rest.starts(with: mark) {
                 number = decimal(rest.dropFirst(mark.count))
-            } else if rest.starts(with: packedMark) {
-                let packed = rest.dropFirst(packedMark.count).prefix(overlap - packedMark.count)
+            } else if rest.starts(with: base64Marker) {
+                let packed = rest.dropFirst(base64Marker.count).prefix(overlap - base64Marker.count)
                 number = decimal(unpacked(packed)[...])
             } else {
                 continue

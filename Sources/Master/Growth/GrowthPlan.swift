@@ -99,22 +99,22 @@ extension MasterShared {
     /// Returns the layouts to grow ahead of demand, each with the number of volumes to create.
     ///
     /// A layout in use grows when its volumes with room have stayed below half of their peak number.
-    mutating func layoutsWanting(now: ContinuousClock.Instant) -> [(LayoutKey, Int)] {
+    mutating func layoutsToGrow(now: ContinuousClock.Instant) -> [(LayoutKey, Int)] {
         var wanting: [(LayoutKey, Int)] = []
         for index in topology.layouts.indices {
             topology.layouts[index].isGrowthPaused = false
             let layout = topology.layouts[index]
-            guard layout.isUsed, layout.roomy * 2 < layout.bestRoomy else {
-                topology.layouts[index].fewSince = nil
+            guard layout.isUsed, layout.roomy * 2 < layout.peakVolumesWithRoom else {
+                topology.layouts[index].shortageStart = nil
                 continue
             }
-            let since = layout.fewSince ?? now
-            topology.layouts[index].fewSince = since
+            let since = layout.shortageStart ?? now
+            topology.layouts[index].shortageStart = since
             guard now - since >= Self.fewVolumesGrace else { continue }
-            topology.layouts[index].fewSince = nil
+            topology.layouts[index].shortageStart = nil
             topology.layouts[index].isUsed = false
-            topology.layouts[index].bestRoomy = layout.roomy
-            wanting.append((layout.key, layout.bestRoomy - layout.roomy))
+            topology.layouts[index].peakVolumesWithRoom = layout.roomy
+            wanting.append((layout.key, layout.peakVolumesWithRoom - layout.roomy))
         }
         return wanting
     }

@@ -36,7 +36,7 @@ extension MasterHandler {
     }
 }
 
-extension ClusterView.Judged {
+extension ClusterView.LeaderHealth {
     fileprivate func write(to json: inout JSONWriter) {
         json.field("volumes", view.topology.volumes.count)
         json.field("volumesLackingCopies", health.count(.lost, .onlyStale, .underReplicated))
@@ -87,8 +87,8 @@ extension ServerNode {
             $0.field("rack", rack)
             $0.field("volumes", volumes.count)
             $0.field("maxVolumes", slots.max)
-            $0.field("diskBytes", diskSpace.values.reduce(UInt64(0)) { $0.addingOrMost($1.total) })
-            $0.field("freeBytes", diskSpace.values.reduce(UInt64(0)) { $0.addingOrMost($1.free) })
+            $0.field("diskBytes", diskSpace.values.reduce(UInt64(0)) { $0.saturatingAdd($1.total) })
+            $0.field("freeBytes", diskSpace.values.reduce(UInt64(0)) { $0.saturatingAdd($1.free) })
             let times = volumes.values.compactMap(\.status?.scrubbedAt)
             if let oldest = times.filter({ $0 > 0 }).min() { $0.field("scrubbedAt", oldest) }
             $0.field("volumesNeverScrubbed", times.count { $0 == 0 })

@@ -18,7 +18,7 @@ extension MasterHandler {
     func forward(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
         // A request is forwarded only once, or masters that disagree about the leader would form a loop.
         guard !request.hasHeader("x-weed-forwarded") else {
-            return serveSoon(route, request, exchange, since: .now)
+            return serveOnceLeading(route, request, exchange, since: .now)
         }
         forward(route, request, exchange, since: .now, failed: nil)
     }
@@ -26,7 +26,7 @@ extension MasterHandler {
     /// Handles a forwarded request that arrived while this master is not serving as leader.
     ///
     /// A newly elected master holds the request briefly, so that the sender need not poll.
-    private func serveSoon(
+    private func serveOnceLeading(
         _ route: Route, _ request: HTTPRequest, _ exchange: Exchange,
         since start: ContinuousClock.Instant
     ) {
@@ -38,7 +38,7 @@ extension MasterHandler {
             await core.masters.raftStatusChanged.wait(within: left) { !core.masters.isElected }
             exchange.loop.execute {
                 guard core.isLeading else {
-                    return serveSoon(route, request, exchange, since: start)
+                    return serveOnceLeading(route, request, exchange, since: start)
                 }
                 serve(route, request, exchange)
             }
@@ -52,7 +52,7 @@ extension MasterHandler {
         _ route: Route, _ request: HTTPRequest, _ exchange: Exchange,
         since start: ContinuousClock.Instant, failed: (leader: String, reply: Reply)?
     ) {
-        if core.isLeading || core.leader == nil && isRemembered(route, request) {
+        if core.isLeading || core.leader == nil && canServeWithoutLeader(route, request) {
             return serve(route, request, exchange)
         }
         let left = core.masters.timeLeftForLeader(since: start)
@@ -62,7 +62,7 @@ extension MasterHandler {
                 request, exchange, to: leader, isRepeatable: !isOver && route.isRepeatable
             ) { reply, mayRepeat in
                 guard mayRepeat, !isOver else {
-                    guard !isRemembered(route, request) else {
+                    guard !canServeWithoutLeader(route, request) else {
                         return serve(route, request, exchange)
                     }
                     return reply.send(request, exchange)

@@ -228,7 +228,7 @@ extension MasterHandler {
     /// Returns whether a request can be served without a leader.
     ///
     /// That is true for the status page, and for lookups of volumes whose locations are cached.
-    func isRemembered(_ route: Route, _ request: HTTPRequest) -> Bool {
+    func canServeWithoutLeader(_ route: Route, _ request: HTTPRequest) -> Bool {
         let text: String
         switch route {
         case .page: return true

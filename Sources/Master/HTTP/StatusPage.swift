@@ -20,7 +20,7 @@ enum StatusPage {
         page.sections.append(Page.Section(id: "masters", title: "Masters", body: own))
         if let leader = view.leader {
             let topology = leader.view.topology
-            let volumes = ShownVolume.rows(topology)
+            let volumes = VolumeTableRow.rows(topology)
             describe(topology, volumes, on: &page)
             if leader.health.isWarmingUp { page.verdict = "Checking replication" }
             page.sections += sections(topology, volumes, address, core.advertised)
@@ -48,7 +48,7 @@ enum StatusPage {
 
     /// Sets the page's headline and the cluster totals.
     private static func describe(
-        _ topology: Topology, _ volumes: [ShownVolume], on page: inout Page
+        _ topology: Topology, _ volumes: [VolumeTableRow], on page: inout Page
     ) {
         var (files, bytes, garbage, single) = (0 as UInt64, 0 as UInt64, 0 as UInt64, 0)
         for volume in volumes {
@@ -78,10 +78,10 @@ enum StatusPage {
     }
 
     private static func sections(
-        _ topology: Topology, _ rows: [ShownVolume], _ address: TableQuery, _ master: String
+        _ topology: Topology, _ rows: [VolumeTableRow], _ address: TableQuery, _ master: String
     ) -> [Page.Section] {
         let servers = Table<DiskRow>.disks(address, master: master)
-        let volumes = Table<ShownVolume>.volumes(address, topology, master: master)
+        let volumes = Table<VolumeTableRow>.volumes(address, topology, master: master)
         let (disks, layouts) = (DiskRow.rows(topology), topology.shownLayouts)
         return [
             Page.Section(

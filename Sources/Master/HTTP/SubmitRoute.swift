@@ -114,7 +114,7 @@ extension MasterHandler {
             switch failure {
             case .upstream(let error):
                 EventCounter.uploadErrors.add("0")
-                Reply.error(500, error.ofVolumeServer, pretty: pretty).send(request, exchange)
+                Reply.error(500, error.volumeServerMessage, pretty: pretty).send(request, exchange)
             case .clientBody(.tooLarge):
                 self.tooLarge(pretty).send(request, exchange)
             case .clientBody(let error):
@@ -238,7 +238,7 @@ extension MasterHandler {
                             "DELETE", "/\(fid)", to: address, headers: headers))
                 })
         } catch {
-            throw PeerError(.unreachable, error.ofVolumeServer)
+            throw PeerError(.unreachable, error.volumeServerMessage)
         }
         if let error = outcome.error { throw PeerError(.failed, error) }
         return outcome.size ?? 0
@@ -254,7 +254,7 @@ extension String {
 
 extension ClientError {
     /// The error message for a failed request to a volume server.
-    var ofVolumeServer: String {
+    var volumeServerMessage: String {
         switch self {
         case .address(let address): "volume server \(address) cannot be reached: not host:port"
         case .timedOut(let address, _): "request to volume server \(address) timed out"

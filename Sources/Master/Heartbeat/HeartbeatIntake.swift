@@ -54,7 +54,7 @@ extension MasterCore {
                 // Cancellation means that the stream ended, which disconnects the server anyway.
                 try Task.checkCancellation()
             }
-            if number == MasterCore.acceptedParts { try await accepted() }
+            if number == MasterCore.partsBeforeEarlyResponse { try await accepted() }
             try change { $0.take(part, from: link) }.get()
         }
         let digest = change { shared in
@@ -106,7 +106,7 @@ extension MasterCore {
     }
 
     /// The number of parts after which a long heartbeat gets an early response.
-    private static let acceptedParts = 32
+    private static let partsBeforeEarlyResponse = 32
 
     /// Removes the server of an ended stream from assigns and lookups, unless it has a newer
     /// stream.
@@ -129,7 +129,7 @@ extension MasterCore {
     private func raiseKeys(_ heartbeat: Heartbeat) async throws(ProposalError) {
         var reported = heartbeat.largestKey
         guard reported < MasterState.reportedKeyLimit else {
-            if shared.withLock({ $0.oddKeyServers.insert(heartbeat.server.id, upTo: 10_000) }) {
+            if shared.withLock({ $0.implausibleKeyServers.insert(heartbeat.server.id, upTo: 10_000) }) {
                 logger.warning(
                     "\(MasterRefusal.keyJump(reported: reported))",
                     metadata: ["server": "\(heartbeat.server.url)"])

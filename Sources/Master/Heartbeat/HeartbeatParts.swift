@@ -6,7 +6,7 @@ struct VolumeListIndex: Sendable {
     /// The first entry of each volume.
     private(set) var distinct: [VolumeInfo]
     /// The volumes listed more than once, with the indexes of their directories.
-    private(set) var doubles: [VolumeID: [UInt32]] = [:]
+    private(set) var duplicateVolumes: [VolumeID: [UInt32]] = [:]
 
     init(_ list: [VolumeInfo]) {
         ids = Set(list.map(\.id))
@@ -14,10 +14,10 @@ struct VolumeListIndex: Sendable {
         guard ids.count < list.count else { return }
         distinct = []
         for info in list {
-            if doubles[info.id] == nil { distinct.append(info) }
-            doubles[info.id, default: []].append(info.diskID)
+            if duplicateVolumes[info.id] == nil { distinct.append(info) }
+            duplicateVolumes[info.id, default: []].append(info.diskID)
         }
-        doubles = doubles.filter { $0.value.count > 1 }
+        duplicateVolumes = duplicateVolumes.filter { $0.value.count > 1 }
     }
 }
 

@@ -57,7 +57,7 @@ extension MasterCore {
         let limit = steps.count + MasterCore.volumeIDSteps
         for id in reported.sorted() where id > largest {
             guard id - largest <= MasterState.volumeIDJump, id < .max, steps.count < limit else {
-                let isNew = shared.withLock { $0.oddVolumes.insert(id, upTo: 10_000) }
+                let isNew = shared.withLock { $0.implausibleVolumes.insert(id, upTo: 10_000) }
                 if isNew {
                     logger.error(
                         "a reported volume is not writable",
@@ -119,7 +119,7 @@ extension MasterCore {
     /// Only a cluster that has allocated no volume id can succeed another; it then admits all
     /// servers of that predecessor. A single master that lost its directory thus recovers without
     /// an operator.
-    func takesIn(_ heartbeat: Heartbeat) async throws(ProposalError) -> Bool {
+    func admitsOrphanedServer(_ heartbeat: Heartbeat) async throws(ProposalError) -> Bool {
         try requireLeadership()
         let state = consensus.state
         // The marked form keeps enforcement on, whichever release founded the lost cluster.

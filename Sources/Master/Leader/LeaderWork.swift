@@ -68,7 +68,7 @@ extension MasterCore {
     func tick(now: ContinuousClock.Instant) {
         let (wanting, isLate) = shared.withLock { shared in
             let isLate = shared.leader?.warmUp.expire(now: now) ?? false
-            return (shared.layoutsWanting(now: now), isLate)
+            return (shared.layoutsToGrow(now: now), isLate)
         }
         if isLate {
             logger.warning("timed out waiting for previously known volume servers to reconnect")

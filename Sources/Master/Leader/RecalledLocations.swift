@@ -49,7 +49,7 @@ extension MasterCore {
     }
 
     private func listen(to master: PeerAddress, _ source: any LocationSource) async {
-        let unconfirmed = UnconfirmedChanges()
+        let unconfirmed = PendingRemovals()
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
                 try? await source.watch(master, as: nil) { change in
@@ -75,9 +75,9 @@ extension MasterCore {
 ///
 /// A SeaweedFS master that shuts down announces the removal of every volume as its servers
 /// disconnect. A removal is therefore trusted only if the stream stays open afterwards.
-final class UnconfirmedChanges: Sendable {
+final class PendingRemovals: Sendable {
     /// How long the stream must stay open to confirm a removal.
-    static let doubt = Duration.seconds(3)
+    static let confirmationDelay = Duration.seconds(3)
 
     private let changes = Mutex<[(at: ContinuousClock.Instant, change: LocationChange)]>([])
 
@@ -97,7 +97,7 @@ final class UnconfirmedChanges: Sendable {
     /// Dequeues the removals that are confirmed by `now`.
     func settle(now: ContinuousClock.Instant) -> [LocationChange] {
         changes.withLock { changes in
-            let count = changes.prefix { now - $0.at >= UnconfirmedChanges.doubt }.count
+            let count = changes.prefix { now - $0.at >= PendingRemovals.confirmationDelay }.count
             defer { changes.removeFirst(count) }
             return changes.prefix(count).map(\.change)
         }

@@ -15,7 +15,7 @@ struct Advice {
     /// Why the catalog is off.
     let blockers: [String]
 
-    init(_ leader: ClusterView.Judged, master: String, _ blockers: [String]) {
+    init(_ leader: ClusterView.LeaderHealth, master: String, _ blockers: [String]) {
         (view, health) = (leader.view, leader.health)
         (self.master, self.blockers) = (master, blockers)
     }

@@ -49,14 +49,14 @@ struct LeaderView {
 /// The cluster's health at one moment, from which the report, the page and the metrics are made.
 struct ClusterView {
     /// The volume health and drain progress, which only the leader can compute.
-    struct Judged {
+    struct LeaderHealth {
         let view: LeaderView
         let health: Health
         let drains: [DrainReport]
     }
 
     let masters: MastersView
-    let leader: Judged?
+    let leader: LeaderHealth?
 }
 
 extension MasterCore {
@@ -85,7 +85,7 @@ extension ContinuousClock.Instant {
 /// A row of the volume table, with the statistics of the volume's largest replica.
 ///
 /// The row holds no references, so that 100,000 rows are cheap to copy.
-struct ShownVolume {
+struct VolumeTableRow {
     let id: VolumeID
     let size, garbage, files: UInt64
     /// The configured number of replicas.
@@ -97,14 +97,14 @@ struct ShownVolume {
     }
 
     /// Returns one row per volume, sorted by id.
-    static func rows(_ topology: Topology) -> [ShownVolume] {
+    static func rows(_ topology: Topology) -> [VolumeTableRow] {
         var places: [VolumeID: Int] = [:]
         places.reserveCapacity(topology.volumes.count)
-        var rows: [ShownVolume] = []
+        var rows: [VolumeTableRow] = []
         rows.reserveCapacity(topology.volumes.count)
         for server in topology.servers.values {
             for held in server.volumes.values {
-                let row = ShownVolume(held.info)
+                let row = VolumeTableRow(held.info)
                 guard let place = places[row.id] else {
                     places[row.id] = rows.count
                     rows.append(row)
@@ -119,7 +119,7 @@ struct ShownVolume {
 
 extension Topology {
     /// Returns the rows whose id equals `search`, or whose collection, server or state contains it.
-    func found(_ rows: [ShownVolume], by search: String) -> [ShownVolume] {
+    func found(_ rows: [VolumeTableRow], by search: String) -> [VolumeTableRow] {
         if search.isEmpty { return rows }
         let wanted = search.lowercased()
         let number = VolumeID(search)
@@ -145,7 +145,7 @@ extension Topology {
         }
     }
 
-    func collection(of row: ShownVolume) -> String {
+    func collection(of row: VolumeTableRow) -> String {
         volumes[row.id].map { layouts[$0.layout].key.collection } ?? ""
     }
 }

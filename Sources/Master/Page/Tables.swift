@@ -93,7 +93,7 @@ extension Table<DiskRow> {
     }
 }
 
-extension Table<ShownVolume> {
+extension Table<VolumeTableRow> {
     static func volumes(_ address: TableQuery, _ topology: Topology, master: String) -> Table {
         let limit = Double(max(topology.volumeSizeLimit, 1))
         return Table(

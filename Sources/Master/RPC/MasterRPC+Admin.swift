@@ -50,12 +50,12 @@ extension MasterRPC {
         let limit = topology.volumeSizeLimit
         let copies = UInt64(layout.replication.copies)
         return .with {
-            $0.totalSize = limit.multipliedOrMost(UInt64(slots.max))
+            $0.totalSize = limit.saturatingMultiply(UInt64(slots.max))
             $0.usedSize = usage.physicalSize
             $0.fileCount = usage.files
             $0.logicalUsedSize = usage.size
-            let free = limit.multipliedOrMost(UInt64(slots.free)) / copies
-            $0.logicalTotalSize = usage.size.addingOrMost(free)
+            let free = limit.saturatingMultiply(UInt64(slots.free)) / copies
+            $0.logicalTotalSize = usage.size.saturatingAdd(free)
         }
     }
 

@@ -29,7 +29,7 @@ extension MasterRPC {
                 throw failed?.error ?? noLeader
             }
             do {
-                return try await whileItLeads(leader, ask)
+                return try await callUntilLeaderChanges(leader, ask)
             } catch let error as PeerError where error.kind == .unreachable {
                 // The wait for another leader begins when the first one fails.
                 if failed == nil { start = .now }
@@ -40,7 +40,7 @@ extension MasterRPC {
 
     /// Calls `leader`, and cancels the call if leadership changes, since a dead host never
     /// responds.
-    private func whileItLeads<R: Sendable>(
+    private func callUntilLeaderChanges<R: Sendable>(
         _ leader: PeerAddress, _ ask: @escaping @Sendable (PeerAddress) async throws -> R
     ) async throws -> R {
         try await withThrowingTaskGroup(of: R?.self) { group in

@@ -48,7 +48,7 @@ extension MasterRPC {
         _ response: RPCWriter<MasterPb_HeartbeatResponse>, from context: ServerContext
     ) async throws {
         try await core.awaitCatalog()
-        let (life, connection) = (LifeSigns(), core.streams.nextConnection())
+        let (life, connection) = (HeartbeatWatchdog(), core.streams.nextConnection())
         let (greetings, greeted) = AsyncStream.makeStream(
             of: Greeted.self, bufferingPolicy: .bufferingOldest(1))
         try await withThrowingTaskGroup(of: Void.self) { group in
@@ -89,7 +89,7 @@ extension MasterRPC {
     private func readHeartbeats(
         _ request: RPCAsyncSequence<MasterPb_Heartbeat>,
         _ response: RPCWriter<MasterPb_HeartbeatResponse>, from context: ServerContext,
-        _ connection: ConnectionID, _ life: LifeSigns, _ greeted: AsyncStream<Greeted>.Continuation
+        _ connection: ConnectionID, _ life: HeartbeatWatchdog, _ greeted: AsyncStream<Greeted>.Continuation
     ) async throws {
         defer { core.disconnected(connection: connection) }
         var reader = HeartbeatReader()
@@ -150,7 +150,7 @@ extension MasterRPC {
             if message.ip.isEmpty, !HeartbeatReader.isFull(message) { return .ignored }
             throw HeartbeatRefusal.nameless
         }
-        if heartbeat.isOrphaned, try await core.takesIn(heartbeat) { return .takenIn }
+        if heartbeat.isOrphaned, try await core.admitsOrphanedServer(heartbeat) { return .takenIn }
         let link = ServerLink(
             connection: connection, peer: peers.volumeServer(address), host: context.caller.address
         )

@@ -6,7 +6,7 @@ extension MasterRPC {
     /// The maximum number of list entries in a heartbeat: all volumes, plus one change for each.
     ///
     /// A size limit is not enough, because decoded entries are far larger than encoded ones.
-    static let reportEntries = FieldLimit(
+    static let heartbeatEntryLimit = FieldLimit(
         2 * Topology.serverVolumeLimit + 4096,
         refusal: "heartbeat has more than \(2 * Topology.serverVolumeLimit + 4096) entries: the "
             + "limit is \(Topology.serverVolumeLimit) volumes per server; move some to other "
@@ -19,7 +19,7 @@ extension MasterRPC {
         routes.requiring(.join, registerTopology)
         routes.requiring(.join) { routes in
             routes.bidirectional(
-                MasterPb_Seaweed.sendHeartbeat, limit: MasterRPC.reportEntries,
+                MasterPb_Seaweed.sendHeartbeat, limit: MasterRPC.heartbeatEntryLimit,
                 MasterRPC.offLoop(on: globalConcurrentExecutor, sendHeartbeat))
         }
         routes.requiring(.admin, registerAdministration)

@@ -174,7 +174,7 @@ struct MasterRPC: RPCService {
         }
         // S3 gateways and brokers cannot be pinged. Like SeaweedFS, report success with a time of
         // 0.
-        let isSilent = MasterCore.silentTypes.contains(request.targetType)
+        let isSilent = MasterCore.unpingableTypes.contains(request.targetType)
         let remote = try await isSilent ? 0 : peers.ping(address, request.targetType)
         return .with {
             $0.startTimeNs = start
@@ -263,7 +263,7 @@ extension MasterCore {
     }
 
     /// The client types that do not implement `Ping`.
-    fileprivate static let silentTypes: Set<String> = ["s3", "broker"]
+    fileprivate static let unpingableTypes: Set<String> = ["s3", "broker"]
 
     /// Resolves a ping target, or returns `nil` unless it is a known server or client of that type.
     fileprivate func peer(_ target: String, type: String) -> PeerAddress? {

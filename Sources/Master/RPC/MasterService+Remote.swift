@@ -10,13 +10,13 @@ extension MasterService {
         ended: @escaping @Sendable (Int32, String) -> Void = { _, _ in }
     ) async throws -> MasterService {
         try await start(configuration, loops: loops, logger: logger, ended: ended) {
-            try await GRPCSide.start($0, httpPort: $1, remoteLoops)
+            try await GRPCEndpoint.start($0, httpPort: $1, remoteLoops)
         }
     }
 }
 
 /// A master's gRPC server and its outgoing channels.
-private struct GRPCSide: RemoteSide {
+private struct GRPCEndpoint: RPCEndpoint {
     let server: RPCServer
     let channels: PeerChannels
     let polling: Task<Void, Never>
@@ -26,7 +26,7 @@ private struct GRPCSide: RemoteSide {
 
     static func start(
         _ core: MasterCore, httpPort: Int, _ loops: Loops
-    ) async throws -> GRPCSide {
+    ) async throws -> GRPCEndpoint {
         let wanted = core.configuration.grpcPort
         // If the HTTP port is ephemeral, the default gRPC port is too.
         let usual = core.configuration.port == 0 ? 0 : httpPort + PeerAddress.grpcOffset
@@ -45,7 +45,7 @@ private struct GRPCSide: RemoteSide {
                 await core.followerReloads.poll(core.isLeading ? followers : [], over: channels)
             }
         }
-        return GRPCSide(server: server, channels: channels, polling: polling)
+        return GRPCEndpoint(server: server, channels: channels, polling: polling)
     }
 
     func shutdown(grace: Duration) async { await server.shutdown(grace: grace) }

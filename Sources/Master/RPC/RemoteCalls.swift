@@ -26,7 +26,7 @@ extension RemoteCalls {
     private static let pingTimeout = Duration.seconds(5)
 
     /// The timeout of a forwarded call, which matches the clients' timeout for one attempt.
-    private static let passTimeout = Duration.seconds(10)
+    private static let forwardTimeout = Duration.seconds(10)
 
     /// Implements the calls with gRPC.
     init(_ channels: PeerChannels) {
@@ -58,7 +58,7 @@ extension RemoteCalls {
         _ method: UnaryMethod<Request, Response>, _ request: Request, to address: PeerAddress,
         _ channels: PeerChannels
     ) async throws -> Response {
-        try await channels.call(address, timeout: passTimeout) { client in
+        try await channels.call(address, timeout: forwardTimeout) { client in
             do {
                 return Result<Response, RPCError>.success(
                     try await client.unary(method, request, isForwarded: true))

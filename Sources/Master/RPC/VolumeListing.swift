@@ -55,12 +55,12 @@ extension Topology {
             guard let largest = copies.max(by: { $0.size < $1.size }) else { continue }
             usage.volumes += 1
             usage.files =
-                usage.files.addingOrMost(
+                usage.files.saturatingAdd(
                     largest.fileCount - min(largest.deleteCount, largest.fileCount))
-            usage.deletes = usage.deletes.addingOrMost(largest.deleteCount)
-            usage.deletedBytes = usage.deletedBytes.addingOrMost(largest.deletedByteCount)
-            usage.size = usage.size.addingOrMost(largest.size)
-            for copy in copies { usage.physicalSize = usage.physicalSize.addingOrMost(copy.size) }
+            usage.deletes = usage.deletes.saturatingAdd(largest.deleteCount)
+            usage.deletedBytes = usage.deletedBytes.saturatingAdd(largest.deletedByteCount)
+            usage.size = usage.size.saturatingAdd(largest.size)
+            for copy in copies { usage.physicalSize = usage.physicalSize.saturatingAdd(copy.size) }
         }
         return usage
     }
@@ -186,8 +186,8 @@ extension [String: MasterPb_DiskInfo] {
             sum.maxVolumeCount += other.maxVolumeCount
             sum.freeVolumeCount += other.freeVolumeCount
             sum.activeVolumeCount += other.activeVolumeCount
-            sum.diskTotalBytes = sum.diskTotalBytes.addingOrMost(other.diskTotalBytes)
-            sum.diskFreeBytes = sum.diskFreeBytes.addingOrMost(other.diskFreeBytes)
+            sum.diskTotalBytes = sum.diskTotalBytes.saturatingAdd(other.diskTotalBytes)
+            sum.diskFreeBytes = sum.diskFreeBytes.saturatingAdd(other.diskFreeBytes)
             self[type] = sum
         }
     }
@@ -216,13 +216,13 @@ extension ReplicaPlacement {
 
 extension UInt64 {
     /// Returns the sum, saturating at `UInt64.max`.
-    func addingOrMost(_ other: UInt64) -> UInt64 {
+    func saturatingAdd(_ other: UInt64) -> UInt64 {
         let (sum, overflow) = addingReportingOverflow(other)
         return overflow ? .max : sum
     }
 
     /// Returns the product, saturating at `UInt64.max`.
-    func multipliedOrMost(_ other: UInt64) -> UInt64 {
+    func saturatingMultiply(_ other: UInt64) -> UInt64 {
         let (product, overflow) = multipliedReportingOverflow(by: other)
         return overflow ? .max : product
     }

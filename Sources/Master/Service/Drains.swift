@@ -60,12 +60,12 @@ extension DrainHealth {
 
     /// Returns whether this drain matches a server's address or id, and a directory path.
     func isNamed(_ node: String, _ directory: String) -> Bool {
-        (url == node || serverID == node) && path.withoutLastSlash == directory.withoutLastSlash
+        (url == node || serverID == node) && path.withoutTrailingSlash == directory.withoutTrailingSlash
     }
 }
 
 extension String {
-    fileprivate var withoutLastSlash: Substring {
+    fileprivate var withoutTrailingSlash: Substring {
         count > 1 && hasSuffix("/") ? dropLast() : self[...]
     }
 }
@@ -140,7 +140,7 @@ extension MasterCore {
         var marks = DrainMark.server(id: server.id, directories: server.directories.map(\.name))
         var directories = server.directories
         if !path.isEmpty {
-            directories.removeAll { $0.path.withoutLastSlash != path.withoutLastSlash }
+            directories.removeAll { $0.path.withoutTrailingSlash != path.withoutTrailingSlash }
             guard let directory = directories.first else {
                 throw Refusal(
                     400,

@@ -24,12 +24,12 @@ public final class MasterService: Sendable {
     let core: MasterCore
     private let server: HTTPServer
     private let clients: MasterClients
-    private let remote: (any RemoteSide)?
+    private let remote: (any RPCEndpoint)?
     private let lane: WorkerPool
     private let tasks = Mutex<[Task<Void, Never>]>([])
 
     private init(
-        core: MasterCore, server: HTTPServer, clients: MasterClients, remote: (any RemoteSide)?,
+        core: MasterCore, server: HTTPServer, clients: MasterClients, remote: (any RPCEndpoint)?,
         lane: WorkerPool
     ) {
         self.core = core
@@ -56,7 +56,7 @@ public final class MasterService: Sendable {
     static func start(
         _ configuration: MasterConfiguration, loops: Loops, logger: Logger,
         ended: @escaping @Sendable (Int32, String) -> Void,
-        remote startRemote: (MasterCore, Int) async throws -> (any RemoteSide)?
+        remote startRemote: (MasterCore, Int) async throws -> (any RPCEndpoint)?
     ) async throws -> MasterService {
         try MasterDirectory.make(configuration.directory)
         let events = EventLog()

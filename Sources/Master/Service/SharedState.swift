@@ -22,12 +22,12 @@ struct MasterShared {
     var picks: SeededGenerator
     var cookies = CookieSource()
     /// The servers whose reported largest key was ignored as implausibly large.
-    var oddKeyServers: Set<String> = []
+    var implausibleKeyServers: Set<String> = []
     /// Why a volume server of another cluster was refused; cleared when one of this cluster connects.
     var foreignClusterRefusal: String?
     var identityConflicts = IdentityConflicts()
     /// The volumes that were ignored because their id is too far above all others.
-    var oddVolumes: Set<VolumeID> = []
+    var implausibleVolumes: Set<VolumeID> = []
     /// Whether the periodic vacuum is switched off.
     var isVacuumDisabled = false
     var watchers = Watchers()

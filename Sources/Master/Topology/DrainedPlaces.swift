@@ -4,7 +4,7 @@ import Model
 import ReplicaControl
 
 /// The target of a drain: a whole server, or one of its directories.
-struct DrainPlace: Sendable, Hashable {
+struct DrainTarget: Sendable, Hashable {
     /// The server's persistent id.
     let server: String
     /// The index of the directory; `nil` for the whole server.
@@ -19,19 +19,19 @@ struct DrainPlace: Sendable, Hashable {
 
 extension Topology {
     /// Returns the possible drain targets of a server: the server itself and each usable directory.
-    func drainPlaces(_ server: ServerNode) -> [DrainPlace] {
+    func drainTargets(_ server: ServerNode) -> [DrainTarget] {
         let marks = DrainMark.server(id: server.id, directories: server.directoryNames)
-        return [DrainPlace(server: server.id, directory: nil, marks: marks)]
+        return [DrainTarget(server: server.id, directory: nil, marks: marks)]
             + server.disks.enumerated().filter { !$1.isEmpty }.map {
-                DrainPlace(server: server.id, directory: $0, marks: [DrainMark.directory($1)])
+                DrainTarget(server: server.id, directory: $0, marks: [DrainMark.directory($1)])
             }
     }
 
     /// Returns the active drains of a server and its directories.
-    func activeDrains(_ server: ServerNode) -> [DrainPlace] {
+    func activeDrains(_ server: ServerNode) -> [DrainTarget] {
         let drains = drains
         if drains.isEmpty { return [] }
-        return drainPlaces(server).filter { $0.marks.contains(where: drains.contains) }
+        return drainTargets(server).filter { $0.marks.contains(where: drains.contains) }
     }
 
     /// Replaces the list of drains, and updates every server to match.

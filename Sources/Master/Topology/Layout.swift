@@ -87,11 +87,11 @@ struct Layout {
     /// Whether files were assigned since the periodic check last requested growth.
     var isUsed = false
     /// The peak number of volumes with room, capped at the size of one growth.
-    var bestRoomy = 0
+    var peakVolumesWithRoom = 0
     /// Whether growth was requested since the last periodic check.
     var isGrowthPaused = false
     /// When the number of volumes with room fell below half of its peak.
-    var fewSince: ContinuousClock.Instant?
+    var shortageStart: ContinuousClock.Instant?
 
     /// The file size to assume while all volumes are empty.
     static let assumedFileBytes: Int64 = 1024
@@ -136,11 +136,11 @@ struct Layout {
         }
         if slot.isCrowded { crowded += 1 }
         if slot.averageFile > 0 { averageFile = slot.averageFile }
-        bestRoomy = max(bestRoomy, min(roomy, GrowthRule.volumes(copies: key.replication.copies)))
+        peakVolumesWithRoom = max(peakVolumesWithRoom, min(roomy, GrowthRule.volumes(copies: key.replication.copies)))
     }
 
     /// Lowers the growth target, so that a deleted volume is not replaced.
-    mutating func wantFewer() { bestRoomy = max(0, bestRoomy - 1) }
+    mutating func lowerGrowthTarget() { peakVolumesWithRoom = max(0, peakVolumesWithRoom - 1) }
 
     mutating func removeWritable(_ volume: VolumeID) {
         guard let position = position(of: volume) else { return }

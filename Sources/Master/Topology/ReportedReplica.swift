@@ -103,10 +103,10 @@ extension ServerNode {
     private mutating func endList(_ list: VolumeListIndex, _ changes: inout ReplicaChanges)
         -> [VolumeID]
     {
-        if list.doubles != doubles {
-            changes.significant.formUnion(list.doubles.keys)
-            changes.significant.formUnion(doubles.keys)
-            doubles = list.doubles
+        if list.duplicateVolumes != duplicateVolumes {
+            changes.significant.formUnion(list.duplicateVolumes.keys)
+            changes.significant.formUnion(duplicateVolumes.keys)
+            duplicateVolumes = list.duplicateVolumes
         }
         return volumes.count == list.ids.count ? [] : volumes.keys.filter { !list.ids.contains($0) }
     }

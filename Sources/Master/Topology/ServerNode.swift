@@ -21,7 +21,7 @@ struct ServerNode {
     /// The volumes whose writes are paused until a move ends.
     var held: Set<VolumeID> = []
     /// The active drains of this server and its directories.
-    var drains: [DrainPlace] = []
+    var drains: [DrainTarget] = []
     /// The ids of the directories that the server reports as closed to new volumes.
     private(set) var closed: Set<String> = []
     /// Whether the first volume list is still being applied, so that missing volumes may yet
@@ -64,7 +64,7 @@ struct ServerNode {
     /// The server's shards of erasure-coded volumes.
     var shards = HeldShards()
     /// The volumes present in more than one directory, with the indexes of those directories.
-    var doubles: [VolumeID: [UInt32]] = [:]
+    var duplicateVolumes: [VolumeID: [UInt32]] = [:]
     /// Why directories take no new volumes.
     private(set) var problems: [String: String] = [:]
     /// The errors in replicating to other servers, by peer address.

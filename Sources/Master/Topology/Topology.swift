@@ -45,9 +45,9 @@ struct Topology {
     var restrictions: [VolumeID: Job.Kind] = [:]
 
     /// The volume locations that another leader, or an earlier term of this one, announced.
-    var previousLocations = LastLocations()
+    var previousLocations = LastKnownLocations()
     /// The locations announced in this term; they become ``previousLocations`` when it ends.
-    var announcedLocations = LastLocations()
+    var announcedLocations = LastKnownLocations()
     /// The location changes not yet sent to watchers.
     var changes = LocationChanges()
     /// The changed volumes not yet passed to the scheduler.

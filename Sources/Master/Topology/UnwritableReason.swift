@@ -75,7 +75,7 @@ extension Topology {
         }
         for member in members {
             guard let index = servers.index(forKey: member.server.key),
-                let directories = servers.values[index].doubles[set.id]
+                let directories = servers.values[index].duplicateVolumes[set.id]
             else { continue }
             return .twiceOnServer(server: member.server.url, directories: directories)
         }

@@ -47,7 +47,7 @@ extension Topology {
         else {
             guard let old else { return }
             let isAway = set.map { $0.isLive && $0.missing.contains { $0.server == nil } } ?? false
-            if !isAway { layouts[old.layout].wantFewer() }
+            if !isAway { layouts[old.layout].lowerGrowthTarget() }
             layouts.remove(id, from: old.layout)
             volumes[id] = nil
             return announce(id, from: old.lookup, to: ServerList())

@@ -9,7 +9,7 @@ import Synchronization
 ///
 /// It serves lookups while there is no leader, and on a new leader if the catalog does not know the
 /// location. It holds one set of volume ids per server.
-struct LastLocations: Sendable {
+struct LastKnownLocations: Sendable {
     /// How long a stale entry is kept at least, if later leaders do not announce its server.
     static let memory = Duration.seconds(60)
 
@@ -31,7 +31,7 @@ struct LastLocations: Sendable {
     /// Handles a change of leader: drops expired entries and marks the rest as stale.
     mutating func begin(now: ContinuousClock.Instant) {
         servers = servers.filter { _, server in
-            server.staleSince.map { now - $0 < LastLocations.memory } ?? true
+            server.staleSince.map { now - $0 < LastKnownLocations.memory } ?? true
         }
         for key in servers.keys where servers[key]?.staleSince == nil {
             servers[key]?.staleSince = now
@@ -52,7 +52,7 @@ struct LastLocations: Sendable {
     }
 
     /// Replaces the entries of the servers at `urls` with their entries in another cache.
-    mutating func replace(_ urls: [String], with told: LastLocations) {
+    mutating func replace(_ urls: [String], with told: LastKnownLocations) {
         for url in urls {
             for areShards in [false, true] {
                 let key = Key(url: url, areShards: areShards)

@@ -1,7 +1,7 @@
 import Model
 
 /// A master's gRPC server and outgoing connections, as seen by ``MasterService``.
-protocol RemoteSide: Sendable {
+protocol RPCEndpoint: Sendable {
     /// The bound gRPC port.
     var port: Int { get }
     /// The client that streams volume locations from other masters.

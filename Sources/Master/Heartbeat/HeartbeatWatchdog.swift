@@ -5,7 +5,7 @@ import Synchronization
 ///
 /// A machine that fails does not close its connections. Keepalive takes over a minute to notice,
 /// and files would be assigned to the machine meanwhile.
-final class LifeSigns: Sendable {
+final class HeartbeatWatchdog: Sendable {
     /// The number of consecutive idle checks that make a timeout.
     ///
     /// One is not enough: after a pause of this process, the first check runs before pending
@@ -25,8 +25,8 @@ final class LifeSigns: Sendable {
     func waitForSilence(of limit: Duration) async throws {
         var seen = signs.load(ordering: .relaxed)
         var silent = 0
-        while silent < LifeSigns.looks {
-            try await Task.sleep(for: limit / LifeSigns.looks)
+        while silent < HeartbeatWatchdog.looks {
+            try await Task.sleep(for: limit / HeartbeatWatchdog.looks)
             let found = signs.load(ordering: .relaxed)
             silent = found == seen && found.isMultiple(of: 2) ? silent + 1 : 0
             seen = found
