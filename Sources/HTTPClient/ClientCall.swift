@@ -193,7 +193,7 @@ public final class ClientCall: BodySink {
 
     // MARK: Response
 
-    func bodyIsAwaited() { receiver?.bodyIsAwaited() }
+    func receivedContinue() { receiver?.receivedContinue() }
 
     func begin(_ head: ResponseHead) {
         do throws(ClientError) {

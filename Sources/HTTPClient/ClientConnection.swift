@@ -19,7 +19,7 @@ final class ClientConnection: ConnectionEvents {
     private var remaining: UInt64 = 0
     private var decoder = ChunkedDecoder()
     private var requests = 0
-    private var hasHeard = false
+    private var hasReceivedBytes = false
     /// A request was started and its response is not complete.
     private var isInFlight = false
 
@@ -44,7 +44,7 @@ final class ClientConnection: ConnectionEvents {
         self.call = call
         requests += 1
         isInFlight = true
-        hasHeard = false
+        hasReceivedBytes = false
         head = nil
         call.attach(self)
     }
@@ -80,7 +80,7 @@ final class ClientConnection: ConnectionEvents {
     private static let copiedBytes = 32 << 10
 
     func received(_ bytes: ByteBuffer) {
-        hasHeard = true
+        hasReceivedBytes = true
         if pending.readableBytes > 0 {
             pending.discardReadBytes()
             pending.writeImmutableBuffer(bytes)
@@ -113,7 +113,7 @@ final class ClientConnection: ConnectionEvents {
         if let error, error.isHandshakeFailure {
             return call.fail(.connect(address, reason: "\(error)"))
         }
-        if requests > 1, !hasHeard { return repeatOrFail(call) }
+        if requests > 1, !hasReceivedBytes { return repeatOrFail(call) }
         call.fail(.closed(address))
     }
 
@@ -157,7 +157,7 @@ final class ClientConnection: ConnectionEvents {
                 return
             }
             guard head.status >= 200 else {
-                if head.status == 100 { call.bodyIsAwaited() }
+                if head.status == 100 { call.receivedContinue() }
                 guard self.call === call else { return }
                 continue
             }

@@ -108,12 +108,12 @@ public protocol ResponseReceiver: AnyObject {
     /// Called when more of the request body can be pushed.
     func canTakeMore()
     /// Called when the server sends `100 Continue`.
-    func bodyIsAwaited()
+    func receivedContinue()
 }
 
 extension ResponseReceiver {
     /// Does nothing.
     public func canTakeMore() {}
     /// Does nothing.
-    public func bodyIsAwaited() {}
+    public func receivedContinue() {}
 }

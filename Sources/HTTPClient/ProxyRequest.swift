@@ -143,7 +143,7 @@ extension ProxyRequest: ResponseReceiver {
         readBodyIfReady()
     }
 
-    package func bodyIsAwaited() {
+    package func receivedContinue() {
         if expectsContinue { isReadyForBody = true }
         readBodyIfReady()
     }

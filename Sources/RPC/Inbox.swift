@@ -33,7 +33,7 @@ final class Inbox: Sendable {
 
     /// Returns whether the window may reopen by `count` bytes now; otherwise `release` does so
     /// later.
-    func mayReplace(_ count: Int) -> Bool {
+    func mayReopenWindow(_ count: Int) -> Bool {
         state.withLock { state in
             guard state.unread > Inbox.unreadBytes else { return true }
             state.held += count

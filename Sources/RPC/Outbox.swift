@@ -12,7 +12,7 @@ final class Outbox: Sendable {
         /// The bytes not sent yet, including those that the loop has fetched.
         var unsent = 0
         /// Whether a fetch is already scheduled.
-        var isCalled = false
+        var isFetchScheduled = false
         var end: RPCError?
         var waiters: [UInt64: CheckedContinuation<Void, any Error>] = [:]
         var lastWaiter: UInt64 = 0
@@ -33,8 +33,8 @@ final class Outbox: Sendable {
             if let end = state.end { throw end }
             state.messages.append(message)
             state.unsent += message.count
-            defer { state.isCalled = true }
-            return (!state.isCalled, state.unsent > Outbox.waitingBytes)
+            defer { state.isFetchScheduled = true }
+            return (!state.isFetchScheduled, state.unsent > Outbox.waitingBytes)
         }
         if mustCall { call() }
         if isFull { try await waitForRoom() }
@@ -68,7 +68,7 @@ final class Outbox: Sendable {
     /// Removes and returns the queued messages.
     func fetch() -> [[UInt8]] {
         state.withLock { state in
-            state.isCalled = false
+            state.isFetchScheduled = false
             defer { state.messages = [] }
             return state.messages
         }

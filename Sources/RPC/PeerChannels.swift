@@ -11,7 +11,7 @@ public import WireMessages
 public final class PeerChannels: Sendable {
     /// The default limit of shared connections, above which the least recently used idle one is
     /// closed.
-    public static let usualConnectionLimit = 512
+    public static let defaultConnectionLimit = 512
     /// The maximum number of concurrent bulk streams.
     public static let streamLimit = 1024
 
@@ -30,20 +30,24 @@ public final class PeerChannels: Sendable {
 
     private let loops: Loops
     private let connectionLimit: Int
-    private let silence: Silence
+    private let silence: KeepaliveSettings
     private let tls: TLSEndpoint
     private let state = Mutex(State())
 
     /// Creates an empty pool whose connections run on `loops`.
     public convenience init(
-        loops: Loops, connectionLimit: Int = PeerChannels.usualConnectionLimit,
+        loops: Loops, connectionLimit: Int = PeerChannels.defaultConnectionLimit,
         tls: TLSEndpoint = .grpcClient
     ) {
-        self.init(loops: loops, connectionLimit: connectionLimit, silence: Silence(), tls: tls)
+        self.init(
+            loops: loops, connectionLimit: connectionLimit, silence: KeepaliveSettings(), tls: tls)
     }
 
     /// Creates an empty pool with custom keepalive settings.
-    init(loops: Loops, connectionLimit: Int, silence: Silence, tls: TLSEndpoint = .grpcClient) {
+    init(
+        loops: Loops, connectionLimit: Int, silence: KeepaliveSettings,
+        tls: TLSEndpoint = .grpcClient
+    ) {
         self.tls = tls
         self.loops = loops
         self.connectionLimit = connectionLimit
@@ -129,10 +133,10 @@ public final class PeerChannels: Sendable {
         let made =
             try state.withLock { $0.shared[address.grpc] == nil }
             ? makeChannel(address) : nil
-        let (channel, leftOver) = state.withLock { state in
+        let (channel, evictedChannel) = state.withLock { state in
             use(address, made, &state)
         }
-        leftOver?.run { $0.close() }
+        evictedChannel?.run { $0.close() }
         guard let channel else {
             throw PeerError(
                 .unreachable,
@@ -146,23 +150,23 @@ public final class PeerChannels: Sendable {
     /// close.
     private func use(
         _ address: PeerAddress, _ made: OnLoop<ClientChannel>?, _ state: inout State
-    ) -> (OnLoop<ClientChannel>?, leftOver: OnLoop<ClientChannel>?) {
+    ) -> (OnLoop<ClientChannel>?, evictedChannel: OnLoop<ClientChannel>?) {
         guard !state.isClosed else { return (nil, nil) }
-        var leftOver: OnLoop<ClientChannel>?
+        var evictedChannel: OnLoop<ClientChannel>?
         if state.shared[address.grpc] == nil {
             if state.shared.count >= connectionLimit {
                 let unused = state.shared.filter { $0.value.users == 0 }
                 guard let oldest = unused.min(by: { $0.value.lastUse < $1.value.lastUse }) else {
                     return (nil, nil)
                 }
-                leftOver = state.shared.removeValue(forKey: oldest.key)?.channel
+                evictedChannel = state.shared.removeValue(forKey: oldest.key)?.channel
             }
             state.shared[address.grpc] = made.map { Shared(channel: $0) }
         }
         state.clock += 1
         state.shared[address.grpc]?.users += 1
         state.shared[address.grpc]?.lastUse = state.clock
-        return (state.shared[address.grpc]?.channel, leftOver)
+        return (state.shared[address.grpc]?.channel, evictedChannel)
     }
 
     private func makeChannel(_ address: PeerAddress) throws(PeerError) -> OnLoop<ClientChannel> {

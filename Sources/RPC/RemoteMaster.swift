@@ -10,7 +10,7 @@ public struct RemoteMaster: MasterPeer {
     /// The timeout of the final heartbeat at shutdown.
     static let finalHeartbeatTimeout = Duration.seconds(2)
     /// The timeout of a short call to the leader.
-    static let questionTime = Duration.seconds(5)
+    static let leaderCallTimeout = Duration.seconds(5)
     /// The timeout of a volume lookup when there are other masters to try.
     static let lookupTime = Duration.seconds(1)
     /// How long adding or removing a replica may take; both read the whole volume.
@@ -68,7 +68,7 @@ public struct RemoteMaster: MasterPeer {
     private func locations(of volumes: [VolumeID]) async -> [VolumeID: [String]]? {
         guard let master = heartbeat.mastersToAsk.first,
             let response = try? await channels.call(
-                master, timeout: RemoteMaster.questionTime, MasterPb_Seaweed.lookupVolume,
+                master, timeout: RemoteMaster.leaderCallTimeout, MasterPb_Seaweed.lookupVolume,
                 .with { $0.volumeOrFileIds = volumes.map { "\($0)" } })
         else { return nil }
         return response.volumeIDLocations.reduce(into: [:]) { found, entry in
@@ -83,7 +83,7 @@ public struct RemoteMaster: MasterPeer {
         var problem = PeerError(.unreachable, heartbeat.problem)
         let masters = heartbeat.mastersToAsk
         for master in masters {
-            let limit = masters.count > 1 ? RemoteMaster.lookupTime : RemoteMaster.questionTime
+            let limit = masters.count > 1 ? RemoteMaster.lookupTime : RemoteMaster.leaderCallTimeout
             do throws(PeerError) {
                 let response = try await channels.call(
                     master, timeout: limit, MasterPb_Seaweed.lookupVolume,
@@ -119,7 +119,7 @@ public struct RemoteMaster: MasterPeer {
             throw PeerError(.unreachable, heartbeat.problem)
         }
         _ = try await channels.call(
-            master, timeout: RemoteMaster.questionTime, MasterPb_Seaweed.volumeMarkReadonly,
+            master, timeout: RemoteMaster.leaderCallTimeout, MasterPb_Seaweed.volumeMarkReadonly,
             .with {
                 $0.ip = address.host
                 $0.port = UInt32(clamping: address.port)

@@ -212,7 +212,9 @@ extension VolumeService {
         do {
             take(try await master.report(makeReport()))
         } catch {
-            state.withLock { $0.heartbeatFailure = ($0.heartbeatFailure?.since ?? .now, "\(error)") }
+            state.withLock {
+                $0.heartbeatFailure = ($0.heartbeatFailure?.since ?? .now, "\(error)")
+            }
             logger.warning("heartbeat failed, retrying: \(error)")
         }
     }

@@ -132,7 +132,8 @@ final class LocationCache: Sendable {
         case .failure(let error):
             // Fall back to a stale entry: a server that no longer has the volume will report that.
             if let old = state.withLock({ $0.entries[volume] }), !old.others.isEmpty,
-                old.count(for: copies) >= copies, now < old.fetchedAt + LocationCache.staleFallbackTime
+                old.count(for: copies) >= copies,
+                now < old.fetchedAt + LocationCache.staleFallbackTime
             {
                 return .success(old.others)
             }

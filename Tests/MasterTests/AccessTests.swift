@@ -93,7 +93,9 @@ extension MasterConfiguration {
             try await core.awaitCatalog()
             var heartbeat = Heartbeat(server: ServerIdentity(id: "a", url: "a:1"))
             (heartbeat.topologyID, heartbeat.isOrphaned) = (lost, true)
-            for _ in 0..<2 { #expect(try await core.admitsOrphanedServer(heartbeat) == (lost != "SeaweedFS")) }
+            for _ in 0..<2 {
+                #expect(try await core.admitsOrphanedServer(heartbeat) == (lost != "SeaweedFS"))
+            }
             #expect(allowed(unknownPeer, on: core).count == 2)
         }
     }

@@ -27,7 +27,8 @@ import Testing
         }
         lines += topology.servers.values.map { server in
             let volumes = server.volumes.values.sorted { $0.info.id < $1.info.id }
-            return "\(server.url): \(volumes), twice \(server.duplicateVolumes.sorted { $0.key < $1.key }), "
+            return
+                "\(server.url): \(volumes), twice \(server.duplicateVolumes.sorted { $0.key < $1.key }), "
                 + "free \(server.free("")), absent \(server.absences.sorted { $0.key < $1.key })"
         }
         lines.append("\(topology.replicaCount) replicas")

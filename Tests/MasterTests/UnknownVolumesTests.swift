@@ -115,7 +115,8 @@ import Testing
         try await core.report(server.report, from: server)
         // The others come later.
         #expect(try await core.admitsOrphanedServer(orphan("01234567-89ab-4def-8123-456789abcdef")))
-        #expect(try await !core.admitsOrphanedServer(orphan("76543210-89ab-4def-8123-456789abcdef")))
+        #expect(
+            try await !core.admitsOrphanedServer(orphan("76543210-89ab-4def-8123-456789abcdef")))
         let next = try await makeCore(state: memory.afterCrash())
         #expect(try await next.admitsOrphanedServer(orphan("01234567-89ab-4def-8123-456789abcdef")))
     }
@@ -125,7 +126,8 @@ import Testing
         let server = FakeServer("a:1")
         server.add(VolumeInfo(id: 7))
         try await core.report(server.report, from: server)
-        #expect(try await !core.admitsOrphanedServer(orphan("01234567-89ab-4def-8123-456789abcdef")))
+        #expect(
+            try await !core.admitsOrphanedServer(orphan("01234567-89ab-4def-8123-456789abcdef")))
         memory.elect(nil)
         await #expect(throws: ProposalError.self) {
             try await core.admitsOrphanedServer(orphan("01234567-89ab-4def-8123-456789abcdef"))

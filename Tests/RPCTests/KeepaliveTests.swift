@@ -9,7 +9,9 @@ import Testing
     private let socket = ScriptedSocket()
 
     init() {
-        loop.open(socket) { $0.events = HTTP2Connection($0, isServer: true, silence: Silence()) }
+        loop.open(socket) {
+            $0.events = HTTP2Connection($0, isServer: true, silence: KeepaliveSettings())
+        }
         // what every client begins with
         hear(Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8) + [0, 0, 0, 4, 0, 0, 0, 0, 0])
         _ = socket.takeSent()

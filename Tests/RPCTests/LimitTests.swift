@@ -77,10 +77,11 @@ import WireMessages
         let (near, far) = (ScriptedSocket(), ScriptedSocket())
         let rules = ServerRules(routes: RPCRoutes(), fast: FastPath(), messageBytes: 1 << 20)
         let channel = ClientChannel(
-            host: "a", port: 1, loop: loop, silence: Silence(), tls: .grpcClient)
+            host: "a", port: 1, loop: loop, silence: KeepaliveSettings(), tls: .grpcClient)
         var client: ClientConnection?
         loop.open(near) {
-            let connection = ClientConnection($0, authority: "a:1", silence: Silence(), channel)
+            let connection = ClientConnection(
+                $0, authority: "a:1", silence: KeepaliveSettings(), channel)
             $0.events = connection
             client = connection
         }
@@ -142,11 +143,11 @@ import WireMessages
             first.response.message
                 == "the request did not end within 60 seconds: close the stream after its message")
         // other connections hold the rest, each less than this one
-        let others = (0..<MessageRoom.limit / 4096).map { _ in Flag() }
+        let others = (0..<RequestMemoryBudget.limit / 4096).map { _ in Flag() }
         for other in others.map(ObjectIdentifier.init) {
             #expect(pair.rules.room.hold(4096, of: other, on: other) {})
         }
-        #expect(try pair.call([], message).response.message == MessageRoom.refusal.message)
+        #expect(try pair.call([], message).response.message == RequestMemoryBudget.refusal.message)
         withExtendedLifetime(others) {}
     }
 
@@ -221,7 +222,9 @@ import WireMessages
     func otherProtocol() {
         let loop = Loops.manual().next()
         let socket = ScriptedSocket()
-        loop.open(socket) { $0.events = HTTP2Connection($0, isServer: true, silence: Silence()) }
+        loop.open(socket) {
+            $0.events = HTTP2Connection($0, isServer: true, silence: KeepaliveSettings())
+        }
         socket.arrivals.append(.bytes(Array("GET / HTTP/1.1\r\nHost: a\r\n\r\n".utf8)))
         loop.settle()
         let response = String(decoding: socket.takeSent(), as: UTF8.self)
@@ -309,7 +312,8 @@ import WireMessages
         let other = ObjectIdentifier(pair)
         func hasRoom() -> Bool {
             defer { pair.rules.room.release(other, on: other) }
-            return pair.rules.room.hold(MessageRoom.limit - 200 << 10, of: other, on: other) {}
+            return pair.rules.room.hold(RequestMemoryBudget.limit - 200 << 10, of: other, on: other)
+            {}
         }
         #expect(call.response.status == nil && !hasRoom())
         pair.client.reset(call.id)
@@ -322,9 +326,9 @@ import WireMessages
         let released = Mutex(0)
         let inbox = Inbox { count in released.withLock { $0 += count } }
         for _ in 0..<Inbox.unreadBytes / 32 { inbox.add([]) }
-        #expect(inbox.mayReplace(5))
+        #expect(inbox.mayReopenWindow(5))
         inbox.add([])
-        #expect(!inbox.mayReplace(7))
+        #expect(!inbox.mayReopenWindow(7))
         inbox.read([])
         #expect(released.withLock { $0 } == 7)
     }
@@ -332,7 +336,7 @@ import WireMessages
     @Test("When requests take too much, the connection with the most loses them")
     func room() {
         final class Place {}
-        let room = MessageRoom()
+        let room = RequestMemoryBudget()
         let lost = Mutex<[Int]>([])
         let (messages, connections) = ((0..<3).map { _ in Place() }, (0..<2).map { _ in Place() })
         func hold(_ message: Int, _ connection: Int, megabytes: Int) -> Bool {

@@ -151,7 +151,7 @@ private final class RawConnection: HTTP2Connection {
 
     init(_ connection: Connection, _ isLost: Flag) {
         self.isLost = isLost
-        super.init(connection, isServer: false, silence: Silence())
+        super.init(connection, isServer: false, silence: KeepaliveSettings())
     }
 
     override func lost(_ error: SocketError?) { isLost.set() }

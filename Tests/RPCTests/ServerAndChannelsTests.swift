@@ -87,7 +87,8 @@ import WireMessages
             host: "127.0.0.1", port: 0, services: [master], loops: loops, maxRequestBytes: 1 << 20,
             logger: .silent)
         let channels = PeerChannels(
-            loops: .shared, connectionLimit: 1, silence: Silence(interval: .milliseconds(250)))
+            loops: .shared, connectionLimit: 1,
+            silence: KeepaliveSettings(interval: .milliseconds(250)))
         let address = Quiet.address(server.port)
         _ = try await channels.call(
             address, timeout: .seconds(20), MasterPb_Seaweed.getMasterConfiguration, .init())

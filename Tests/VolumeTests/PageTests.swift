@@ -81,7 +81,9 @@ struct PageTests {
             let file = URL(fileURLWithPath: server.directory + "/8.dat")
             try Data([99]).write(to: file)
             _ = try? await server.service.loadNewVolumes()
-            while server.service.state.withLock({ $0.heartbeatFailure }) == nil { await Task.yield() }
+            while server.service.state.withLock({ $0.heartbeatFailure }) == nil {
+                await Task.yield()
+            }
             let page = try await page(server)
             #expect(page.contains("<h1>Some files cannot be read: 2 problems found</h1>"))
             #expect(

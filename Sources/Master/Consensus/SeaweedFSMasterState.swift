@@ -97,7 +97,8 @@ struct SeaweedFSMasterState: Sendable, Hashable {
     /// Returns the largest volume id found in `bytes`.
     static func largest(in bytes: ArraySlice<UInt8>) -> VolumeID? {
         var found: VolumeID?
-        for start in bytes.indices where bytes[start] == mark[0] || bytes[start] == base64Marker[0] {
+        for start in bytes.indices where bytes[start] == mark[0] || bytes[start] == base64Marker[0]
+        {
             let rest = bytes[start...]
             let number: VolumeID?
             if rest.starts(with: mark) {

@@ -129,7 +129,9 @@ extension MasterCore {
     private func raiseKeys(_ heartbeat: Heartbeat) async throws(ProposalError) {
         var reported = heartbeat.largestKey
         guard reported < MasterState.reportedKeyLimit else {
-            if shared.withLock({ $0.implausibleKeyServers.insert(heartbeat.server.id, upTo: 10_000) }) {
+            if shared.withLock({
+                $0.implausibleKeyServers.insert(heartbeat.server.id, upTo: 10_000)
+            }) {
                 logger.warning(
                     "\(MasterRefusal.keyJump(reported: reported))",
                     metadata: ["server": "\(heartbeat.server.url)"])

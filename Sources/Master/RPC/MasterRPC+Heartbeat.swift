@@ -89,7 +89,8 @@ extension MasterRPC {
     private func readHeartbeats(
         _ request: RPCAsyncSequence<MasterPb_Heartbeat>,
         _ response: RPCWriter<MasterPb_HeartbeatResponse>, from context: ServerContext,
-        _ connection: ConnectionID, _ life: HeartbeatWatchdog, _ greeted: AsyncStream<Greeted>.Continuation
+        _ connection: ConnectionID, _ life: HeartbeatWatchdog,
+        _ greeted: AsyncStream<Greeted>.Continuation
     ) async throws {
         defer { core.disconnected(connection: connection) }
         var reader = HeartbeatReader()

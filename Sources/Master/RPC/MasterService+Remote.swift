@@ -31,7 +31,8 @@ private struct GRPCEndpoint: RPCEndpoint {
         // If the HTTP port is ephemeral, the default gRPC port is too.
         let usual = core.configuration.port == 0 ? 0 : httpPort + PeerAddress.grpcOffset
         let channels = PeerChannels(
-            loops: loops, connectionLimit: Topology.serverLimit + PeerChannels.usualConnectionLimit,
+            loops: loops,
+            connectionLimit: Topology.serverLimit + PeerChannels.defaultConnectionLimit,
             tls: .masterGRPCClient)
         let calls = RemoteCalls(channels)
         let server = try await RPCServer.start(

@@ -60,7 +60,8 @@ extension DrainHealth {
 
     /// Returns whether this drain matches a server's address or id, and a directory path.
     func isNamed(_ node: String, _ directory: String) -> Bool {
-        (url == node || serverID == node) && path.withoutTrailingSlash == directory.withoutTrailingSlash
+        (url == node || serverID == node)
+            && path.withoutTrailingSlash == directory.withoutTrailingSlash
     }
 }
 

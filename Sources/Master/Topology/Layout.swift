@@ -136,7 +136,8 @@ struct Layout {
         }
         if slot.isCrowded { crowded += 1 }
         if slot.averageFile > 0 { averageFile = slot.averageFile }
-        peakVolumesWithRoom = max(peakVolumesWithRoom, min(roomy, GrowthRule.volumes(copies: key.replication.copies)))
+        peakVolumesWithRoom = max(
+            peakVolumesWithRoom, min(roomy, GrowthRule.volumes(copies: key.replication.copies)))
     }
 
     /// Lowers the growth target, so that a deleted volume is not replaced.

@@ -143,7 +143,7 @@ final class ClientStream: HTTP2Stream {
     override func received(_ message: [UInt8]) { call?.inbox?.add(message) }
 
     override func consumed(_ count: Int) {
-        if call?.inbox?.mayReplace(count) != false { super.consumed(count) }
+        if call?.inbox?.mayReopenWindow(count) != false { super.consumed(count) }
     }
 
     override func sent(_ count: Int) { call?.outbox?.sent(count) }

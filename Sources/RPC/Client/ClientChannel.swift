@@ -8,7 +8,7 @@ final class ClientChannel {
     private let host: String
     private let port: Int
     private let loop: Loop
-    private let silence: Silence
+    private let silence: KeepaliveSettings
     private let tls: TLSEndpoint
     private var connection: ClientConnection?
     /// Calls that wait for the connection.
@@ -16,7 +16,7 @@ final class ClientChannel {
     private var isDialing = false
     private var isClosed = false
 
-    init(host: String, port: Int, loop: Loop, silence: Silence, tls: TLSEndpoint) {
+    init(host: String, port: Int, loop: Loop, silence: KeepaliveSettings, tls: TLSEndpoint) {
         self.tls = tls
         self.host = host
         self.port = port
@@ -91,7 +91,8 @@ final class ClientConnection: HTTP2Connection {
     static let outdatedError = RPCError(code: .unavailable, message: "the TLS settings changed")
 
     init(
-        _ connection: Connection, authority: String, silence: Silence, _ channel: ClientChannel
+        _ connection: Connection, authority: String, silence: KeepaliveSettings,
+        _ channel: ClientChannel
     ) {
         self.authority = authority
         self.channel = channel

@@ -11,7 +11,7 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
         + "serves only gRPC: by default the HTTP port is 10000 lower\n"
 
     let connection: Connection
-    private let silence: Silence
+    private let silence: KeepaliveSettings
     private var ticking: LoopTimer?
     private var silentTicks = 0
     /// The number of consecutive ticks without an open stream.
@@ -20,7 +20,7 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
     private var isReceiving = false
     private var secondBegan: ContinuousClock.Instant
 
-    init(_ connection: Connection, isServer: Bool, silence: Silence) {
+    init(_ connection: Connection, isServer: Bool, silence: KeepaliveSettings) {
         self.connection = connection
         self.silence = silence
         secondBegan = connection.loop.now
@@ -96,7 +96,7 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
 }
 
 /// The keepalive settings of a connection.
-struct Silence: Sendable {
+struct KeepaliveSettings: Sendable {
     /// The interval between ticks.
     var interval = RPCSettings.keepaliveTimeout
     /// The number of ticks without input after which the peer is pinged.

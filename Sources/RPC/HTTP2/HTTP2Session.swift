@@ -119,7 +119,7 @@ class HTTP2Session {
             HTTP2Session.idleFramesPerSecond,
             HTTP2Session.idleFramesPerSecond / HTTP2Session.idleFramesPerReset
         )
-        takeNoMore(
+        submitGoAway(
             NGHTTP2_ENHANCE_YOUR_CALM,
             "too many control frames: send at most \(frames) pings a second, and cancel at most "
                 + "\(calls) calls")
@@ -197,10 +197,10 @@ class HTTP2Session {
     }
 
     /// Submits the first GOAWAY of a graceful shutdown; new streams are still accepted.
-    func announceEnd() { unsafe nghttp2_submit_shutdown_notice(handle) }
+    func submitShutdownNotice() { unsafe nghttp2_submit_shutdown_notice(handle) }
 
     /// Submits the final GOAWAY, after which no new streams are accepted.
-    func takeNoMore(_ code: nghttp2_error_code = NGHTTP2_NO_ERROR, _ reason: String = "") {
+    func submitGoAway(_ code: nghttp2_error_code = NGHTTP2_NO_ERROR, _ reason: String = "") {
         let reason = Array(reason.utf8)
         unsafe nghttp2_submit_goaway(
             handle, UInt8(NGHTTP2_FLAG_NONE.rawValue),

@@ -28,12 +28,12 @@ extension HeartbeatClient {
     private static let checkPause = Duration.seconds(5)
 
     /// The result of asking the configured masters for their cluster ids.
-    private struct Look: Sendable {
+    private struct ClusterCheck: Sendable {
         var foreign: ForeignMaster?
         /// The leader of the foreign cluster.
         var leader: PeerAddress?
         /// Whether every configured master responded.
-        var isSure = true
+        var allResponded = true
     }
 
     /// The maximum number of attempts to join a replacement cluster, which may have no leader yet.
@@ -56,7 +56,7 @@ extension HeartbeatClient {
             let isTaken = await introduce(to: look, isOrphaned: isOrphaned)
             if isTaken == true { return true }
             if isOrphaned, isTaken == nil { continue }
-            guard look.isSure, let refuse = configuration.refuse else { return true }
+            guard look.allResponded, let refuse = configuration.refuse else { return true }
             refuse(found)
             return false
         }
@@ -117,7 +117,7 @@ extension HeartbeatClient {
     /// Asks the configured masters for their cluster ids.
     ///
     /// Returns `nil` if this server has no cluster yet, or if any master may belong to its cluster.
-    private func look(within limit: Duration) async -> Look? {
+    private func look(within limit: Duration) async -> ClusterCheck? {
         let own = memory
         guard !own.topologyID.isEmpty else { return nil }
         return await withTaskGroup(of: (PeerAddress, MasterPb_GetMasterConfigurationResponse?).self)
@@ -131,10 +131,10 @@ extension HeartbeatClient {
                 }
             }
             defer { group.cancelAll() }
-            var look = Look()
+            var look = ClusterCheck()
             for await (master, response) in group {
                 guard let response else {
-                    look.isSure = false
+                    look.allResponded = false
                     continue
                 }
                 // SeaweedFS sends no cluster id, so an empty id is not foreign.
@@ -152,7 +152,7 @@ extension HeartbeatClient {
     /// Normally the master rejects the heartbeat, and reports the mismatch in its log and to its
     /// clients. A cluster that replaced all of this server's masters may adopt the server instead.
     /// The result is `nil` if the master is unreachable, denies access or is not the leader yet.
-    private func introduce(to look: Look, isOrphaned: Bool) async -> Bool? {
+    private func introduce(to look: ClusterCheck, isOrphaned: Bool) async -> Bool? {
         guard let found = look.foreign, var report = state.withLock({ $0.report }) else {
             return nil
         }

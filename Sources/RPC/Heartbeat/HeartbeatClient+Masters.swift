@@ -26,7 +26,7 @@ extension HeartbeatClient {
         guard await acceptsMasters() else { return }
         let watch = Task { await watchMasters() }
         defer { watch.cancel() }
-        var pauses = Pauses()
+        var pauses = SearchBackoff()
         var redirections = 0
         var next: FoundLeader?
         var last: PeerAddress?
@@ -46,7 +46,7 @@ extension HeartbeatClient {
             }
             let end = await report(to: leader)
             last = leader.address
-            if end.wasMember { pauses = Pauses() }
+            if end.wasMember { pauses = SearchBackoff() }
             if let other = end.redirection {
                 redirections = end.wasMember ? 1 : redirections + 1
                 if redirections <= HeartbeatClient.quickRedirections {
@@ -70,7 +70,7 @@ extension HeartbeatClient {
     private var isOver: Bool { Task.isCancelled || state.withLock { $0.isStopping } }
 
     /// The backoff between searches for the leader.
-    private struct Pauses {
+    private struct SearchBackoff {
         private var short = 0
         private var long = 0
 
@@ -80,7 +80,7 @@ extension HeartbeatClient {
             if isShort {
                 short += 1
                 pause =
-                    short <= HeartbeatClient.quickLooks
+                    short <= HeartbeatClient.quickPollLimit
                     ? HeartbeatClient.quickPause : HeartbeatClient.steadyPause
             } else {
                 pause = min(
@@ -133,7 +133,7 @@ extension HeartbeatClient {
                 }
             }
             group.addTask {
-                try? await Task.sleep(for: HeartbeatClient.otherTime)
+                try? await Task.sleep(for: HeartbeatClient.alternativeLeaderWait)
                 return nil
             }
             defer { group.cancelAll() }
@@ -182,12 +182,16 @@ extension HeartbeatClient {
                 others = [others[turn % others.count]]
             }
             for other in others {
-                guard let named = try? await askForLeader(other, within: HeartbeatClient.lifeTime),
+                guard
+                    let named = try? await askForLeader(
+                        other, within: HeartbeatClient.leaderProbeTimeout),
                     named.address != leader
                 else { continue }
                 // Switch only if the new leader confirms, and the old one no longer claims to lead.
-                async let new = try? askForLeader(named.address, within: HeartbeatClient.lifeTime)
-                async let old = try? askForLeader(leader, within: HeartbeatClient.lifeTime)
+                async let new = try? askForLeader(
+                    named.address, within: HeartbeatClient.leaderProbeTimeout)
+                async let old = try? askForLeader(
+                    leader, within: HeartbeatClient.leaderProbeTimeout)
                 let (found, denied) = await (new, old)
                 guard let found, found.address == named.address else { continue }
                 // The exception is a leader from before a recovery, which is unaware that it is

@@ -19,7 +19,7 @@ struct HeartbeatEnd: Sendable {
 extension HeartbeatClient {
     /// Sends heartbeats to `leader` until the stream ends or another master takes over.
     func report(to leader: FoundLeader) async -> HeartbeatEnd {
-        let responded = ResponseFlag()
+        let responded = HeartbeatStreamState()
         return await withTaskGroup(of: HeartbeatEnd?.self) { group in
             group.addTask { await self.stream(to: leader, responded) }
             group.addTask {
@@ -36,7 +36,8 @@ extension HeartbeatClient {
         }
     }
 
-    private func stream(to leader: FoundLeader, _ watch: ResponseFlag) async -> HeartbeatEnd {
+    private func stream(to leader: FoundLeader, _ watch: HeartbeatStreamState) async -> HeartbeatEnd
+    {
         let master = leader.address
         let (wakes, wake) = AsyncStream.makeStream(
             of: Void.self, bufferingPolicy: .bufferingNewest(1))
@@ -87,7 +88,7 @@ extension HeartbeatClient {
     /// The state that a stream's receiving task shares with its sending task.
     ///
     /// `isSet` becomes true when the master has accepted a heartbeat.
-    final class ResponseFlag: Sendable {
+    final class HeartbeatStreamState: Sendable {
         private let flag = Atomic(false)
         /// Whether a response has carried a cluster id.
         let namedCluster = Atomic(false)
@@ -101,7 +102,7 @@ extension HeartbeatClient {
 
     private func send(
         to leader: FoundLeader, _ writer: RPCWriter<MasterPb_Heartbeat>,
-        _ wakes: AsyncStream<Void>, _ responded: ResponseFlag
+        _ wakes: AsyncStream<Void>, _ responded: HeartbeatStreamState
     ) async throws {
         let clock = ContinuousClock()
         let begun = clock.now
@@ -145,7 +146,7 @@ extension HeartbeatClient {
 
     private func listen(
         to leader: FoundLeader,
-        _ responses: RPCAsyncSequence<MasterPb_HeartbeatResponse>, _ responded: ResponseFlag
+        _ responses: RPCAsyncSequence<MasterPb_HeartbeatResponse>, _ responded: HeartbeatStreamState
     ) async throws -> HeartbeatEnd {
         let master = leader.address
         for try await message in responses {

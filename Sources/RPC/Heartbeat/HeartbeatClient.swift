@@ -49,15 +49,15 @@ public final class HeartbeatClient: Sendable {
     /// The polling interval during an election, which normally takes less than a second.
     static let quickPause = Duration.milliseconds(50)
     /// The number of polls at ``quickPause`` before polling slows down.
-    static let quickLooks = 100
+    static let quickPollLimit = 100
     /// The polling interval during a prolonged election.
     static let steadyPause = Duration.milliseconds(250)
     /// How long a search waits for an alternative to the leader that just failed.
-    static let otherTime = Duration.milliseconds(100)
+    static let alternativeLeaderWait = Duration.milliseconds(100)
     /// The interval between checks for a change of leader.
     static let successorPause = Duration.milliseconds(300)
     /// The timeout of each query in a check for a change of leader.
-    static let lifeTime = Duration.milliseconds(250)
+    static let leaderProbeTimeout = Duration.milliseconds(250)
     /// The delay after a master reports duplicate directory ids.
     ///
     /// The master may not have noticed yet that this server's previous stream has ended.

@@ -13,18 +13,18 @@ struct HeartbeatComposer {
     ///
     /// The leader of a new cluster may not send it until its heartbeat response.
     var hasClusterID: Bool
-    private var told: [VolumeID: VolumeInfo] = [:]
-    private var toldSlots: [DirectorySlots] = []
-    private var toldProblems: [String: String] = [:]
-    private var toldPeerFailures: [String: String] = [:]
-    private var toldKeyMarks: [UInt32] = []
-    private var toldFailedReload = false
-    private var toldHeld: [VolumeID] = []
-    private var toldState: UInt32 = 0
-    private var toldStatuses: [VolumeID: ReplicaStatus] = [:]
-    private var toldAbsences: [VolumeID: Absence] = [:]
-    private var toldMarks: Set<VolumeID> = []
-    private var toldClosed: Set<String> = []
+    private var sentVolumes: [VolumeID: VolumeInfo] = [:]
+    private var sentSlots: [DirectorySlots] = []
+    private var sentProblems: [String: String] = [:]
+    private var sentPeerFailures: [String: String] = [:]
+    private var sentKeyMarks: [UInt32] = []
+    private var sentFailedReload = false
+    private var sentHeld: [VolumeID] = []
+    private var sentState: UInt32 = 0
+    private var sentStatuses: [VolumeID: ReplicaStatus] = [:]
+    private var sentAbsences: [VolumeID: Absence] = [:]
+    private var sentMarks: Set<VolumeID> = []
+    private var sentClosed: Set<String> = []
     /// The list last sent to a master that checks digests; `nil` if the full list must be sent
     /// next.
     private var list: ReplicaList?
@@ -64,21 +64,21 @@ struct HeartbeatComposer {
     }
 
     private mutating func noteReplicas(_ report: ServerReport) {
-        (toldStatuses, toldAbsences) = (report.statuses, report.absences)
-        toldMarks = report.markedReadOnly
+        (sentStatuses, sentAbsences) = (report.statuses, report.absences)
+        sentMarks = report.markedReadOnly
     }
 
     /// Returns a message with all server-wide fields and no volume list.
     private mutating func summary(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat
     {
-        toldSlots = report.directorySlots
-        toldProblems = report.directoryProblems
-        toldPeerFailures = report.peerFailures
-        toldKeyMarks = report.keyMarks
-        toldFailedReload = report.hasFailedReload
-        toldHeld = report.heldVolumes
-        toldState = report.stateVersion
-        toldClosed = report.closedDirectories
+        sentSlots = report.directorySlots
+        sentProblems = report.directoryProblems
+        sentPeerFailures = report.peerFailures
+        sentKeyMarks = report.keyMarks
+        sentFailedReload = report.hasFailedReload
+        sentHeld = report.heldVolumes
+        sentState = report.stateVersion
+        sentClosed = report.closedDirectories
         var message = head(report)
         message.publicURL = report.publicURL
         message.grpcPort = UInt32(clamping: report.grpcPort)
@@ -116,19 +116,19 @@ struct HeartbeatComposer {
     }
 
     private func hasNewSummary(_ report: ServerReport) -> Bool {
-        report.directorySlots != toldSlots || report.directoryProblems != toldProblems
-            || report.stateVersion != toldState || report.heldVolumes != toldHeld
-            || report.closedDirectories != toldClosed || report.peerFailures != toldPeerFailures
-            || report.keyMarks != toldKeyMarks || report.hasFailedReload != toldFailedReload
+        report.directorySlots != sentSlots || report.directoryProblems != sentProblems
+            || report.stateVersion != sentState || report.heldVolumes != sentHeld
+            || report.closedDirectories != sentClosed || report.peerFailures != sentPeerFailures
+            || report.keyMarks != sentKeyMarks || report.hasFailedReload != sentFailedReload
     }
 
     /// Returns a heartbeat with the full volume list.
     mutating func full(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat {
-        told = Dictionary(report.volumes.map { ($0.id, $0) }) { first, _ in first }
+        sentVolumes = Dictionary(report.volumes.map { ($0.id, $0) }) { first, _ in first }
         noteReplicas(report)
         var message = summary(report, topologyID: topologyID)
         message.volumes = report.volumes.map { entry($0, of: report) }
-        message.absences = toldAbsences.mapValues { UInt32($0.rawValue) }
+        message.absences = sentAbsences.mapValues { UInt32($0.rawValue) }
         message.hasNoVolumes_p = report.volumes.isEmpty
         message.openingVolumes = report.openingVolumes
         list = reportsReplicas(report) ? ReplicaList() : nil
@@ -163,10 +163,10 @@ struct HeartbeatComposer {
         // A delta ends an absence only by listing the volume.
         let hasEnded = { (id: VolumeID) in report.absences[id] == nil && report.statuses[id] == nil
         }
-        if reportsReplicas(report), toldAbsences.keys.contains(where: hasEnded) { return true }
+        if reportsReplicas(report), sentAbsences.keys.contains(where: hasEnded) { return true }
         var new = 0
         for volume in report.volumes {
-            guard let before = told[volume.id] else {
+            guard let before = sentVolumes[volume.id] else {
                 if reportsReplicas(report) { continue }
                 new += 1
                 // A delta omits the file count, without which a copied volume looks unrelated.
@@ -191,15 +191,15 @@ struct HeartbeatComposer {
         let hasStatuses = reportsReplicas(report)
         let changed = report.volumes.filter { volume in
             let id = volume.id
-            guard told[id] != nil else { return true }
+            guard sentVolumes[id] != nil else { return true }
             return hasStatuses
-                && (toldStatuses[id] != report.statuses[id]
-                    || toldMarks.contains(id) != report.markedReadOnly.contains(id))
+                && (sentStatuses[id] != report.statuses[id]
+                    || sentMarks.contains(id) != report.markedReadOnly.contains(id))
         }
-        let absences = hasStatuses ? report.absences.filter { toldAbsences[$0] != $1 } : [:]
-        let gone = told.values.filter { now[$0.id] == nil }
+        let absences = hasStatuses ? report.absences.filter { sentAbsences[$0] != $1 } : [:]
+        let gone = sentVolumes.values.filter { now[$0.id] == nil }
         guard !changed.isEmpty || !gone.isEmpty || !absences.isEmpty else { return nil }
-        (told, list) = (now, nil)
+        (sentVolumes, list) = (now, nil)
         var message = head(report)
         if hasStatuses {
             noteReplicas(report)

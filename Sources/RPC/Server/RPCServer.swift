@@ -27,9 +27,9 @@ public final class RPCServer: Sendable {
     /// The listening port.
     public let port: Int
     private let listener: Listener
-    private let register: ServerRegister
+    private let register: ConnectionRegistry
 
-    private init(_ listener: Listener, _ register: ServerRegister) {
+    private init(_ listener: Listener, _ register: ConnectionRegistry) {
         port = listener.port
         self.listener = listener
         self.register = register

@@ -134,7 +134,7 @@ final class ServerCall: HTTP2Stream {
         hasMessage = true
         if let inbox {
             stopWaiting()
-            letGo()
+            releaseBudget()
             inbox.add(message)
         } else if request == nil {
             request = message
@@ -152,7 +152,7 @@ final class ServerCall: HTTP2Stream {
     override func receivedPart() { connection?.unfinished.append(self) }
 
     override func consumed(_ count: Int) {
-        if inbox?.mayReplace(count) != false { super.consumed(count) }
+        if inbox?.mayReopenWindow(count) != false { super.consumed(count) }
     }
 
     /// Charges a pending request to the memory budget, and starts a timeout if it is incomplete.
@@ -168,7 +168,7 @@ final class ServerCall: HTTP2Stream {
         }
         isHeld = true
         let box = OnLoop(self, on: loop)
-        let refusal = MessageRoom.refusal
+        let refusal = RequestMemoryBudget.refusal
         let isTaken = rules.room.hold(
             max(bytes, ServerCall.overhead), of: ObjectIdentifier(self),
             on: ObjectIdentifier(connection)
@@ -197,7 +197,7 @@ final class ServerCall: HTTP2Stream {
     }
 
     /// Returns the request's bytes to the memory budget.
-    private func letGo() {
+    private func releaseBudget() {
         guard isHeld, let connection else { return }
         isHeld = false
         rules.room.release(ObjectIdentifier(self), on: ObjectIdentifier(connection))
@@ -326,7 +326,7 @@ final class ServerCall: HTTP2Stream {
     private func end(_ trailers: HeaderList) {
         hasResponded = true
         stopWaiting()
-        letGo()
+        releaseBudget()
         finish(trailers)
         if hasSentHead {
             session?.resume(id)
@@ -340,14 +340,14 @@ final class ServerCall: HTTP2Stream {
     private func refuse(with head: HeaderList) {
         hasResponded = true
         stopWaiting()
-        letGo()
+        releaseBudget()
         session?.respond(id, head, hasBody: false)
         session?.flush()
     }
 
     override func closed(_ code: nghttp2_error_code) {
         stopWaiting()
-        letGo()
+        releaseBudget()
         deadline?.cancel()
         task?.cancel()
         let error = RPCError(code: .unavailable, message: "the client disconnected")

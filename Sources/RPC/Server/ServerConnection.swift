@@ -4,7 +4,7 @@ internal import Synchronization
 /// An accepted gRPC connection, confined to its event loop.
 final class ServerConnection: HTTP2Connection {
     /// How long a shutdown waits for the client to acknowledge its ping.
-    private static let finalHeartbeat = Duration.seconds(1)
+    private static let shutdownPingTimeout = Duration.seconds(1)
 
     let rules: ServerRules
     let context: ServerContext
@@ -16,7 +16,7 @@ final class ServerConnection: HTTP2Connection {
         context = ServerContext(
             address: connection.remoteAddress, port: connection.remotePort,
             hasCertificate: connection.isPeerVerified)
-        super.init(connection, isServer: true, silence: Silence())
+        super.init(connection, isServer: true, silence: KeepaliveSettings())
     }
 
     override func accept(_ id: Int32) -> HTTP2Stream? { ServerCall(id: id, connection: self) }
@@ -33,10 +33,10 @@ final class ServerConnection: HTTP2Connection {
     /// Calls are still accepted until a ping's acknowledgement proves that the client has seen the
     /// GOAWAY.
     func stop() {
-        announceEnd()
+        submitShutdownNotice()
         ping()
         flush()
-        loop.after(ServerConnection.finalHeartbeat) { [weak self] in self?.pingAcknowledged() }
+        loop.after(ServerConnection.shutdownPingTimeout) { [weak self] in self?.pingAcknowledged() }
         isStopping = true
     }
 
@@ -45,7 +45,7 @@ final class ServerConnection: HTTP2Connection {
     override func pingAcknowledged() {
         guard isStopping else { return }
         isStopping = false
-        takeNoMore()
+        submitGoAway()
         flush()
     }
 
@@ -60,8 +60,8 @@ final class ServerRules: Sendable {
     let fast: FastPath
     /// The maximum size of a request message.
     let messageBytes: Int
-    let room = MessageRoom()
-    let register = ServerRegister()
+    let room = RequestMemoryBudget()
+    let register = ConnectionRegistry()
 
     init(routes: RPCRoutes, fast: FastPath, messageBytes: Int) {
         self.routes = routes
@@ -71,7 +71,7 @@ final class ServerRules: Sendable {
 }
 
 /// Tracks a server's connections and running handlers for graceful shutdown.
-final class ServerRegister: Sendable {
+final class ConnectionRegistry: Sendable {
     private struct State {
         var connections: [ObjectIdentifier: OnLoop<ServerConnection>] = [:]
         var running = 0

@@ -69,7 +69,9 @@ struct CopiedVolumes {
 
     /// Returns the changes missed by targets that the master lists in `locations`, and stops
     /// tracking expired copies.
-    mutating func takeMissedChanges(_ locations: [String], of volume: VolumeID, now: ContinuousClock.Instant)
+    mutating func takeMissedChanges(
+        _ locations: [String], of volume: VolumeID, now: ContinuousClock.Instant
+    )
         -> Finding
     {
         var finding = Finding()

@@ -52,7 +52,10 @@ extension VolumeService {
         let reload =
             configuration.access.hasFailedReload ? [HealthIssue.failedReload(on: [url])] : []
         return diskIssues(directories) + volumeIssues(volumes, directories) + reload
-            + [damagedFiles, lostData, pendingHintsIssue, waitingReplicas, heartbeatFailure, opening, maintenance]
+            + [
+                damagedFiles, lostData, pendingHintsIssue, waitingReplicas, heartbeatFailure,
+                opening, maintenance,
+            ]
             .compactMap(\.self)
     }
 

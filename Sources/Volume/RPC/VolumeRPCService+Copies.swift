@@ -199,7 +199,8 @@ extension VolumeRPCService {
 
     /// Reserves the volume id and space for the volume's files.
     private func beginCopy(
-        _ request: VolumeServerPb_VolumeCopyRequest, _ status: FileStatus, _ order: VolumeCopyOptions
+        _ request: VolumeServerPb_VolumeCopyRequest, _ status: FileStatus,
+        _ order: VolumeCopyOptions
     ) async throws -> IncomingVolume {
         let (id, url) = (request.volumeID, service.url)
         let here = service.store.volume(id)?.info.diskType

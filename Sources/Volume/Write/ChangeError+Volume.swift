@@ -11,7 +11,8 @@ extension ChangeError {
             address,
             Response(
                 status: response.status, headers: Forwarding.headers(of: response.head),
-                body: Array(response.body.readableBytesView), reason: ReplicaUpload.reason(response)))
+                body: Array(response.body.readableBytesView), reason: ReplicaUpload.reason(response)
+            ))
     }
 
     /// Returns `busy` if a stall of the volume's directory caused this error, and otherwise `self`.

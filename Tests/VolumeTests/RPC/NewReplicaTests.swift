@@ -85,7 +85,9 @@ struct NewReplicaTests {
         #expect(copied.takeMissedChanges(["new:1"], of: 3, now: start) == .init())
         copied.end(3, to: "new:1", now: start)
         #expect(copied.takeMissedChanges(["old:1"], of: 3, now: start) == .init())
-        #expect(copied.takeMissedChanges(["old:1", "new:1"], of: 3, now: start).files == Set(ids[0...1]))
+        #expect(
+            copied.takeMissedChanges(["old:1", "new:1"], of: 3, now: start).files == Set(ids[0...1])
+        )
         // this server tells it, others may not
         copied.change(ids[2], isLeader: true)
         copied.change(ids[3], isLeader: false)

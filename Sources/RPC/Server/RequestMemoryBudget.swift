@@ -4,7 +4,7 @@ internal import Synchronization
 ///
 /// A streamed message counts until it is complete, and any other request until its call has
 /// responded. When the budget is exceeded, calls fail on the connection that uses the most memory.
-final class MessageRoom: Sendable {
+final class RequestMemoryBudget: Sendable {
     /// The budget in bytes.
     static let limit = 256 << 20
 
@@ -42,7 +42,7 @@ final class MessageRoom: Sendable {
             state.sums[connection, default: 0] += grown
             state.holders[connection, default: [:]][message] = Holder(
                 bytes: bytes, end: known?.end ?? end)
-            guard state.total > MessageRoom.limit,
+            guard state.total > RequestMemoryBudget.limit,
                 let largest = state.sums.max(by: { $0.value < $1.value })?.key
             else { return [] }
             if largest == connection { return nil }
