@@ -64,6 +64,7 @@ extension VolumeService {
         }
         state.withLock { $0.heartbeatSender = heartbeatSender }
         store.onChange { heartbeatSender.changed() }
+        replicaEnvironment.observe { heartbeatSender.changed() }
     }
 
     /// Schedules a heartbeat in addition to the periodic ones.

@@ -111,7 +111,6 @@ public final class VolumeService: Sendable {
                 for pool in directories.all.flatMap(\.pools) { await pool.end() }
                 throw error
             }
-            service.replicaEnvironment.observe { service.reportSoon() }
             store.maintenance.giveWay { [counters = service.counters] in counters.requests }
             service.beginReports()
             service.compatibility.replayer.start()

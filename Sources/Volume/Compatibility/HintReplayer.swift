@@ -82,12 +82,9 @@ final class HintReplayer: Sendable {
 
     /// Stops the replayer, and waits for the replays in progress.
     func finish() async {
-        let work = task.withLock { task in
-            defer { task = nil }
-            return task
-        }
-        work?.cancel()
-        await work?.value
+        cancel()
+        await task.withLock { $0 }?.value
+        task.withLock { $0 = nil }
     }
 
     /// Replays one round of the hints that are due.
