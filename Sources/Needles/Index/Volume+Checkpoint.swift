@@ -51,12 +51,12 @@ extension Volume {
             state.sealed = sealed
             state.recent = state.recent.successor
             state.savedDamage = state.damagedFiles.mapValues(\.offset)
-            defer { state.isDirty = false }
             return (state, sealed)
         }
         let generation = snapshot.generation
-        // Another thread may have cleared `isDirty` for a sync that has not finished yet.
-        if snapshot.isDirty || environment.sync != .always { try sync(generation.data) }
+        if snapshot.isDirty || environment.sync != .always {
+            try sync(generation, through: snapshot.end)
+        }
         var mark = try Checkpoint(
             of: generation.data, watermark: snapshot.end, lastRecord: snapshot.lastRecord,
             counts: snapshot.counts)
@@ -101,11 +101,20 @@ extension Volume {
 
     /// Syncs any unsynced writes; a failure makes the volume read-only.
     func syncIfDirty() throws(NeedleError) {
-        let (data, isDirty) = state.withLock { state in
-            defer { state.isDirty = false }
-            return (state.generation.data, state.isDirty)
+        let (generation, end, isDirty) = state.withLock { ($0.generation, $0.end, $0.isDirty) }
+        if isDirty { try sync(generation, through: end) }
+    }
+
+    /// Syncs the data file, and then marks the volume clean unless it has grown beyond `end`.
+    ///
+    /// The volume stays dirty meanwhile, so that no other thread takes its writes for durable.
+    private func sync(_ generation: Generation, through end: UInt64) throws(NeedleError) {
+        defer {
+            state.withLock {
+                if $0.generation.number == generation.number, $0.end == end { $0.isDirty = false }
+            }
         }
-        if isDirty { try sync(data) }
+        try sync(generation.data)
     }
 
     func sync(_ data: DataFile) throws(NeedleError) {

@@ -52,7 +52,7 @@ struct WriteRestrictions: Sendable {
 
     /// Lifts every restriction that an operator may override.
     mutating func makeWritable() {
-        for cause in Cause.allCases where cause != .fault && cause != .unwritable {
+        for cause in Cause.allCases where ![.fault, .removal, .unwritable].contains(cause) {
             self[cause] = nil
         }
     }
