@@ -18,9 +18,7 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
     case diskFull(String)
     /// The volume has reached the size its format can address.
     case volumeFull(VolumeID, size: UInt64)
-    /// The write queue is full.
-    ///
-    /// The caller may retry.
+    /// The write queue is full; the caller may retry.
     case overloaded(VolumeID)
     /// Bytes on disk are not what was written.
     case damaged(VolumeID, offset: UInt64, expected: String, found: String)
@@ -76,13 +74,11 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// The engine's error for a failed system call.
     init(_ error: DiskError) {
         self = error.isNoSpace ? .diskFull(error.description) : .io(error.description)
     }
 }
 
-/// A number as hexadecimal text without a prefix.
 func hex(_ value: some BinaryInteger) -> String { String(value, radix: 16) }
 
 /// Runs a disk operation and turns its error into the engine's.

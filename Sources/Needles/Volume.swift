@@ -21,7 +21,7 @@ struct VolumeEnvironment: Sendable {
     var sync: SyncMode
     /// Threads that write and sync; at most one job per volume at a time.
     var committers: WorkerPool
-    /// Threads for checkpoints and repairs.
+    /// Threads for checkpoints and other background work.
     var maintainers: WorkerPool
     var logger: Logger
     /// The rate limit of a compaction; 0 means no limit.
@@ -33,7 +33,6 @@ struct VolumeEnvironment: Sendable {
     var preallocation = Preallocation.Policy()
     /// The body size from which a batch uses a vectored write instead of copying the body.
     var gatheredBytes: UInt64 = 8 << 10
-    /// How long syncs took.
     var syncTimes = SharedDurations()
     /// Whether the disk has room for writes.
     var space = SpaceGate()
@@ -67,7 +66,8 @@ public final class Volume: Sendable {
 
     /// A data file and the index that belongs to it.
     ///
-    /// Compaction and repair replace both at once; readers keep the one they began with.
+    /// Compaction replaces both, and an index rebuild only the index. A reader keeps using the
+    /// generation that it began with.
     final class Generation: Sendable {
         let number: UInt64
         let data: DataFile
@@ -84,7 +84,7 @@ public final class Volume: Sendable {
         var generation: Generation
         /// Needles written since the last checkpoint began.
         var recent = RecentMap()
-        /// Needles that the running checkpoint is writing to the index.
+        /// Needles that the running checkpoint is writing to the index; unrelated to record seals.
         var sealed: RecentMap?
         /// An upper bound of the keys in the index, which spares most new keys an index lookup.
         var largestIndexedKey: NeedleKey = .max
@@ -114,7 +114,7 @@ public final class Volume: Sendable {
         var damagedFiles: [NeedleKey: Recovery.DamagedFile] = [:]
         /// The offsets of ``damagedFiles`` at the last checkpoint.
         var savedDamage: [NeedleKey: UInt64] = [:]
-        /// The running digest; `nil` unless the volume keeps fingerprints.
+        /// The running sum of the files' hashes, by which replicas are compared; `nil` if not kept.
         var tally: DigestTally?
 
         /// Whether the index on disk is out of date.
@@ -122,7 +122,7 @@ public final class Volume: Sendable {
             end > watermark || damagedFiles.mapValues(\.offset) != savedDamage
         }
 
-        /// The sealed and the recent needles together.
+        /// All entries that are not in the index yet: `sealed` merged with `recent`.
         var unindexed: RecentMap {
             guard var all = sealed else { return recent }
             for (key, entry) in recent.entries { all.set(key, entry) }
@@ -173,7 +173,7 @@ public final class Volume: Sendable {
         observeDamage(in: data)
     }
 
-    /// Whether its disk has less than the minimum of free space.
+    /// Whether the volume's disk has less than the minimum of free space.
     package var isLowOnSpace: Bool { environment.space.reason != nil }
 
     /// A snapshot of the volume's settings and counters.

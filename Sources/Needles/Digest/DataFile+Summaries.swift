@@ -2,12 +2,12 @@ internal import Bytes
 internal import Model
 
 extension DataFile {
-    /// The result of reading a record to compute its summary.
+    /// The result of reading a record to compute its summary: its fingerprint (hash) and append
+    /// time.
     struct Reading {
         let summary: RecordSummary
         /// Why the record does not verify.
         var damage: Recovery.DamagedFile?
-        /// Bytes that were read.
         let bytes: UInt64
     }
 
@@ -20,9 +20,9 @@ extension DataFile {
 
     /// Computes the summary of a live entry from its record.
     ///
-    /// A seal covers the header, fields and stored checksum, so a sealed record yields the correct
-    /// fingerprint even if its data is damaged. An unsealed record is read in full, because its
-    /// stored checksum may be in the legacy form.
+    /// A record with a valid seal (a checksum of header, fields and footer) yields the correct
+    /// fingerprint even if its data is damaged. A record without a seal is read in full, because
+    /// its stored data checksum may be in SeaweedFS's legacy form.
     func summarize(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Reading {
         if entry.size > UInt32(Volume.largeBodyBytes),
             Record.padding(size: entry.size, version: version) >= 4,
@@ -43,9 +43,7 @@ extension DataFile {
         }
     }
 
-    /// Computes a summary without reading the data.
-    ///
-    /// The result is correct only if `frame` is intact.
+    /// Computes a summary without reading the data, assuming that `frame` is intact.
     func summary(of frame: RecordFrame) throws(NeedleError) -> RecordSummary? {
         if frame.isEnvelope || version == 1, let lost = try lostFingerprint(in: frame) {
             return RecordSummary(fingerprint: lost, stamp: frame.appendedAt)
@@ -70,7 +68,6 @@ extension DataFile {
         ).fingerprint(text: fields)
     }
 
-    /// The result of verifying a record.
     enum Verdict {
         case intact(StoredNeedle)
         case damaged(Recovery.DamagedFile)

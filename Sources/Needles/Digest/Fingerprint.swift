@@ -4,8 +4,8 @@ internal import Synchronization
 
 /// Folds words into 64 bits with the SplitMix64 step.
 ///
-/// Fingerprints are stored and compared between releases, so this must never change
-/// (`docs/reference/format.md`, fingerprints).
+/// The resulting hashes are stored and compared between releases, so the algorithm must never
+/// change (`docs/reference/format.md`, fingerprints).
 struct Mixer {
     private(set) var value: UInt64 = 0
 
@@ -120,9 +120,10 @@ extension FingerprintInput {
 }
 
 extension StoredNeedle {
-    /// A digest of the name, content type, pairs and the flags that change how the data is read; never 0.
+    /// A nonzero hash of the name, content type, custom metadata, and gzip and manifest flags.
     ///
-    /// Unlike the fingerprint, it does not depend on the volume. It is compared between releases.
+    /// Unlike the fingerprint, it does not depend on the volume. It must stay the same across
+    /// releases.
     package var metadataDigest: UInt64 {
         var mixer = Mixer()
         mixer.add((isCompressed ? 1 : 0) | (isChunkManifest ? 2 : 0))

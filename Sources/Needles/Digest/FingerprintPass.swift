@@ -4,11 +4,13 @@ internal import Model
 internal import Synchronization
 
 extension Volume {
-    /// Gives every entry a fingerprint, so that ``digest`` is ready; from then on every change maintains it.
+    /// Computes every file's missing fingerprint (hash), so that their sum, ``digest``, is
+    /// available.
     ///
-    /// Blocks and is limited to the maintenance rate, while the volume stays in service. An
-    /// interrupted pass resumes without rereading records. If the index cannot be written, the
-    /// fingerprints are kept in memory until the volume is closed.
+    /// From then on, every change updates the digest. Blocks and is limited to the maintenance
+    /// rate, while the volume stays in service. An interrupted pass resumes without rereading
+    /// records. If the index cannot be written, the fingerprints are kept in memory until the
+    /// volume is closed.
     package func prepareFingerprints() throws(NeedleError) {
         guard digest == nil else { return }
         // Start between two commit batches, so that every later record gets a fingerprint.
@@ -30,16 +32,16 @@ extension Volume {
     }
 }
 
-/// Computes the missing summaries of a volume page by page, and adds each page to its ``DigestTally``.
+/// Computes missing summaries (fingerprint and append time), one page of index entries at a time.
 private struct FingerprintPass {
-    /// The number of entries stored in one transaction and added to the digest in one write pause.
+    /// The number of entries per transaction; writes pause while a page is added to the digest.
     private static let pageSize = 4096
     /// The number of rounds without progress after which the index is considered corrupt.
     private static let maximumStalls = 16
 
     private let volume: Volume
     private var pacer: Pacer
-    /// The generation whose data file has already been scanned for tombstones.
+    /// The data file, with its index, that has already been scanned for tombstones.
     private var searched: Volume.Generation?
 
     init(_ volume: Volume) {
@@ -73,9 +75,7 @@ private struct FingerprintPass {
         }
     }
 
-    /// Adds the next page of entries to the tally.
-    ///
-    /// Runs on the commit thread.
+    /// Adds the next page of entries to the volume's partial digest, on the commit thread.
     private static func countPage(of volume: Volume) throws(NeedleError) {
         guard let before = volume.state.withLock({ $0.tally }), let first = before.next else {
             return
@@ -198,8 +198,7 @@ extension RecordScanner {
         return nil
     }
 
-    /// Returns whether the fields end where the size field says, as a corrupt size would skip
-    /// records.
+    /// Returns whether the fields end where the size field says, so that it is safe to skip by it.
     private mutating func fieldsFit(
         _ fields: UInt64, _ header: RecordHeader
     ) throws(NeedleError) -> Bool {

@@ -2,11 +2,11 @@ package import Model
 
 /// The state of one key in a volume, in a form that replicas can compare.
 package struct KeyState: Sendable, Hashable {
-    /// The sentinel for a live record that was too damaged to be fingerprinted.
+    /// The sentinel for a live record that was too damaged to be hashed.
     package static let unknownFingerprint = UInt64.max
 
     package var key: NeedleKey
-    /// The fingerprint of the file; 0 for a deleted key.
+    /// The hash of the file's content and metadata; 0 for a deleted key.
     package var fingerprint: UInt64
     /// Append time of the newest record or of the tombstone, in unix nanoseconds; 0 before format version 3.
     package var stamp: UInt64
@@ -20,7 +20,7 @@ package struct KeyState: Sendable, Hashable {
         self.isDeleted = isDeleted
     }
 
-    /// The key's contribution to the volume's digest.
+    /// The key's contribution to the volume's ``Digest``, the sum of all fingerprints.
     package var digestTerm: UInt64 {
         guard !isDeleted else { return 0 }
         guard fingerprint == KeyState.unknownFingerprint else { return fingerprint }
@@ -31,7 +31,7 @@ package struct KeyState: Sendable, Hashable {
 }
 
 extension KeyState {
-    /// `nil` if the entry has no summary.
+    /// Returns `nil` if the entry has no ``RecordSummary``.
     init?(_ key: NeedleKey, _ entry: IndexEntry) {
         guard let summary = entry.summary else { return nil }
         self.init(
@@ -67,7 +67,7 @@ struct Digest: Equatable {
     }
 }
 
-/// A volume's digest while it is accumulated in key order.
+/// A running total (tally) of a volume's digest, which is accumulated in key order.
 ///
 /// Only the commit thread advances or updates it. Any thread may reset it.
 struct DigestTally: Equatable {

@@ -3,10 +3,12 @@ package import Model
 internal import Synchronization
 
 extension Volume {
-    /// The wrapping sum of the fingerprints of the live files, and their number; from memory.
+    /// The wrapping sum of the live files' fingerprints (hashes of content and metadata), and their
+    /// count.
     ///
-    /// `nil` until ``prepareFingerprints()`` has finished, and again if the index turns out to be damaged. Files whose
-    /// TTL is over count until a compaction drops them.
+    /// Replicas are compared by this value, and reading it needs no I/O. It is `nil` until
+    /// ``prepareFingerprints()`` has finished, and again after damage to the index. Expired files
+    /// are included until a compaction removes them.
     package var digest: (sum: UInt64, files: UInt64)? {
         state.withLock { $0.tally?.complete }.map { ($0.sum, $0.files) }
     }
@@ -38,7 +40,8 @@ extension Volume {
         return found
     }
 
-    /// The newest entry of a key, with its summary if it has one.
+    /// Returns a key's newest index entry, with its summary (fingerprint and append time) if
+    /// stored.
     func summarizedEntry(_ key: NeedleKey) throws(NeedleError) -> IndexEntry? {
         let (generation, entry, isClosed) = state.withLock {
             ($0.generation, $0.recent[key] ?? $0.sealed?[key], $0.isClosed)
@@ -48,11 +51,11 @@ extension Volume {
         return try generation.index.summarizedEntry(key)
     }
 
-    /// The newest entries of at most `limit` keys, ascending, and the generation that they belong to.
+    /// Returns the newest entries of up to `limit` keys in order, with their data file and index.
     func summarizedPage(
         _ keys: ClosedRange<NeedleKey>, limit: Int
     ) throws(NeedleError) -> (generation: Generation, entries: [KeyedEntry]) {
-        // Read memory first: a checkpoint adds entries to the index before it drops them here.
+        // Read memory first, so that no entry is missed while a checkpoint moves it to the index.
         let (generation, recent, sealed, isClosed) = state.withLock {
             ($0.generation, $0.recent, $0.sealed, $0.isClosed)
         }
@@ -79,7 +82,7 @@ extension Volume {
         return (generation, Array(merged.prefix(limit)))
     }
 
-    /// Runs `body`, and once more after rebuilding the index if that is damaged.
+    /// Runs `body`; if the index turns out to be damaged, rebuilds the index and retries once.
     func repairingIndex<R>(_ body: () throws(NeedleError) -> R) throws(NeedleError) -> R {
         do throws(NeedleError) {
             return try body()
@@ -93,7 +96,7 @@ extension Volume {
         .invalid("volume \(id): its fingerprints are not ready; try again later")
     }
 
-    /// Withdraws the digest because a fingerprint is missing, and returns the error for the caller.
+    /// Discards the digest because a fingerprint is missing, and returns the error to throw.
     private func resetDigest() -> NeedleError {
         let wasReady = state.withLock { state in
             defer { state.resetTally() }
@@ -112,7 +115,7 @@ extension Volume {
 }
 
 extension Volume.State {
-    /// Starts the digest over, if the volume keeps fingerprints.
+    /// Clears `tally`, the running total behind ``Volume/digest``, which must then be recomputed.
     mutating func resetTally() {
         if tally != nil { tally = DigestTally() }
     }

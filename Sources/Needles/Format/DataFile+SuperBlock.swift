@@ -7,7 +7,7 @@ extension DataFile {
     /// A scan with wrong values would miss records, and its index would replace a valid one.
     /// - Parameters:
     ///   - length: the length of the file.
-    ///   - index: the checkpoint of an index that does not match the file as it reads now.
+    ///   - index: the checkpoint of an index that did not match this file, if there is one.
     func checkSuperBlock(length: UInt64, index: Checkpoint? = nil) throws(NeedleError) {
         if let index, index.lastRecord > 0, index.watermark <= length + 8 {
             var other = superBlock

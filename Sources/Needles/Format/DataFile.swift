@@ -5,9 +5,7 @@ internal import Synchronization
 
 /// An open `.dat` file: a superblock followed by records.
 final class DataFile: Sendable {
-    /// The limits of the block checksum cache for large needles.
-    ///
-    /// Exceeding either clears the cache.
+    /// The limits of the block checksum cache for large needles; exceeding either clears it.
     static let rememberedLargeNeedles = 4096
     static let rememberedBlocks = 1 << 17
     /// The read size for verifying large needles.
@@ -100,7 +98,6 @@ final class DataFile: Sendable {
         return header.cookie
     }
 
-    /// Whether there are only zeros between two offsets.
     func isZero(from start: UInt64, to end: UInt64) throws(NeedleError) -> Bool {
         var position = start
         while position < end {
@@ -113,7 +110,8 @@ final class DataFile: Sendable {
         return true
     }
 
-    /// Returns the mismatch in a record's seal, or `nil` if the seal is valid or inconclusive.
+    /// Returns how a record differs from its seal (metadata checksum); `nil` if it does not, or if
+    /// the check is inconclusive.
     func sealFault(_ entry: IndexEntry) throws(NeedleError) -> SealFault? {
         let headLength = RecordHeader.length + (entry.size > 0 ? 4 : 0)
         let head = try readBuffer(file, at: entry.offset, count: headLength)

@@ -46,7 +46,7 @@ public struct NeedleContent: Sendable {
     public var ttl: TimeToLive = .none
     /// Custom metadata as a JSON object of strings; dropped if 64 KiB or larger.
     public var pairs: String? { didSet { verbatim = nil } }
-    /// Stored instead of `name`, `mime` and `pairs` until a field is changed; see ``init(copying:body:)``.
+    /// The raw fields of a copied record, stored instead of `name`, `mime` and `pairs` if present.
     var verbatim: VerbatimFields?
 
     /// The raw fields of a copied record, boxed because they are rarely present.
@@ -62,8 +62,7 @@ public struct NeedleContent: Sendable {
         pairs.flatMap { !$0.isEmpty && $0.utf8.count <= Record.longestPairs ? $0 : nil }
     }
 
-    /// Copies a needle's fields verbatim, so that fingerprint and expiry survive even invalid
-    /// UTF-8.
+    /// Copies a needle's fields byte for byte, even invalid UTF-8, so that replicas compare equal.
     package init(copying needle: StoredNeedle, body: Body) {
         self.init(body: body, fields: RecordFields(of: needle))
     }
@@ -134,13 +133,13 @@ public struct StoredNeedle: Sendable {
     public let appendedAtNanoseconds: UInt64
     /// See ``Record/Flags/expiresFromLastModified``.
     var expiresFromLastModified = false
-    /// Whether a seal of at least two bytes confirms its header and fields.
+    /// Whether the record's seal (metadata checksum) has at least two bytes and matches.
     var isSealed = false
     /// The cookie that would make a mismatched seal valid.
     ///
     /// A request with this cookie shows that the stored cookie is corrupt.
     var sealedCookie: UInt32?
-    /// Whether the seal shows that bytes of the cookie were lost, so that its owner cannot read it.
+    /// Whether the seal shows that cookie bytes were zeroed, so that the file id no longer matches.
     var hasZeroedCookie: Bool { SealFault.isZeroed(cookie, of: sealedCookie ?? cookie) }
 
     /// The length of the stored data in bytes.

@@ -150,7 +150,8 @@ extension StoredNeedle {
         if case .confirmed = seal { isSealed = true }
     }
 
-    /// Creates a needle with an empty body, or returns `nil` for an envelope or corrupt fields.
+    /// Creates a needle with an empty body; `nil` for corrupt fields or a damaged file's
+    /// ``Envelope``.
     init?(withoutData frame: RecordFrame) {
         guard !frame.isEnvelope, let fields = frame.fields else { return nil }
         self.init(

@@ -83,7 +83,8 @@ extension Record {
     ) {
         let start = buffer.writerIndex
         buffer.writeMultipleIntegers(cookie, key, UInt32(0))
-        // The offset is irrelevant, because the padding of a delete always fits a full seal.
+        // The offset matters only if the seal (the metadata checksum in the padding) is truncated,
+        // and the padding of a delete always fits all four bytes.
         let parts = Parts(
             head: start..<buffer.writerIndex, fields: buffer.writerIndex, size: 0, offset: 0)
         put(
@@ -104,7 +105,7 @@ extension Record {
         if name != nil || verbatim?.name != nil { flags.insert(.name) }
         if mime != nil || verbatim?.mime != nil { flags.insert(.mime) }
         if !ttl.isNone { flags.insert(.ttl) }
-        // With a TTL, the last-modified time is part of the fingerprint, so a copy must not add
+        // Replicas compare the last-modified time of a file with a TTL, so a copy must not gain
         // one.
         if !ttl.isNone, let verbatim, verbatim.lastModified == nil { flags.remove(.lastModified) }
         let second = clock / 1_000_000_000
@@ -144,7 +145,7 @@ extension Record {
         }
     }
 
-    /// The positions of a record's sealed parts in a buffer, and the record's size and file offset.
+    /// The buffer positions of the bytes that the seal covers, and the record's size and offset.
     private struct Parts {
         /// The bytes before the data.
         var head: Range<Int>
@@ -186,9 +187,8 @@ extension Record {
 
     /// Returns whether a seal truncated to `padding` bytes could fail to detect a torn write.
     ///
-    /// That is the case if it equals SeaweedFS's padding, or still matches after the sector with
-    /// the cookie is zeroed. The loss of a sector with the size or with data is detected without
-    /// the seal.
+    /// That is the case if the seal equals SeaweedFS's padding, or still matches after the sector
+    /// with the cookie is zeroed. The loss of the size or of data is detected without the seal.
     private static func passesWhenTorn(
         _ buffer: ByteBuffer, _ parts: Parts, seal: UInt32, _ padding: Int
     ) -> Bool {

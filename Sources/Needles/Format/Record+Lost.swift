@@ -3,16 +3,15 @@ internal import Model
 internal import Platform
 
 extension Record {
-    /// The ASCII text "LOST".
+    /// The ASCII text "LOST", which begins and ends the data of a lost file's placeholder.
     ///
-    /// It surrounds the fingerprint so that no sector of the record is all zeros, which would look
-    /// like a torn write.
+    /// It keeps any sector of that record from being all zeros, which would look like a torn write.
     fileprivate static let lostMagic: UInt32 = 0x4c4f_5354
     fileprivate static let lostLength = 24
 
-    /// Appends an envelope for a file of which no replica has an intact record.
+    /// Appends a placeholder (an ``Envelope``) for a file of which no replica has an intact record.
     ///
-    /// The envelope's data is the file's fingerprint.
+    /// Its data is the file's fingerprint, the hash by which replicas compare the file.
     ///
     /// - Returns: The size field of the record.
     static func encodeLost(
@@ -32,8 +31,7 @@ extension Record {
 }
 
 extension DataFile {
-    /// Returns the fingerprint in a record written by `Record.encodeLost`, or `nil` for other
-    /// records.
+    /// Returns the fingerprint in a placeholder from `Record.encodeLost`; `nil` for other records.
     func lostFingerprint(in frame: RecordFrame) throws(NeedleError) -> UInt64? {
         guard frame.isSealed, frame.data.count == Record.lostLength else { return nil }
         var data = try readBuffer(file, at: frame.data.lowerBound, count: Record.lostLength)

@@ -22,7 +22,6 @@ struct RecordHeader: Equatable {
         self.size = size
     }
 
-    /// Whether the header is all zeros.
     var isZero: Bool { cookie == 0 && id == 0 && size == 0 }
     /// Whether the header is nonzero and its size, which is signed on disk, is not negative.
     var isPlausible: Bool { size <= UInt32(Int32.max) && !isZero }
@@ -30,8 +29,8 @@ struct RecordHeader: Equatable {
 
 /// Constants and layout calculations of the record format.
 enum Record {
-    /// The fixed cookie that SeaweedFS gives to deletes and empty files replayed in a
-    /// compaction.
+    /// The cookie that a SeaweedFS compaction gives to deletes and empty files written while it
+    /// ran.
     static let replayedCookie: UInt32 = 0x1234_5678
     static let largestSize = UInt64(Int32.max)
     static let longestText = 255
@@ -39,7 +38,7 @@ enum Record {
     /// The maximum combined length of flags, name, MIME type, last-modified time, TTL and pairs.
     static let longestFields = 1 + 256 + 256 + 5 + 2 + 2 + longestPairs
 
-    /// How far, in nanoseconds, an append time may be ahead of the clock and still start a TTL.
+    /// The lead of an append time over the clock, in nanoseconds, up to which a TTL counts from it.
     static let toleratedLead: UInt64 = 5_000_000_000
     /// How long, in seconds, an upload may take from its last-modified time until it is stored.
     static let storingDelay: UInt64 = 5

@@ -13,9 +13,9 @@ struct RecordFrame {
     let checksum: UInt32
     /// Append time, unix nanoseconds; 0 before version 3.
     let appendedAt: UInt64
-    /// Whether the seal confirms all of the frame.
+    /// Whether the frame matches its seal, the metadata checksum in the record's padding.
     let isSealed: Bool
-    /// Whether the data is a damaged record; see ``DataFile/appendEnvelope(for:_:in:at:time:)``.
+    /// Whether the record is an ``Envelope``, the placeholder for a damaged or lost file.
     let isEnvelope: Bool
 
     /// The flags of an envelope: a bit that other records have only together with a TTL.
@@ -110,11 +110,11 @@ extension DataFile {
         return frame
     }
 
-    /// Writes an envelope for a damaged file whose own header or seal cannot be trusted.
+    /// Writes an envelope at `offset` for a damaged file whose own header or seal cannot be
+    /// trusted.
     ///
-    /// It has a full seal, the damaged record as its data, and a checksum that is wrong on purpose: every reader
-    /// fails on it, a rebuild of the index finds the key, and no byte is discarded.
-    /// - Returns: the record that was written at `offset`.
+    /// The envelope's data is the damaged record, so no byte is discarded. Reads fail on its wrong
+    /// checksum, but an index rebuild still finds the key.
     func appendEnvelope(
         for key: NeedleKey, _ entry: IndexEntry, in source: DataFile, at offset: UInt64,
         time: UInt64

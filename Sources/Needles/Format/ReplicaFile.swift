@@ -12,14 +12,16 @@ package struct ReplicaFile: Sendable, Equatable {
 
     /// The checksum of the id of the replica's directory; 0 if the file was unreadable.
     package var directory: UInt64
-    /// The masters' authority plus the last epoch in which the replica was a member; 0 for none.
+    /// The last epoch in which the replica was a member, or 0 for none.
+    ///
+    /// The catalog's id (its authority) is added to the number, so that the epochs of different
+    /// catalogs do not match.
     package var epoch: UInt64 = 0
     /// Whether the replica was ever allowed to take changes from clients.
     package var wasActive: Bool
     /// `host:port` of other members; those that do not fit into the file are left out.
     package var peers: [String] = []
 
-    /// A file without an epoch.
     package init(directory: UInt64, wasActive: Bool) {
         self.directory = directory
         self.wasActive = wasActive
@@ -79,12 +81,12 @@ final class ReplicaFileStore: Sendable {
 }
 
 extension Volume {
-    /// The replica file, from memory; `nil` if the volume has none.
+    /// The cached content of the replica file; `nil` if the volume has none.
     package var replicaFile: ReplicaFile? { replicaFileStore.content.withLock { $0 } }
 
     /// Changes the replica file; `edit` returns whether the change has to survive a power failure.
     ///
-    /// Blocks. ``replicaFile`` has the change even if it cannot be written.
+    /// Blocks. ``replicaFile`` shows the change even if the write to disk fails.
     package func updateReplicaFile(_ edit: (inout ReplicaFile?) -> Bool) throws(NeedleError) {
         try replicaFileStore.writing.withLock { _ throws(NeedleError) in
             let old = replicaFile

@@ -13,9 +13,9 @@ struct SealFault {
     private static let bytewiseLength = 1024
     private static let polynomial: UInt32 = 0x82f6_3b78
 
-    /// The one byte that was changed, counted over header, data size, fields and footer.
+    /// The single changed byte that explains the mismatch; `index` counts only the covered bytes.
     private(set) var changedByte: (index: Int, bits: UInt8)?
-    /// The bits of the cookie that were changed, if nothing else was.
+    /// The cookie bits that must have flipped, assuming that only the cookie was changed.
     let cookieChange: UInt32
     /// Whether one byte of the seal itself was changed.
     let isInSeal: Bool
@@ -85,7 +85,7 @@ struct SealFault {
             version: version)
     }
 
-    /// Returns whether `stored` is `sealed` with some bytes zeroed, which is unlikely by chance.
+    /// Returns whether the `stored` cookie is the `sealed` (original) one with some bytes zeroed.
     static func isZeroed(_ stored: UInt32, of sealed: UInt32) -> Bool {
         stored != sealed
             && stride(from: 0, to: 32, by: 8).allSatisfy {

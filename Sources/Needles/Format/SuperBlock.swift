@@ -15,13 +15,11 @@ struct SuperBlock: Equatable {
     var revision: UInt16 = 0
     var extraLength: UInt16 = 0
 
-    /// The offset of the first record.
     var firstRecord: UInt64 {
         let end = UInt64(SuperBlock.length) + (version >= 2 ? UInt64(extraLength) : 0)
         return (end + 7) & ~7
     }
 
-    /// The encoded superblock.
     var bytes: [UInt8] {
         [
             version, replication.stored, ttl.count, ttl.unit.rawValue,

@@ -26,7 +26,7 @@ struct VolumeInfoFile: Decodable, Equatable {
         self = decoded
     }
 
-    /// The width of offsets that the file states; `nil` for none.
+    /// The offset width of the `.idx` rows, if the file states one.
     var offsetWidth: OffsetWidth? { bytesOffset.flatMap(OffsetWidth.init) }
 
     /// Sets the read-only flags and preserves all other fields, creating the file if necessary.
@@ -38,9 +38,7 @@ struct VolumeInfoFile: Decodable, Equatable {
             ["readOnly": .bool(isReadOnly), "readOnlyCanDelete": .bool(isReadOnly && canDelete)])
     }
 
-    /// Sets the replication.
-    ///
-    /// An empty string selects the setting in the superblock.
+    /// Sets the replication; an empty string selects the setting in the superblock.
     static func configure(
         _ paths: VolumePaths, on disk: any Disk, replication: String
     ) throws(NeedleError) {
@@ -69,8 +67,7 @@ struct VolumeInfoFile: Decodable, Equatable {
         try write(fields, paths, on: disk)
     }
 
-    /// Makes the `.vif` safe for a SeaweedFS server whose offset width is `width` (`nil` if
-    /// unknown).
+    /// Makes the `.vif` safe for a SeaweedFS server with the given offset width (`nil` if unknown).
     ///
     /// Blocks. Removes a `bytesOffset` written by release 0.1 that could make such a server exit.
     /// Creates the file if it is missing, because SeaweedFS might otherwise not load the volume.

@@ -6,7 +6,6 @@ internal import Platform
 ///
 /// Data files are accessed through `Disk`. LMDB index files are always on the real file system.
 struct VolumePaths: Sendable, Equatable {
-    /// Directory of the data files.
     let directory: String
     /// Directory of the index files; usually the same.
     let indexDirectory: String
@@ -60,12 +59,12 @@ struct VolumePaths: Sendable, Equatable {
     /// Returns the path for saving a torn tail that is truncated at `offset`.
     func torn(at offset: UInt64) -> String { "\(base).torn-\(offset)-\(WallClock.seconds)" }
 
-    /// Returns the path for ``DisplacedRecords`` saved at `time` (Unix nanoseconds).
+    /// Returns the path for saving records that reconciliation replaces; see ``DisplacedRecords``.
     func displaced(at time: UInt64) -> String { "\(base).displaced-\(time)" }
 
-    /// Returns the path of an index file.
+    /// Returns the path of an index file; each compaction or rebuild creates a new generation.
     ///
-    /// Generations only increase, so a name is not reused while a reader may have the old file
+    /// The numbers only increase, so a name is not reused while a reader may have the old file
     /// open.
     func index(_ generation: UInt64) -> String {
         "\(indexDirectory)/\(name).\(generation).lmdb"

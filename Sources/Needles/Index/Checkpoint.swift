@@ -21,9 +21,9 @@ struct Checkpoint: Equatable {
     var counts = Counts()
     /// Whether the volume is read-only because of damage in the data file.
     var isDamaged = false
-    /// Whether any SeaweedFS `.idx` of the volume was exported from this index.
+    /// Whether this index contains everything in the volume's SeaweedFS `.idx`, if there is one.
     ///
-    /// Such an `.idx` has no additional information about the records below the watermark.
+    /// This applies only to the records below the watermark.
     var isComplete = false
 
     /// The encoded checkpoint: big-endian fields followed by their CRC-32C.
@@ -99,7 +99,6 @@ struct Counts: Equatable {
     var deletes: UInt64 = 0
     /// The total length of replaced and deleted records, and of the delete records.
     var deletedBytes: UInt64 = 0
-    /// Largest key.
     var maxKey: NeedleKey = 0
     /// Largest append time, unix nanoseconds.
     var lastAppend: UInt64 = 0
@@ -107,9 +106,9 @@ struct Counts: Equatable {
     var lastWrite: UInt64 = 0
     /// See ``Volume/lostBytes``.
     var damagedBytes: UInt64 = 0
-    /// Whether the index was rebuilt over damage of unknown content; see ``Volume/isIncomplete``.
+    /// Whether an index rebuild met a gap (damage of unknown content); see ``Volume/isIncomplete``.
     var wasRebuiltOverGap = false
-    /// The end offset of the last gap that no other index covers, or 0 if there is none.
+    /// The end offset of the last gap whose entries no older index could supply, or 0 if none.
     var gapEnd: UInt64 = 0
 
     /// The offset below which a record may have been superseded by one lost in a gap.
@@ -123,7 +122,8 @@ struct Counts: Equatable {
         appendedAt: UInt64
     ) {
         maxKey = max(maxKey, key)
-        // Append times never decrease, so a corrupt one could make later ones overflow.
+        // Ignore a corrupt, huge time: new append times must exceed `lastAppend`, and could
+        // overflow.
         if appendedAt <= Counts.latestTime { lastAppend = max(lastAppend, appendedAt) }
         if isDelete {
             deletedBytes += ownLength

@@ -7,7 +7,7 @@ struct IndexBuilder {
     /// Entries that are not in the index yet.
     private(set) var pending: [NeedleKey: IndexEntry] = [:]
     var counts: Counts
-    /// The digest of the index and the pending entries; `nil` when it is not kept, or a summary was missing.
+    /// The sum of all live files' hashes, including pending ones; `nil` if not kept or incomplete.
     var digest: Digest?
     private(set) var lastRecord: UInt64
     /// Whether `index` had entries before this builder was created.
@@ -42,7 +42,6 @@ struct IndexBuilder {
         return files
     }
 
-    /// Applies one record.
     mutating func apply(
         _ record: ScannedRecord, isDelete: Bool, summary: RecordSummary? = nil
     ) throws(NeedleError) {
@@ -63,7 +62,7 @@ struct IndexBuilder {
         try put(key, new)
     }
 
-    /// Applies a record of `data`, with its summary if the digest is kept.
+    /// Applies a record, and computes its summary (hash and append time) if `digest` is kept.
     mutating func applySummarizing(_ record: ScannedRecord, isDelete: Bool) throws(NeedleError) {
         var summary: RecordSummary?
         if digest != nil {

@@ -1,7 +1,6 @@
 internal import Model
 internal import Platform
 
-/// An index entry with its key.
 typealias KeyedEntry = (key: NeedleKey, entry: IndexEntry)
 
 /// The location of a needle's newest record.
@@ -10,18 +9,13 @@ struct IndexEntry: Equatable {
     var offset: UInt64
     /// The size field of the record header.
     var size: UInt32
-    /// Whether the needle was deleted.
-    ///
-    /// `offset` and `size` still refer to the deleted record.
+    /// Whether the needle was deleted; `offset` and `size` then refer to the deleted record.
     var isDeleted: Bool
-    /// The storage for ``summary``.
-    ///
-    /// An optional would add eight bytes to each entry.
+    /// The storage for ``summary``, as an optional would add eight bytes to each entry.
     private var hasSummary = false
     private var storedSummary = RecordSummary(fingerprint: 0, stamp: 0)
 
-    /// The record's fingerprint and append time, if the volume keeps them and the lookup loaded
-    /// them.
+    /// The file's hash and append time, if the volume keeps them and the lookup loaded them.
     var summary: RecordSummary? {
         get { hasSummary ? storedSummary : nil }
         set {

@@ -4,14 +4,13 @@ internal import Platform
 internal import Synchronization
 
 extension Volume {
-    /// Writes an `.idx` and a `.vif` for SeaweedFS, and returns whether an `.idx` exists
-    /// afterwards.
+    /// Writes an `.idx` and a `.vif` for SeaweedFS, and returns whether an `.idx` now exists.
     ///
     /// Call this after ``finish()``. Blocks, and gives up at `deadline`. The `.idx` cannot go
     /// stale, because it is durably removed before the volume's next change.
     func writeLegacyIndex(until deadline: ContinuousClock.Instant) throws(NeedleError) -> Bool {
         let (isFaulty, isThere, generation) = state.withLock { state in
-            // Index files from before startup are still current, or a change would have removed
+            // SeaweedFS index files found at startup are current until the first change removes
             // them.
             let files = state.preparation?.staleFiles ?? []
             return (state.restrictions.isFaulted, !files.isEmpty, state.generation)
@@ -54,10 +53,10 @@ extension Volume {
 }
 
 extension Volume {
-    /// Returns whether release 0.1 stored empty files here, which SeaweedFS needs an `.idx` to
-    /// find.
+    /// Returns whether any empty file has a zero-size record, as release 0.1 wrote them.
     ///
-    /// Blocks. Returns `true` if `deadline` passes first.
+    /// Without an `.idx`, SeaweedFS takes such a record for a delete. Blocks, and returns `true` if
+    /// `deadline` passes first.
     fileprivate func hasEmptyFiles(
         until deadline: ContinuousClock.Instant
     ) throws(NeedleError) -> Bool {

@@ -28,7 +28,8 @@ public struct LegacyIndexRows: Sendable {
     private var nextKey: NeedleKey? = 0
     /// The rows of the needle that the last record belongs to.
     private var last: [LegacyIndex.Row] = []
-    /// The count and total length of replaced and deleted needles that still need rows.
+    /// The count and length of the old versions that the index has forgotten, which need filler
+    /// rows.
     private var forgotten: (needles: UInt64, bytes: UInt64)
     /// The minimum number of entries that the iteration must find.
     private let entries: Int
@@ -53,8 +54,7 @@ public struct LegacyIndexRows: Sendable {
             if entry == nil { entry = try generation.index.lookup(header.id) }
             if let entry { last = LegacyIndexRows.rows(header.id, entry) }
             if entry?.offset != place, entry?.isDeleted ?? true {
-                // The last record is a delete, so the last row must point to the delete record
-                // itself.
+                // The last record is a tombstone, so the last row must point to the tombstone.
                 if last.count == 2 { last.removeLast() }
                 last.append(.init(key: header.id, offset: place, size: -1))
                 // A SeaweedFS compaction can leave deletes of needles that are not in the index.

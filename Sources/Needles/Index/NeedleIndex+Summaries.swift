@@ -3,11 +3,12 @@ internal import LMDB
 internal import Model
 internal import Synchronization
 
-/// Stores record summaries (fingerprint and append time), the digest and the list of damaged files.
+/// Stores each file's summary (hash and append time), the volume digest (the sum of those hashes)
+/// and the list of damaged files.
 ///
-/// They are rows of `meta` (`docs/reference/format.md`, index), because a new table cannot be added
-/// to an existing index on a full or read-only disk. Summaries and the digest carry a hash of the
-/// entry or checkpoint that they describe, so rows left stale by an earlier release are ignored.
+/// They are rows of the `meta` table (`docs/reference/format.md`, index), because a table cannot be
+/// added on a full or read-only disk. Summaries and the digest carry a checksum of the entry or
+/// checkpoint that they describe, so rows left stale by an earlier release are ignored.
 extension NeedleIndex {
     /// The maximum number of summaries kept in memory when the index cannot be written.
     static let maximumUnsavedSummaries = 1 << 22
@@ -58,7 +59,7 @@ extension NeedleIndex {
         environment.isResident(key, prefix: NeedleIndex.summaryPrefix, in: meta)
     }
 
-    /// Stores the summaries of entries that have not changed, durably.
+    /// Durably stores summaries, skipping entries that have changed since the caller read them.
     func storeSummaries(_ summarized: [KeyedEntry]) throws(NeedleError) {
         defer { stamp() }
         try attempt { () throws(LMDBError) in
@@ -142,7 +143,7 @@ extension NeedleIndex {
         return UInt32(truncatingIfNeeded: mixer.value)
     }
 
-    /// The digest of the files in the index; `nil` when there is none, or it is outdated.
+    /// Returns the stored volume digest, or `nil` if it is missing or stale.
     func volumeDigest() throws(NeedleError) -> Digest? {
         try attempt { () throws(LMDBError) in
             try environment.read { (transaction) throws(LMDBError) -> Digest? in
@@ -160,7 +161,7 @@ extension NeedleIndex {
 
     /// Stores or removes the digest.
     ///
-    /// Call this after storing the checkpoint, which its hash covers.
+    /// Call this after storing the checkpoint, because the digest's checksum covers the checkpoint.
     func putVolumeDigest(
         _ digest: Digest?, _ transaction: borrowing WriteTransaction
     ) throws(LMDBError) {

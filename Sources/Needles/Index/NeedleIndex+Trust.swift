@@ -10,10 +10,10 @@ internal import Synchronization
 /// index file's ctime, which programs cannot set, is saved as the mtime of the lock file. An index
 /// that does not match its stamp is verified in full, once.
 extension NeedleIndex {
-    /// The `meta` key of the entry digest: the sum of all entry hashes, paired with the
-    /// checkpoint's hash.
+    /// The `meta` key of the entry digest, a checksum of the index (not the volume's ``Digest``).
     ///
-    /// Earlier releases update only the checkpoint, which invalidates the digest.
+    /// It is the sum of all entry hashes, stored with the checkpoint's hash. If an earlier release
+    /// updates only the checkpoint, that hash no longer matches and the digest is ignored.
     private static let digestKey: UInt64 = 1
 
     /// Opens an existing index, and verifies it unless it matches its stamp.
@@ -44,8 +44,8 @@ extension NeedleIndex {
         _ = unsafe utimensat(AT_FDCWD, lock, [time, time], 0)
     }
 
-    /// Restores the stamp, which readers in other processes overwrite, unless the index has
-    /// changed.
+    /// Rewrites the stamp of an unchanged index, because other processes' readers touch the lock
+    /// file.
     func renewStamp() {
         guard let last = stamped.withLock({ $0 }), NeedleIndex.times(of: path)?.changed == last
         else {
@@ -54,9 +54,10 @@ extension NeedleIndex {
         stamp()
     }
 
-    /// Returns the stamp for a ctime.
+    /// Returns the stamp for a ctime: the time one minute earlier.
     ///
-    /// It is offset by a minute, because files that are copied together may get equal times.
+    /// Without the offset, an index and lock file that were copied together could match by
+    /// accident.
     private static func note(_ changed: FileTime) -> FileTime {
         FileTime(timespec(tv_sec: changed.seconds - 60, tv_nsec: changed.nanoseconds))
     }

@@ -9,9 +9,7 @@ internal import Synchronization
 final class NeedleIndex: Sendable {
     /// The number of entries per transaction while an index is built.
     static let buildBatch = 65_536
-    /// The minimum map size of a writable index.
-    ///
-    /// LMDB maps all of a larger file.
+    /// The minimum map size of a writable index; LMDB maps all of a larger file.
     static let minimumMapSize = 256 << 10
     /// The minimum map size of an index that another process may be writing.
     static let minimumSharedMapSize = 16 << 20
@@ -23,12 +21,11 @@ final class NeedleIndex: Sendable {
     private let isReader: Bool
     let entries: Table
     let meta: Table
-    /// The file's change time when it was last known to be sound.
+    /// The file's ctime when it was last known to be valid; see ``stamp()``.
     let stamped = Mutex<FileTime?>(nil)
-    /// Entries with summaries that could not be stored.
+    /// Entries whose ``RecordSummary`` is kept in memory, because the index could not be written.
     let unsavedSummaries = Mutex<[NeedleKey: IndexEntry]>([:])
-    /// A cached key range that has no entries, and a commit counter, as every commit invalidates
-    /// it.
+    /// A cached key range without entries, which every commit clears, and the number of commits.
     private let gap = Mutex<(keys: ClosedRange<NeedleKey>?, commits: Int)>((nil, 0))
 
     /// Opens or creates the file at `path`.
@@ -143,7 +140,7 @@ final class NeedleIndex: Sendable {
     ///
     /// After a checkpoint, the index keeps only one descriptor open until the next write.
     /// - Parameters:
-    ///   - volumeDigest: the digest of all files in the index after the changes, if it is known.
+    ///   - volumeDigest: the sum of the live files' hashes after the changes, if it is known.
     ///   - damaged: the offsets of damaged records by key; `nil` keeps the stored list.
     func commit(
         _ changes: [KeyedEntry], _ checkpoint: Checkpoint?, volumeDigest: Digest? = nil,
@@ -189,11 +186,9 @@ final class NeedleIndex: Sendable {
         return bytes.flatMap { Checkpoint(ByteBuffer(bytes: $0)) }
     }
 
-    /// At most `limit` entries from `key` on, ascending.
+    /// Returns up to `limit` entries from `key` on, in key order, with `nil` for a corrupt entry.
     ///
-    /// `entry` is `nil` where the checksum is wrong.
-    ///
-    /// Each call reads its own snapshot, so that a long walk never keeps old pages alive.
+    /// Each call reads its own snapshot, so that a long iteration never keeps old pages alive.
     func page(
         from key: NeedleKey, limit: Int
     ) throws(NeedleError) -> [(key: NeedleKey, entry: IndexEntry?)] {
@@ -246,7 +241,6 @@ final class NeedleIndex: Sendable {
         return (UInt64(bigEndian: high), UInt64(bigEndian: low))
     }
 
-    /// Entries, tree depth, and bytes in use.
     func statistics() throws(NeedleError) -> (entries: Int, depth: Int, usedBytes: Int) {
         try attempt { () throws(LMDBError) in
             let table = try environment.statistics(of: entries)

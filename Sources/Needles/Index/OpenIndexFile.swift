@@ -14,7 +14,7 @@ final class OpenIndexFile: Sendable {
 
     /// The open files by real path.
     private static let registry = Mutex<[String: Registration]>([:])
-    /// Lets one reader at a time open a file, so that the next finds it registered.
+    /// Serializes read-only opens, so that a second reader finds the file in `registry`.
     private static let readerOpenLock = Mutex(())
 
     let environment: Environment

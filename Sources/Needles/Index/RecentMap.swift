@@ -32,7 +32,6 @@ struct RecentMap: Sendable {
         slots.isEmpty ? nil : find(key).place.map { entries[$0].entry }
     }
 
-    /// Adds or replaces the entry of a key.
     mutating func set(_ key: NeedleKey, _ entry: IndexEntry) {
         if 4 * count >= 3 * slots.count { grow() }
         let (slot, tag, place) = find(key)

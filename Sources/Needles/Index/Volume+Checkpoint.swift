@@ -32,7 +32,7 @@ extension Volume {
         }
     }
 
-    /// Durably writes all published changes to the index.
+    /// Durably writes all committed changes to the index.
     ///
     /// Blocks. Syncs the data file, commits the entries and the watermark in one transaction, and
     /// only then drops the entries from memory (`docs/design/storage.md`, write path).
@@ -46,7 +46,7 @@ extension Volume {
     /// ``checkpoint()`` for a caller that holds `maintenance`.
     func checkpointLocked() throws(NeedleError) {
         let (snapshot, sealed) = state.withLock { state in
-            // This includes entries left sealed by a failed checkpoint.
+            // Set aside (seal) the entries to write, including any left by a failed checkpoint.
             let sealed = state.unindexed
             state.sealed = sealed
             state.recent = state.recent.successor
@@ -107,7 +107,8 @@ extension Volume {
 
     /// Syncs the data file, and then marks the volume clean unless it has grown beyond `end`.
     ///
-    /// The volume stays dirty meanwhile, so that no other thread takes its writes for durable.
+    /// The volume stays dirty during the sync, so that no other thread skips its own sync too
+    /// early.
     private func sync(_ generation: Generation, through end: UInt64) throws(NeedleError) {
         defer {
             state.withLock {
@@ -126,9 +127,10 @@ extension Volume {
         }
     }
 
-    /// CRC-32C over header and footer of a record, 0 when there is no record.
+    /// Returns the CRC-32C of a record's header and footer, or 0 if there is no record.
     ///
-    /// Tells at the next start whether the data file is still the one that was indexed.
+    /// A checkpoint stores this for the last record, so that startup can detect a replaced data
+    /// file.
     static func fingerprint(_ data: DataFile, record offset: UInt64) throws(NeedleError) -> UInt32 {
         guard offset > 0 else { return 0 }
         let head = try readBuffer(data.file, at: offset, count: RecordHeader.length)
@@ -169,11 +171,9 @@ extension Volume {
         }
     }
 
-    /// Closes the index.
-    ///
-    /// Blocks.
+    /// Marks the volume closed and closes its index, which may block.
     func release() {
-        // The lock waits for a running repair, and `isClosed` prevents a new one.
+        // Taking the lock waits for a running index rebuild, and `isClosed` prevents a new one.
         maintenance.withLock { _ in
             let generation = state.withLock { state in
                 state.isClosed = true

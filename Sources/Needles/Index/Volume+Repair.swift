@@ -4,7 +4,7 @@ internal import Platform
 internal import Synchronization
 
 extension Volume {
-    /// Rebuilds the index from the data file into a new generation, and switches to it.
+    /// Builds a new index file from the data file, and switches to it.
     ///
     /// Blocks while the whole volume is read. Requests that do not need the index continue.
     func repairIndex(_ reason: String) throws(NeedleError) {
@@ -33,7 +33,8 @@ extension Volume {
             hints: hints, into: &builder)
         let tail = end - min(walk.end, end)
         _ = try recovery.salvage(current.index, &walk, into: &builder)
-        // The damaged index may not account for everything in the gaps.
+        // Unreadable ranges (gaps) still count as lost, because the damaged index may have supplied
+        // only some of their entries.
         let lost = max(walk.gapBytes() + tail, lostBytes)
         builder.counts.damagedBytes = lost
         let isIncomplete = self.isIncomplete || walk.gapBytes() + tail > 0

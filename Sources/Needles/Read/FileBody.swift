@@ -29,8 +29,7 @@ public struct FileBody: Sendable {
         body.file.isCached(at: offset + start, length: UInt64(count))
     }
 
-    /// Returns whether a part may be sent from ``source``: it was just verified and is still
-    /// cached.
+    /// Returns whether a part was just verified and is still cached, so ``source`` is safe to send.
     package func isVerified(at start: UInt64, count: Int) -> Bool {
         count == 0 || body.isFresh(part(start, count))
     }

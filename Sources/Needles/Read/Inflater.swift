@@ -83,9 +83,7 @@ extension StoredNeedle.Body {
         bytes.count >= 2 && bytes[0] == 0x1f && bytes[1] == 0x8b
     }
 
-    /// Supplies more input.
-    ///
-    /// The previous piece must have been consumed.
+    /// Supplies more input, once the previous piece has been consumed.
     package func feed(_ piece: ByteBuffer) {
         input = piece
         taken += UInt64(piece.readableBytes)
@@ -175,14 +173,12 @@ extension StoredNeedle {
 extension Inflater {
     /// The result of decompressing a whole body.
     package enum Whole {
-        /// The decompressed bytes.
         case bytes(ByteBuffer)
         /// Only the decompressed length, because it exceeds the limit.
         case length(UInt64)
     }
 
-    /// The maximum decompressed size per request, so that a gzip bomb cannot occupy a thread for
-    /// hours.
+    /// The maximum decompressed size per request, which bounds the time spent on a gzip bomb.
     package static let maxBytes: UInt64 = 8 << 30
 
     /// Decompresses the whole body, and returns its bytes if they fit `limit`, or else its length.

@@ -20,8 +20,7 @@ final class VerifiedBody: Sendable {
     private let record: UInt64
     /// The running CRC-32C at the start of each block and at the end of the data.
     private let prefixes: [UInt32]
-    /// Each block's last verification time from ``WriteWatch/beginVerifying()``, or 0 if
-    /// invalidated.
+    /// Each block's last verification time (``WriteWatch/beginVerifying()``), or 0 if invalidated.
     private let times: Mutex<[UInt64]>
     private let hasFailed = Atomic(false)
     /// Called with a description when a part fails verification.
@@ -72,9 +71,7 @@ final class VerifiedBody: Sendable {
     /// CRC-32C of all of the data.
     var checksum: UInt32 { prefixes[blocks] }
 
-    /// Whether any part has failed verification.
-    ///
-    /// The next read then verifies the whole needle.
+    /// Whether any part has failed verification, so that the next read verifies the whole needle.
     var isDamaged: Bool { hasFailed.load(ordering: .relaxed) }
 
     func distrust() { hasFailed.store(true, ordering: .relaxed) }
@@ -101,9 +98,7 @@ final class VerifiedBody: Sendable {
         return false
     }
 
-    /// Reads a part in pieces and verifies it.
-    ///
-    /// Blocks.
+    /// Reads a part in pieces and verifies it, blocking on the disk.
     func verify(_ part: Range<UInt64>) throws(NeedleError) {
         var buffer = ByteBuffer()
         for start in stride(from: part.lowerBound, to: part.upperBound, by: DataFile.verifyPiece) {

@@ -35,7 +35,8 @@ extension Volume {
                 generation.data === data, entry.offset == file.offset, !entry.isDeleted
             else { return }
             let isSettled = state.withLock { state in
-                // Any change since the lookup is still in memory, unless a checkpoint has run.
+                // Recheck for a write since the lookup. It would still be in memory, unless a
+                // checkpoint or a new index intervened, in which case the lookup is repeated.
                 guard state.generation === generation, state.watermark == watermark else {
                     return false
                 }
@@ -68,9 +69,9 @@ extension Volume {
         if wasListed { environment.onChange() }
     }
 
-    /// Reads all of a record, from `view` if there is one, and checks it against its fingerprint if it has one.
+    /// Verifies a whole record, including against its fingerprint (the file's hash in the index).
     ///
-    /// A record that the disk cannot read is damaged.
+    /// Reads through `view` if given. An I/O error counts as damage.
     func verdict(
         _ key: NeedleKey, _ entry: IndexEntry, in data: DataFile, through view: DataFile? = nil
     ) throws(NeedleError) -> DataFile.Verdict {
@@ -105,7 +106,8 @@ extension Volume {
         return summary() == indexed || state.withLock { $0.generation.data !== data }
     }
 
-    /// Whether the index was rebuilt over a gap of unknown content, so that files may be missing or outdated.
+    /// Whether an index rebuild met a gap (damage of unknown content), so files may be missing or
+    /// stale.
     ///
     /// Cleared by ``markComplete()``, or when an operator marks the volume writable.
     package var isIncomplete: Bool {
@@ -147,10 +149,10 @@ extension Volume {
         environment.onChange()
     }
 
-    /// Bytes of the data file that recovery found unreadable or missing, and could not account for record by
-    /// record: files may be missing, outdated or back from deletion.
+    /// The number of unreadable or missing bytes that recovery could not attribute to any file.
     ///
-    /// Kept in the index until an operator marks the volume writable.
+    /// Writes and deletes in them are lost. The count is stored in the index until
+    /// ``markComplete()`` is called or an operator marks the volume writable.
     package var lostBytes: UInt64 { state.withLock { $0.counts.damagedBytes } }
 
     /// Clears ``lostBytes`` and queues a checkpoint, because an operator has accepted the loss.
@@ -197,7 +199,7 @@ extension Volume.State {
 
     /// Reloads the damage list of the last checkpoint, omitting files that are now intact.
     ///
-    /// Best effort: a read or a scrub finds them too.
+    /// Errors are ignored, because a later read or scrub finds the damage again.
     mutating func restoreDamage(_ builder: IndexBuilder) {
         savedDamage = (try? builder.index.damagedRecords()) ?? [:]
         for (key, offset) in savedDamage.sorted(by: { $0.key < $1.key }) {

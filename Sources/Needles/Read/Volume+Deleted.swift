@@ -9,7 +9,7 @@ package struct DeletedFile: Sendable, Equatable {
     package let size: UInt64
     package let name: String
     package let isChunkManifest: Bool
-    /// Unix seconds; `nil` unless the volume has fingerprints and its format has times.
+    /// The time of the delete in Unix seconds; `nil` if the index does not record it.
     package let deletedAt: UInt64?
 }
 
@@ -52,7 +52,7 @@ extension Volume {
         return try read(key, cookie: cookie, includeDeleted: true).map { ($0, true) }
     }
 
-    /// Returns the content that stores a needle again; a large body is copied to a spool.
+    /// Returns the content for writing a needle again; a large body is copied to a temporary file.
     ///
     /// Blocks.
     package func content(restoring needle: StoredNeedle) throws(NeedleError) -> NeedleContent {

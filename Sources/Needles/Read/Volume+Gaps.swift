@@ -5,9 +5,9 @@ extension Volume {
     /// Returns whether a key's newest record may have been in a gap, an unreadable part of the
     /// file.
     ///
-    /// This holds for unknown keys and keys last written before the gap, while ``isIncomplete`` is
-    /// true. A read could return a stale version, a deleted file or a false miss, so a server must
-    /// not serve it. Callable from any thread.
+    /// While ``isIncomplete`` is true, this applies to unknown keys and keys last written before
+    /// the gap. A server must not serve such a key, because a read could return a stale version, a
+    /// deleted file or a false miss. Callable from any thread.
     package func mayBeOutdated(_ key: NeedleKey) -> Bool {
         let end = state.withLock { $0.counts.doubtfulEnd }
         guard end > 0 else { return false }

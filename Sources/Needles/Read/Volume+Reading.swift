@@ -75,17 +75,18 @@ extension Volume {
         if needle.sealedCookie == nil, mayListDamage.load(ordering: .relaxed) {
             noteIntact(needle.id, at: entry.offset)
         }
-        // The cookie of a replayed empty file is unknown, so any cookie matches.
+        // A SeaweedFS compaction may replace an empty file's cookie with a constant. The real
+        // cookie is then unknown, so any cookie matches.
         let isReplayed = needle.recordSize == 0 && needle.cookie == Record.replayedCookie
         guard needle.cookie == cookie || isReplayed else { return false }
         return needle.ttl.isNone || !needle.isExpired(at: environment.now() / 1_000_000_000)
     }
 
-    /// Returns the newest published entry of a key, and its generation.
+    /// Returns the newest committed entry of a key, and the data file and index that it belongs to.
     ///
-    /// Memory is searched first, because a checkpoint adds entries to the index before it drops
-    /// them from memory. If `mayBlock` is false and the disk is monitored, throws `.index` instead
-    /// of waiting for the disk.
+    /// Memory is searched before the index, so that an entry is not missed while a checkpoint moves
+    /// it to the index. If `mayBlock` is false and the volume has a ``DiskMonitor``, throws
+    /// `.index` instead of waiting for the disk.
     func locate(_ key: NeedleKey, forWriting: Bool = false, mayBlock: Bool = true)
         throws(NeedleError) -> (
             Generation, IndexEntry
@@ -120,7 +121,9 @@ extension Volume {
         return index?.isResident(key) ?? true
     }
 
-    /// Like ``isInMemory(_:)``, for the fingerprint that verifies a record without a seal.
+    /// Like ``isInMemory(_:)``, but for the key's ``RecordSummary``.
+    ///
+    /// A read needs the hash in the summary to verify a record that has no metadata checksum.
     func isSummaryInMemory(_ key: NeedleKey) -> Bool {
         guard environment.monitor != nil else { return true }
         let index = state.withLock { $0.tally == nil ? nil : $0.generation.index }

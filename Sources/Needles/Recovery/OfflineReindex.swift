@@ -6,13 +6,12 @@ internal import Synchronization
 
 /// Rebuilds the indexes of an offline volume from its data file, without modifying any record.
 package struct OfflineReindex {
-    /// What a rebuild found.
     package struct Report: Sendable {
         /// Live files, damaged ones included.
         package var files: UInt64 = 0
         /// One message for each damaged range of the data file.
         package var damages: [String] = []
-        /// Whether damage that no index covers may hide deletes or newer versions.
+        /// Whether damage may hide deletes or newer versions that no old index could supply.
         package var hasUnknownDamage = false
         /// Whether the index was replaced.
         package var isRebuilt = false
@@ -141,8 +140,8 @@ package struct OfflineReindex {
         return hints
     }
 
-    /// Recovers lost entries from the old indexes, and returns the damaged bytes still unaccounted
-    /// for.
+    /// Recovers lost entries from the old indexes, and returns the bytes of still unexplained
+    /// damage.
     private mutating func recover(
         from old: (index: NeedleIndex, mark: Checkpoint)?, _ walk: inout Recovery.Walk,
         _ builder: inout IndexBuilder
@@ -156,8 +155,8 @@ package struct OfflineReindex {
         var cutOff: UInt64 = 0
         try legacy?.forEachRow { (row) throws(NeedleError) in
             guard !row.isDelete, row.offset >= covered else { return }
-            // The row may be corrupt. Trust it only if it points to the next offset or has a known
-            // key.
+            // The row may be corrupt. Count it as a lost record only if it directly follows the
+            // known records, or if its key exists.
             let isKnown = try builder.entry(row.key) != nil
             guard row.offset == covered || isKnown else { return }
             cutOff += data.length(size: UInt32(row.size))

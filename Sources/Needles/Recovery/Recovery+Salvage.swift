@@ -34,7 +34,7 @@ extension Recovery {
         return true
     }
 
-    /// Visits the entries that verify, as far as the index can be walked.
+    /// Calls `body` for each entry with a valid checksum, and stops at the first unreadable page.
     private static func forEachReadable(
         _ index: NeedleIndex, _ body: (NeedleKey, IndexEntry) throws(NeedleError) -> Void
     ) throws(NeedleError) {
@@ -90,12 +90,13 @@ extension Recovery {
         }
     }
 
-    /// Returns whether a mismatch is due to a damaged record rather than a corrupt row.
+    /// Returns whether the scan missed `row` because its record is damaged, not the row itself.
     private func isLost(
         _ row: LegacyIndex.Row, _ walk: Walk, _ data: DataFile
     ) throws(NeedleError) -> Bool {
         if walk.isUnreadable(row.offset) { return true }
-        // An unsealed record with a corrupt key still passes verification.
+        // SeaweedFS records have no checksum over the key, so the scan may have indexed this record
+        // under a corrupt key. A matching size suggests that the row is right.
         return try data.header(at: row.offset)?.size == UInt32(row.size)
     }
 }

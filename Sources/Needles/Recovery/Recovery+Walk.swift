@@ -9,7 +9,7 @@ struct LegacyHints {
 }
 
 extension Recovery {
-    /// The result of scanning a data file.
+    /// The result of a walk: a sequential scan of a data file.
     struct Walk {
         let start: UInt64
         /// The end offset of the last record.
@@ -18,9 +18,8 @@ extension Recovery {
         var tailReason = ""
         /// The number of invalid bytes after the last record, unless they are a truncated record.
         var unexplainedTail: UInt64 = 0
-        /// The number of trailing bytes that a crash cannot explain.
-        ///
-        /// They may have held acknowledged writes.
+        /// The number of trailing bytes that a crash cannot explain; they may hide acknowledged
+        /// writes.
         var lostTail: UInt64 = 0
         /// The number of trailing zeros, from preallocation or an append lost in a power failure.
         var zeros: UInt64 = 0
@@ -32,7 +31,7 @@ extension Recovery {
         var tornData: [UInt64] = []
         /// The ranges that are not valid records, in ascending order.
         var unreadable: [Range<UInt64>] = []
-        /// The unreadable ranges whose content is unknown.
+        /// The unreadable ranges that cannot be attributed to a file.
         var gaps: [Range<UInt64>] = []
         /// Files whose newest record may be damaged.
         var damagedFiles: [NeedleKey: DamagedFile] = [:]
@@ -82,13 +81,11 @@ extension Recovery {
 
     /// Which part of a data file is walked.
     enum ScanExtent {
-        /// The whole file.
-        ///
-        /// A damaged record is assumed to have been acknowledged.
+        /// The whole file, in which a damaged record is assumed to have been acknowledged.
         case wholeFile
         /// The part that no index covers, where a power failure may have torn records.
         ///
-        /// `isOwn` is true if weed wrote all of them.
+        /// `isOwn` is true if weed wrote all of those records.
         case tail(isOwn: Bool)
     }
 
@@ -112,10 +109,10 @@ extension Recovery {
             offset: walk.end, found: walk.tailReason)
     }
 
-    /// Applies every record between two offsets.
+    /// Adds every record between two offsets to `builder`.
     ///
-    /// A damaged record whose key is known is indexed like a whole one, so that reading it fails. Other
-    /// damage is skipped if a record follows it.
+    /// A damaged record whose key is known is indexed too, so that reading the file is an error.
+    /// Other damage is skipped if a record follows it.
     mutating func walk(
         _ data: DataFile, _ stretch: ScanExtent, from start: UInt64, to length: UInt64,
         hints: LegacyHints, into builder: inout IndexBuilder
@@ -134,7 +131,8 @@ extension Recovery {
                 try apply(record, hints, &builder)
                 walk.end = record.end
                 if expectsSeal, record.fault?.isInSeal == false {
-                    // The data is intact, but the key may be corrupt.
+                    // The data is intact but the metadata checksum is wrong, so the key may be
+                    // corrupt.
                     walk.unreadable.append(record.offset..<record.end)
                     noteGap(record.offset..<record.end, SealFault.text, &walk)
                 }
@@ -148,9 +146,7 @@ extension Recovery {
         }
     }
 
-    /// Moves the scanner past the damage at its position.
-    ///
-    /// Returns `false` if no record follows.
+    /// Moves the scanner past the damage at its position; returns `false` if no record follows.
     private func pass(
         _ reason: String, _ stretch: ScanExtent, _ expectsSeal: Bool,
         _ scanner: inout RecordScanner,
@@ -179,7 +175,8 @@ extension Recovery {
                 return true
             }
         }
-        // Append times increase only above a watermark, because compaction orders records by key.
+        // Above the watermark, the next record must be newer than the last one. Below it there is
+        // no such bound, because compaction orders records by key.
         var since = RecordScanner.earliestTime
         if case .tail = stretch, walk.start > data.superBlock.firstRecord {
             since = builder.counts.lastAppend

@@ -15,16 +15,15 @@ struct Recovery {
     private(set) var report = RecoveryReport()
     /// The disk failure that makes the volume read-only, if any.
     private var fault: String?
-    /// The generations of the volume's index files, newest first.
+    /// The generation numbers of the volume's index files (`<volume>.<n>.lmdb`), newest first.
     private var generations: [UInt64]
-    /// A valid index that does not match the data file, whose end may be truncated or damaged.
+    /// A valid index that no longer matches, perhaps because the data file's end was lost or
+    /// damaged.
     private var outdated: (number: UInt64, index: NeedleIndex, mark: Checkpoint)?
     /// The offset width in the `.vif`.
     private(set) var offsetWidth: OffsetWidth?
 
-    /// Prepares a recovery.
-    ///
-    /// Pass `indexes`, the index generations newest first, to avoid listing them.
+    /// Prepares a recovery; pass the index generations, newest first, to avoid a directory listing.
     init(paths: VolumePaths, disk: any Disk, logger: Logger, indexes: [UInt64]? = nil) {
         generations = indexes ?? []
         self.paths = paths
@@ -34,7 +33,6 @@ struct Recovery {
 
     private var volume: VolumeID { paths.name.id }
 
-    /// Opens the volume.
     mutating func open() throws(NeedleError) -> Volume.State {
         try finishCompaction()
         syncDataDirectory()
@@ -107,7 +105,7 @@ struct Recovery {
         }
     }
 
-    /// Loads the newest index that matches the data file, and scans the records above its
+    /// Loads the newest index that matches the data file, and scans the records above the
     /// watermark.
     private mutating func stateFromIndex(
         _ data: DataFile, _ length: UInt64
@@ -187,7 +185,7 @@ struct Recovery {
         state.tally = builder.digest.map(DigestTally.init(complete:))
         state.damagedFiles = try walk.stillDamaged(builder)
         state.restoreDamage(builder)
-        // A program that appended since the checkpoint has also changed the `.idx`.
+        // An `.idx` that weed exported has nothing new, unless another program has appended since.
         let isSame = mark.isComplete && walk.end == mark.watermark
         prepare(&state, walk, length, isForeign: !isSame)
         if mark.isDamaged {
@@ -237,8 +235,7 @@ struct Recovery {
         }
     }
 
-    /// Builds a new index from SeaweedFS's `.idx` if that is valid, and otherwise from the data
-    /// file.
+    /// Builds a new index from SeaweedFS's `.idx` if that is valid, or else from the data file.
     private mutating func rebuilt(
         _ data: DataFile, _ length: UInt64, _ info: VolumeInfoFile?
     ) throws(NeedleError) -> Volume.State {
@@ -288,7 +285,8 @@ struct Recovery {
         state.lastRecord = builder.lastRecord
         state.damagedFiles = try walk.stillDamaged(builder)
         state.savedDamage = state.damagedFiles.mapValues(\.offset)
-        // An empty replicated volume keeps fingerprints from the start.
+        // An empty replicated volume maintains its ``Digest``, for comparing replicas, from the
+        // start.
         if builder.counts.files == 0, state.replication != .single { builder.digest = Digest() }
         state.tally = builder.digest.map(DigestTally.init(complete:))
         try builder.flush(mark, damaged: state.damagedFiles)
@@ -300,7 +298,7 @@ struct Recovery {
         return state
     }
 
-    /// Keeps the range that an earlier index covered from being treated as a torn tail or a gap.
+    /// Treats the data below an earlier index's watermark as known, even if it is now unreadable.
     ///
     /// A truncated file is extended with zeros, so that no new record reuses the offset of a lost
     /// one.
@@ -371,7 +369,6 @@ struct Recovery {
         }
     }
 
-    /// Adds a note to the report.
     mutating func note(_ text: String) { report.notes.append(text) }
 }
 

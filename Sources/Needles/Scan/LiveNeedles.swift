@@ -3,9 +3,7 @@ internal import Synchronization
 
 /// Iterates over the current version of every file in a volume, in data file order.
 public struct LiveNeedles: Sendable {
-    /// The limits of one batch.
-    ///
-    /// Its last record may exceed the byte limit.
+    /// The limits of one batch, whose last record may exceed the byte limit.
     static let needlesAtOnce = 256
     static let bytesAtOnce: UInt64 = 1 << 20
 

@@ -61,7 +61,8 @@ struct LiveScanner {
         let place = scanner.position
         let isTail = place >= mark.watermark
         if let step = try rescan(at: place, isTail: isTail) { return step }
-        // Append times increase above the watermark, so an older record there is only file content.
+        // Append times increase above the watermark. Bytes there that look like an older record
+        // must be part of a stored file's content.
         let since = isTail ? mark.counts.lastAppend : RecordScanner.earliestTime
         let damaged = try scanner.identify()
         let next = try scanner.resynchronise(since: since)
@@ -91,8 +92,7 @@ struct LiveScanner {
         return .damage(Damage(offset: place, reason: reason, text: text, key: key, isTorn: isTorn))
     }
 
-    /// Rereads `place`, and returns the record now there, `.end` if only zeros follow, or else
-    /// `nil`.
+    /// Rereads `place`, and returns the record now there, `.end` if only zeros follow, or `nil`.
     private mutating func rescan(at place: UInt64, isTail: Bool) throws(NeedleError) -> Step? {
         let (end, isStrict) = (scanner.end, scanner.rejectsBrokenSeals)
         if isTail {

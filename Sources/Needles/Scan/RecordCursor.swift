@@ -3,15 +3,16 @@ internal import Synchronization
 
 /// Reads a part of a data file in order, as verified records and the damage between them.
 ///
-/// Its position stays valid for as long as the file's compaction revision does, so a reader can resume there.
+/// A reader can resume at a saved ``position`` until the volume is compacted.
 struct RecordCursor: Sendable {
     enum Step {
         case record(ScannedRecord)
         case damage(Damage)
 
-        /// Returns a record that weed has just written.
+        /// Returns the record, or throws if it is damaged or its seal (metadata checksum) is
+        /// broken.
         ///
-        /// Throws for damage or a broken seal.
+        /// Use this for records that weed has just written.
         func sealedRecord(in volume: VolumeID) throws(NeedleError) -> ScannedRecord {
             switch self {
             case .damage(let damage): throw damage.error(in: volume)

@@ -5,17 +5,14 @@ internal import Platform
 /// A record that fails verification, but whose key and length could be reconstructed.
 struct DamagedRecord {
     let offset: UInt64
-    /// The header as it was written.
+    /// The reconstructed header.
     let header: RecordHeader
     let length: UInt64
     /// How the key and length were established.
     let evidence: Evidence
-    /// Whether the seal marks an empty file.
-    ///
-    /// Other records without data are deletes.
+    /// Whether the seal (the metadata checksum in the padding) marks an empty file, not a delete.
     var isMarkedEmpty = false
-    /// Whether the seal mismatches even after the size was corrected, so the key may be corrupt
-    /// too.
+    /// Whether the seal is wrong even with the corrected size, so that the key may be corrupt too.
     var hasBrokenSeal = false
 
     enum Evidence {
@@ -31,9 +28,7 @@ struct DamagedRecord {
 }
 
 extension RecordScanner {
-    /// Identifies the damaged record at `position`.
-    ///
-    /// Returns `nil` if the record is unrecognizable or truncated.
+    /// Identifies the damaged record at `position`; `nil` if it is unrecognizable or truncated.
     mutating func identify() throws(NeedleError) -> DamagedRecord? {
         guard data.version >= 2, let stored = try header(at: position),
             stored.id != 0 || stored.cookie != 0
@@ -240,8 +235,7 @@ extension RecordScanner {
         return try data.isZero(from: record.end, to: end)
     }
 
-    /// Returns whether a power failure or an unfinished write could explain the damage at
-    /// `position`.
+    /// Returns whether a power failure or unfinished write could explain the damage at `position`.
     ///
     /// A torn write leaves zeros or a truncated file, but never wrong nonzero bytes.
     mutating func mayBeTorn() throws(NeedleError) -> Bool {

@@ -12,7 +12,8 @@ struct ScannedRecord {
     var checksum: UInt32 = 0
     /// Append time, unix nanoseconds; 0 before version 3.
     let appendedAt: UInt64
-    /// Whether the record has size 0 and its seal marks it as an empty file rather than a delete.
+    /// Whether the record has size 0 and its ``RecordSeal`` marks an empty file rather than a
+    /// delete.
     let isMarkedEmpty: Bool
     /// Whether the record must be a torn write, assuming that weed wrote it.
     var isTorn = false
@@ -141,8 +142,7 @@ struct RecordScanner {
         return nil
     }
 
-    /// Returns where the damaged record at `position` ends according to its data size and size
-    /// field.
+    /// Returns the possible ends of the damaged record at `position`, from its two length fields.
     ///
     /// Trying these offsets first avoids mistaking the content of a stored file for records.
     private mutating func likelyEnds() throws(NeedleError) -> [UInt64] {
@@ -165,8 +165,7 @@ struct RecordScanner {
             case .record(let record) = try examine(offset)
         else { return nil }
         if data.version == 3 {
-            // A valid checksum and seal excuse a time in the future, as the clock may have been
-            // wrong.
+            // Accept a future time if checksum and seal are valid: the clock may have been wrong.
             let isProven = record.seal == .own && record.header.size > 0
             guard isProven || record.appendedAt <= until,
                 record.appendedAt >= RecordScanner.earliestTime,
@@ -243,8 +242,9 @@ struct RecordScanner {
 
     /// Returns whether a record must be skipped as a torn write, and records its offset if so.
     ///
-    /// Append times increase, so a time that is before `since` only because its low bytes are zero
-    /// was torn. The seal after it is then zero too, which can look like SeaweedFS's padding.
+    /// A torn write can zero the low bytes of the append time and the seal after it, which then
+    /// looks like SeaweedFS's padding. Such a record is recognized by its time: append times
+    /// increase, but the zeroed bytes put this one before `since`.
     private mutating func rejects(
         _ record: ScannedRecord, since: UInt64 = 0
     ) throws(NeedleError) -> Bool {
@@ -278,8 +278,8 @@ struct RecordScanner {
 
         /// Returns whether the record must be a torn write, assuming that weed wrote it.
         ///
-        /// `endsWithinFile` is whether the record ends within the file. A record that lost its last eight
-        /// bytes has zero padding, just like SeaweedFS's deletes and small needles.
+        /// A record that lost its last eight bytes has zero padding, just like SeaweedFS's deletes
+        /// and small needles, so the cookie or append time must be zeroed too.
         func isTorn(_ header: RecordHeader, at offset: UInt64, endsWithinFile: Bool) -> Bool {
             guard header.size == 0 else {
                 return seal == .foreign && header.cookie == 0
@@ -353,8 +353,7 @@ struct RecordScanner {
         return true
     }
 
-    /// Returns the location of a record's data, or `nil` if the data size contradicts the size
-    /// field.
+    /// Returns the location of a record's data, or `nil` if its two length fields disagree.
     mutating func dataRange(
         _ offset: UInt64, _ header: RecordHeader
     ) throws(NeedleError) -> (start: UInt64, length: UInt64)? {

@@ -7,8 +7,7 @@ extension Volume {
     /// The maximum number of records scanned from the nearest sample.
     static let maximumScannedRecords = 65_536
 
-    /// Returns the end offset of the record appended at `time`, or `nil` if a quick search misses
-    /// it.
+    /// Returns the end offset of the record appended at `time`, or `nil` if a binary search fails.
     ///
     /// The search assumes that records are in time order. Compaction reorders them, so it can miss
     /// a record that exists. Blocks.
@@ -41,10 +40,11 @@ extension Volume {
         return nil
     }
 
-    /// Returns the byte range appended after `since`, the append time of a replica's newest record.
+    /// Returns the byte range that another replica lacks, given its newest append time `since`.
     ///
-    /// Blocks, and scans the whole file if no record has that time. Throws if the range contains
-    /// damage that cannot be attributed to a file.
+    /// Blocks. The range is empty if no record is newer. Otherwise its start is found by a binary
+    /// search or, if that fails, by a scan from the beginning of the file. Throws if the range
+    /// contains damage that cannot be attributed to a file.
     public func missing(
         since: UInt64
     ) throws(NeedleError) -> (data: DataSnapshot, range: Range<UInt64>) {
@@ -59,7 +59,8 @@ extension Volume {
         var cursor = RecordCursor(data, from: range.lowerBound, to: end, of: self)
         while let step = try cursor.next() {
             guard case .damage(let damage) = step else { continue }
-            // The receiver indexes raw bytes, so even a damaged record must identify its file.
+            // The other replica builds its index from these bytes. Damage is therefore acceptable
+            // only in a record whose seal (metadata checksum) still confirms its key.
             if case .sealed = damage.kind { continue }
             throw damage.error(in: id, advice: "use another replica, or compact the volume first")
         }
@@ -76,7 +77,9 @@ extension Volume {
         }
         var cursor = RecordCursor(data, to: end, of: self)
         var start: UInt64?
-        // Start after the last intact record: damage before a newer record may be newer too.
+        // If no record has the exact time, start at the end of the intact record that precedes the
+        // first newer one. Damaged bytes between the two may hide a newer record, so they are
+        // included.
         var behind = cursor.position
         while let step = try cursor.next() {
             guard case .record(let record) = step else { continue }

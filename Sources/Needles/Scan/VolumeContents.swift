@@ -5,9 +5,7 @@ internal import Platform
 ///
 /// The volume is only read, and may be in use by a server.
 public struct VolumeContents {
-    /// A write or delete.
-    ///
-    /// The last change of a key wins.
+    /// A write or delete; the last change of a key wins.
     public struct Change: Sendable, Equatable {
         /// The needle's key.
         public let key: NeedleKey

@@ -14,7 +14,6 @@ package final class VolumeImage: Sendable {
         /// The needle, or `nil` if the record is damaged.
         package let needle: StoredNeedle?
 
-        /// Whether its TTL has run out.
         package var isExpired: Bool { needle?.isExpired(at: WallClock.seconds) ?? false }
     }
 
@@ -85,7 +84,6 @@ package final class VolumeImage: Sendable {
         return (damaged.values.sorted { $0.key < $1.key }, gaps)
     }
 
-    /// The format version of the data file.
     package var version: UInt8 { data.version }
     /// The byte range of the superblock.
     package var superBlock: Range<UInt64> { 0..<data.superBlock.firstRecord }

@@ -69,8 +69,7 @@ public struct VolumeTail: Sendable {
         return Batch(data: snapshot, records: records, isLast: cursor.isAtEnd)
     }
 
-    /// Returns whether `damage` may hide a change after `since`, which would leave the follower
-    /// stale.
+    /// Returns whether `damage` may hide a change after `since`, which the caller would then miss.
     private func mayHideChange(
         _ damage: RecordCursor.Damage, in generation: Volume.Generation
     ) throws(NeedleError) -> Bool {
@@ -80,7 +79,8 @@ public struct VolumeTail: Sendable {
                 && frame.appendedAt > since
         }
         guard case .unknown(let next?) = damage.kind, next.appendedAt <= since else { return true }
-        // Append times increase, except among the records that a compaction copied.
+        // The next record is not newer than `since`, so neither is the damage, unless a compaction
+        // has reordered the records. In that case, any live file in the damaged range counts.
         guard generation.data.superBlock.revision > 0 else { return false }
         var hasFile = false
         try generation.index.forEach { (_, entry) throws(NeedleError) in

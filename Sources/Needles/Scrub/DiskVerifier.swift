@@ -39,7 +39,8 @@ struct DiskVerifier {
         return true
     }
 
-    /// Returns whether a full seal or the indexed fingerprint confirms the header and fields.
+    /// Returns whether the header and fields match their four-byte checksum or the hash in the
+    /// index.
     private func isConfirmed(_ record: ScannedRecord, _ entry: IndexEntry) throws(NeedleError)
         -> Bool
     {
@@ -52,9 +53,7 @@ struct DiskVerifier {
         return volume.matchesIndex(record.header.id, entry, in: data, summary)
     }
 
-    /// Reads a file and records any damage.
-    ///
-    /// Returns whether the file is intact, repaired or expired.
+    /// Reads a file, records any damage, and returns whether it is intact, repaired or expired.
     func verify(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Bool {
         guard var damage = try findDamage(key, entry), try !hasExpired(key, entry) else {
             volume.noteIntact(key, at: entry.offset, isFromDisk: true)
@@ -81,9 +80,7 @@ struct DiskVerifier {
         return if case .damaged(let file) = verdict { file } else { nil }
     }
 
-    /// Returns whether a file has expired.
-    ///
-    /// Its damage then does not matter and cannot be repaired.
+    /// Returns whether a file has expired, in which case its damage does not matter.
     private func hasExpired(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Bool {
         let now = volume.wallSeconds
         if let frame = try view.sealedFrame(of: key, entry),
@@ -126,7 +123,7 @@ struct DiskVerifier {
         report("its superblock was damaged, and was restored from memory")
     }
 
-    /// Appends a tombstone for each key in `deleted` that has no intact one after the given offset.
+    /// Appends a tombstone for each key in `deleted` that has no intact tombstone after its offset.
     ///
     /// A rebuilt index would otherwise bring the file back.
     func repairTombstones(of deleted: [NeedleKey: UInt64]) throws(NeedleError) {

@@ -118,8 +118,7 @@ struct ScrubPass {
         }
     }
 
-    /// Returns whether an intact record is consistent with the index, and verifies it if it is
-    /// live.
+    /// Returns whether an intact record is consistent with the index, and verifies a live file.
     private mutating func accountsFor(_ record: ScannedRecord) throws(NeedleError) -> Bool {
         let (header, isSealed) = (record.header, record.seal == .own)
         guard let (generation, entry) = try volume.locateRepairing(header.id) else {
@@ -130,7 +129,8 @@ struct ScrubPass {
             guard entry.offset > record.offset, !isSealed else {
                 return entry.offset > record.offset
             }
-            // Without a seal, this could be a different file whose key is corrupt.
+            // This looks like an older version of the file. But without a metadata checksum, it
+            // could be another file whose key is corrupt, so compare the cookies.
             return try generation.data.cookie(header.id, entry) == header.cookie
         }
         guard entry.size == header.size else { return false }

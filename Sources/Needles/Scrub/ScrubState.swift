@@ -8,9 +8,7 @@ struct ScrubState: Equatable {
     /// When the last complete pass began: every record has been read or written since.
     var completed: UInt64?
     var progress: ScrubPass.Progress?
-    /// The scrub period in seconds, or 0 if there is none.
-    ///
-    /// It is not persisted.
+    /// The scrub period in seconds, or 0 if there is none; it is not persisted.
     var period: UInt64 = 0
 
     /// The time from which the scrub age is measured.
@@ -29,9 +27,7 @@ extension ScrubState {
         return fields.map { "\($0)" }.joined(separator: " ") + "\n"
     }
 
-    /// Parses the file.
-    ///
-    /// Invalid lines are skipped, so their volumes are scrubbed again.
+    /// Parses the file, skipping invalid lines, whose volumes are then scrubbed again.
     static func parse(_ bytes: [UInt8]) -> [VolumeID: ScrubState] {
         var states: [VolumeID: ScrubState] = [:]
         for line in String(decoding: bytes, as: UTF8.self).split(separator: "\n") {

@@ -40,9 +40,7 @@ package final class Scrubber: Sendable {
     private let isStopped = Atomic(false)
     private let counted = Atomic<UInt64>(0)
 
-    /// Creates a scrubber.
-    ///
-    /// `periodSeconds` must be positive.
+    /// Creates a scrubber; `periodSeconds` must be positive.
     package init(periodSeconds: UInt64) { period = periodSeconds }
 
     /// Does a bounded piece of work, and returns how long to wait before the next call.

@@ -9,9 +9,7 @@ internal import Synchronization
 final class UncachedFile: DiskFile {
     /// The size of one disk read.
     private static let blockBytes: UInt64 = 256 << 10
-    /// The number of cached blocks.
-    ///
-    /// A scan reads a record's footer before its data.
+    /// The number of cached blocks; a scan reads a record's footer and then goes back to its data.
     private static let keptBlocks = 32
     /// The alignment that `O_DIRECT` requires of offsets, lengths and addresses.
     private static let alignment = 4096

@@ -17,14 +17,18 @@ extension CommitBatch {
             return nil
         }
         if entry.summary == nil, !entry.isDeleted, tally?.includes(key) == true {
-            // An unreadable summary invalidates the digest, but must not fail the change.
+            // Updating the volume's ``Digest`` needs the old record's hash, which is in its
+            // summary. If that cannot be read, the digest is discarded and the change still
+            // succeeds.
             entry.summary = (try? volume.summarizedEntry(key))?.summary
         }
         return (entry, try data.cookie(key, entry))
     }
 
-    /// Returns whether `cookie` matches the needle, or its seal shows that the stored one is
-    /// damaged.
+    /// Returns whether `cookie` permits a change of the needle.
+    ///
+    /// It does if the stored cookie is equal or unknown, or if damage to the record explains the
+    /// difference.
     func isCookie(
         _ cookie: UInt32, of key: NeedleKey, _ old: (entry: IndexEntry, cookie: UInt32?)
     ) -> Bool {

@@ -1,7 +1,9 @@
 internal import Model
 
 extension CommitBatch {
-    /// Nanoseconds by which a kept append time may be ahead of the clock; recovery distrusts later ones.
+    /// How far, in nanoseconds, a copied append time may be ahead of the clock and still be kept.
+    ///
+    /// Recovery distrusts records that are dated far in the future.
     private static let keptTimeLead: UInt64 = 3_600_000_000_000
 
     /// Stages changes from another replica, skipping the cookie and read-only checks.
@@ -33,14 +35,15 @@ extension CommitBatch {
             }
         }
         guard lostEnd == position else { return }
-        // A lost record at the end would look like a torn write to an index rebuild, so follow it
-        // with a tombstone that has no effect.
+        // The placeholder for a lost file has a wrong checksum on purpose. As the last record, it
+        // would look like a torn write to an index rebuild, so follow it with a no-op tombstone.
         var unused: NeedleKey = 0
         while try existing(unused)?.entry.isDeleted == false { unused += 1 }
         try appendDelete(unused, cookie: Record.replayedCookie, of: nil)
     }
 
-    /// The append time that a copied file keeps, so that it expires when its source does.
+    /// Returns the source's append time for a file with a TTL, so that all replicas expire
+    /// together.
     ///
     /// A jitter of under a millisecond is added within the same second, because backup treats two
     /// data files as identical if they have the same append time at the same offset.

@@ -6,12 +6,12 @@ internal import Synchronization
 
 /// A group commit: writes and deletes that share one append and one sync.
 ///
-/// Only the committing thread uses a batch. It is published once it is as durable as requested, and
-/// a failed append or sync fails all of its operations.
+/// Only the committing thread uses a batch. The batch is published (made visible to readers) once
+/// it is as durable as requested. A failed append or sync fails all of its operations.
 struct CommitBatch: ~Copyable {
     /// The number of buffered bytes at which a batch is full.
     static let bytes = 4 << 20
-    /// The chunk size for copying a spool; writeback of a chunk overlaps the next copy.
+    /// The chunk size for copying a ``Spool`` file; writeback of a chunk overlaps the next copy.
     private static let writebackBytes: UInt64 = 4 << 20
 
     /// The largest buffer that is kept for reuse by the next batch.
@@ -37,9 +37,9 @@ struct CommitBatch: ~Copyable {
     private var mustSync: Bool
     private var mustSyncEarlierWrites = false
     private(set) var failure: NeedleError?
-    /// The volume's digest after the batch; `nil` unless the volume keeps fingerprints.
+    /// The running sum of the files' fingerprints (hashes) after the batch; `nil` if not kept.
     private(set) var tally: DigestTally?
-    /// Files that the batch records as lost.
+    /// Files that the batch records as lost, because no replica can read them.
     var lost: [NeedleKey: Recovery.DamagedFile] = [:]
     /// Whether a record has an old append time or a deliberately wrong checksum.
     ///
@@ -204,7 +204,7 @@ struct CommitBatch: ~Copyable {
         set(key, Staged(entry: entry, cookie: cookie), replacing: live, 0, time: now)
     }
 
-    /// Notes the new entry of a key, with its summary if the volume keeps fingerprints.
+    /// Stages the new entry of a key, and updates `tally` with its fingerprint.
     mutating func set(
         _ key: NeedleKey, _ needle: consuming Staged, replacing old: IndexEntry?,
         _ fingerprint: UInt64, time: UInt64

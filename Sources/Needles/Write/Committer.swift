@@ -11,7 +11,8 @@ internal import Synchronization
 struct Committer: ~Copyable, Sendable {
     /// The largest body that is committed inline.
     ///
-    /// The caller has just received the body, so copying it from the CPU cache costs half as much.
+    /// The caller has just received the body, so it is in that core's cache and copies twice as
+    /// fast.
     private static let maximumInlineBytes = 1 << 20
     /// The largest inline write that waits to be batched; larger ones would leave the CPU cache.
     private static let maximumGatheredBytes = 32 << 10
@@ -30,7 +31,9 @@ struct Committer: ~Copyable, Sendable {
     /// Refuses further writes and deletes; queued and exclusive operations still run.
     func close() { queue.withLock { $0.isClosed = true } }
 
-    /// Queues a write, and returns whether the caller must call ``commitGathered(for:)``.
+    /// Queues a write, and defers its commit if it is small, so that several can share a batch.
+    ///
+    /// - Returns: Whether the caller must call ``commitGathered(for:)``.
     func gather(_ operation: Operation, for volume: Volume) -> Bool {
         let isInline = canCommitInline(operation, for: volume)
         // No commit is scheduled here. The next commit on any thread includes this write.

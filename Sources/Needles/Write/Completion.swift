@@ -12,12 +12,9 @@ final class Completion<Value: Sendable>: Sendable {
         semaphore.signal()
     }
 
-    /// The value, if it has been provided.
     var result: Value? { value.withLock { $0 } }
 
-    /// Waits for the value.
-    ///
-    /// Blocks.
+    /// Blocks until the value is provided.
     func wait() -> Value {
         while true {
             semaphore.wait()

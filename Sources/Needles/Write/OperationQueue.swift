@@ -3,7 +3,6 @@ internal import Model
 
 /// Writes and deletes that wait for the commit thread.
 struct OperationQueue {
-    /// The maximum number of queued operations.
     static let maximumCount = 16_384
     /// The maximum number of bytes that queued operations hold in memory.
     static let maximumBytes = 64 << 20
@@ -12,7 +11,7 @@ struct OperationQueue {
 
     var operations: [Operation] = []
     var bytes = 0
-    /// The number of queued operations that may block, and so cannot be committed inline.
+    /// The number of queued operations that may block, and so cannot run on the caller's thread.
     var blockingCount = 0
     /// Whether a thread is draining the queue, or is about to.
     var isScheduled = false
@@ -20,7 +19,7 @@ struct OperationQueue {
 
     /// Adds an operation if there is room.
     ///
-    /// Exclusive operations are always accepted, because the engine issues few of them.
+    /// ``Operation/exclusive(_:)`` closures are always accepted, because the engine issues few.
     mutating func append(_ operation: Operation, isInline: Bool) -> Bool {
         if case .exclusive = operation {
             operations.append(operation)
@@ -45,11 +44,10 @@ struct OperationQueue {
         return all.filter { !$0.isExclusive }
     }
 
-    /// Removes and returns all operations.
     mutating func takeAll() -> [Operation] {
         bytes = 0
         blockingCount = 0
-        // Keep the array's capacity when the last poll of a round finds it empty.
+        // Return early, so that polling an empty queue does not reallocate the array.
         guard !operations.isEmpty else { return [] }
         let taken = operations
         operations = []
@@ -73,7 +71,7 @@ enum Operation: Sendable {
         let bytesInMemory: Int
         let checksum: UInt32
         let forceSync: Bool
-        /// See ``CacheBypass``.
+        /// Whether the write should bypass the page cache; see ``CacheBypass``.
         let isUncached: Bool
         let condition: NeedleCondition?
         let completion: @Sendable (Result<WriteReceipt, NeedleError>) -> Void
@@ -111,7 +109,6 @@ enum Operation: Sendable {
 
     var isExclusive: Bool { if case .exclusive = self { true } else { false } }
 
-    /// Completes the operation with an error.
     func fail(_ error: NeedleError) {
         switch self {
         case .write(let write): write.completion(.failure(error))

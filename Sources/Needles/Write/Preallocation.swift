@@ -13,7 +13,7 @@ final class Preallocation: Sendable {
     struct Policy: Sendable {
         /// Bytes of zeros written at once.
         var bytes = 512 << 10
-        /// The number of consecutive small batches after which preallocation starts.
+        /// The number of consecutive small batches (commit groups) before preallocation starts.
         var groupsBefore = 16
     }
 

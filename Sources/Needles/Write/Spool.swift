@@ -18,8 +18,8 @@ public final class Spool: Sendable {
     }
 
     deinit {
-        // Freeing 2 GB takes 0.07 s, too long for an event loop. The worker truncates the file
-        // instead of just releasing it, because this thread may still drop the last reference.
+        // Freeing 2 GB takes 0.07 s, too long for an event loop. The worker truncates the file: if
+        // it only dropped its reference, this thread could be the last owner and do the freeing.
         let file = file
         closers.submit { try? file.truncate(to: 0) }
     }

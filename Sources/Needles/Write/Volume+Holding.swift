@@ -30,8 +30,8 @@ extension Volume {
 
     /// Refuses all changes until ``resume()``, and waits for earlier ones to finish.
     ///
-    /// Blocks. A marker file persists the seal. Otherwise a restarted server would accept changes
-    /// that the move's target never receives.
+    /// Blocks. A marker file keeps the volume sealed across a restart. Otherwise the server would
+    /// accept changes that the move's target never receives.
     public func seal() throws(NeedleError) {
         try disk { () throws(DiskError) in
             // A volume on a read-only file system accepts no changes anyway.

@@ -5,18 +5,18 @@ internal import Synchronization
 extension Volume {
     /// Marks the volume read-only, or writable if `reason` is `nil`.
     ///
-    /// Use ``rememberReadOnly(_:canDelete:)`` to persist the mark. Has no effect after a disk
-    /// failure.
+    /// Making it writable also accepts any data loss (``lostBytes``). After a disk failure, the
+    /// volume stays read-only. Use ``rememberReadOnly(_:canDelete:)`` to persist the setting.
     public func setReadOnly(_ reason: String?, canDelete: Bool = true) {
         state.withLock { state in
             guard !state.restrictions.isFaulted else { return }
             guard let reason else { return state.restrictions.makeWritable() }
-            // The new mark supersedes the one read from `.vif`.
+            // The new setting supersedes the one remembered in the `.vif` file.
             state.restrictions[.remembered] = nil
             state.restrictions[.mark] = .init(reason: reason, canDelete: canDelete)
         }
         if reason == nil { acceptDamage() }
-        // Trim the data file, because a read-only volume may be about to be copied.
+        // Remove preallocated zeros, because a read-only volume may be about to be copied.
         if reason != nil { enqueue(.exclusive { self.trimPreallocation() }) }
         environment.onChange()
     }

@@ -7,9 +7,9 @@ package enum ReconciledChange: Sendable {
     case write(NeedleKey, cookie: UInt32, content: NeedleContent, stamp: UInt64)
     /// Deletes a file; does nothing if there is none.
     case delete(NeedleKey)
-    /// Appends another tombstone for a file that is deleted; does nothing for any other.
+    /// Appends another tombstone for an already deleted file, to replace a damaged tombstone.
     case repeatedDelete(NeedleKey)
-    /// Records that a file exists, but that no replica can read it: reading it is an error.
+    /// Records that a file with this hash exists, but that no replica can read it; reads then fail.
     case lost(NeedleKey, fingerprint: UInt64)
 
     package var key: NeedleKey {
@@ -22,10 +22,11 @@ package enum ReconciledChange: Sendable {
 }
 
 extension Volume {
-    /// Applies changes in order; they are durable when it returns, whatever the sync mode.
+    /// Applies changes in order and makes them durable, whatever the sync mode.
     ///
-    /// Blocks. Ignores cookies, read-only marks, the free-space floor and holds, but not a failed disk. If it throws,
-    /// some of the changes may have been applied.
+    /// Blocks. Ignores cookies, an operator's read-only setting, low free space and any
+    /// ``VolumeHold``, but throws after a disk failure. On an error, some changes may have been
+    /// applied.
     package func reconcile(_ changes: [ReconciledChange]) throws(NeedleError) {
         var rest = changes.map(\.withChecksum)[...]
         var needsCheckpoint = false
@@ -51,8 +52,9 @@ extension Volume {
 
     /// Replaces a damaged record with an intact copy, if the key's state is still `expected`.
     ///
-    /// Blocks; otherwise like a write of ``reconcile(_:)``.
-    /// - Returns: whether it was replaced.
+    /// Blocks, and bypasses the same checks as ``reconcile(_:)``.
+    ///
+    /// - Returns: Whether the record was replaced.
     package func replaceDamaged(
         _ key: NeedleKey, cookie: UInt32, content: NeedleContent, stamp: UInt64,
         ifState expected: KeyState
@@ -93,14 +95,15 @@ extension Volume {
             try staged.get()
             needsCheckpoint = batch.needsCheckpoint
         }
-        // A delete that was a no-op may depend on an earlier, unsynced delete.
+        // Sync even if nothing was appended: a delete is skipped if the file is already deleted,
+        // and that earlier delete may not be durable yet.
         if environment.sync != .always { try sync(state.withLock { $0.generation.data }) }
         return needsCheckpoint
     }
 }
 
 extension ReconciledChange {
-    /// About how many bytes it appends.
+    /// The approximate number of bytes that the change appends.
     fileprivate var bytes: Int {
         guard case .write(_, _, let content, _) = self else { return Int(Volume.recordOverhead) }
         return Int(content.body.length + Volume.recordOverhead)

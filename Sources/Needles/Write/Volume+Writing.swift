@@ -6,8 +6,9 @@ internal import Synchronization
 extension Volume {
     /// Queues a write.
     ///
-    /// `completion` is called exactly once, on a commit thread, when the needle is as durable as
-    /// the store's sync mode says (`forceSync`: on disk). It must not block.
+    /// `completion` is called exactly once, on a commit thread or a writer's thread, and must not
+    /// block. On success the needle is as durable as the sync mode requires, or synced if
+    /// `forceSync`.
     public func write(
         _ key: NeedleKey, cookie: UInt32, _ content: NeedleContent, forceSync: Bool = false,
         condition: NeedleCondition? = nil,
@@ -60,7 +61,7 @@ extension Volume {
                     key: key, cookie: cookie, condition: condition, completion: completion)))
     }
 
-    /// Creates a spool file in this volume's directory.
+    /// Creates a temporary file for a large upload in this volume's directory.
     ///
     /// Blocks.
     public func makeSpool() throws(NeedleError) -> Spool {

@@ -39,7 +39,6 @@ struct WriteRestrictions: Sendable {
         }
     }
 
-    /// Whether the disk failed.
     var isFaulted: Bool { causes[.fault] != nil }
 
     /// The restriction that prevents even reconciliation; other causes apply only to clients.

@@ -4,8 +4,8 @@ internal import Synchronization
 
 /// Decides how long verified bytes may be sent from the page cache without verifying them again.
 ///
-/// Linux cannot tell whether a cached page was evicted and read again meanwhile, so verification holds for
-/// a second at most. It ends at once when another program changes the file.
+/// Linux does not report whether a page was evicted and reread from disk, so a verification is
+/// valid for at most a second. It expires at once when another program changes the file.
 final class WriteWatch: Sendable {
     /// Nanoseconds for which a verification holds.
     static let lifetime: UInt64 = 1_000_000_000
@@ -32,7 +32,7 @@ final class WriteWatch: Sendable {
         return time
     }
 
-    /// Whether a verification that began at a time still holds.
+    /// Returns whether a verification that began at `time` is still valid.
     func isFresh(_ time: UInt64) -> Bool {
         WriteWatch.now < time + WriteWatch.lifetime && time >= checkForChanges()
     }
@@ -51,7 +51,7 @@ final class WriteWatch: Sendable {
         state.withLock { $0.changed = changed }
     }
 
-    /// Voids earlier verifications if the file was changed; returns the time from which they are valid.
+    /// Voids earlier verifications if the file was changed, and returns `validFrom`.
     private func checkForChanges() -> UInt64 {
         let changed = changeTime
         return state.withLock { state in
