@@ -15,7 +15,7 @@ struct RecordFrame {
     let appendedAt: UInt64
     /// Whether the frame matches its seal, the metadata checksum in the record's padding.
     let isSealed: Bool
-    /// Whether the record is an ``Envelope``, the placeholder for a damaged or lost file.
+    /// Whether the record is an ``Envelope``, the stand-in for a damaged or lost file.
     let isEnvelope: Bool
 
     /// The flags of an envelope: a bit that other records have only together with a TTL.

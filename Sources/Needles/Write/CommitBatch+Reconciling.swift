@@ -35,7 +35,7 @@ extension CommitBatch {
             }
         }
         guard lostEnd == position else { return }
-        // The placeholder for a lost file has a wrong checksum on purpose. As the last record, it
+        // The stand-in for a lost file has a wrong checksum on purpose. As the last record, it
         // would look like a torn write to an index rebuild, so follow it with a no-op tombstone.
         var unused: NeedleKey = 0
         while try existing(unused)?.entry.isDeleted == false { unused += 1 }
