@@ -16,7 +16,7 @@ final class DirectoryQueues: Sendable {
     let scan = WorkerPool(name: "scan", upTo: 2, waitingLimit: DirectoryQueues.waitingLimit)
     /// Memory for the uploads of clients.
     let budget: MemoryBudget
-    /// Memory for puts from other members.
+    /// Memory for the uploads that other members of a volume replicate to this server.
     let memberBudget: MemoryBudget
     private let monitor: DiskMonitor?
 
@@ -44,7 +44,7 @@ final class DirectoryQueues: Sendable {
 
     var pools: [WorkerPool] { [disk, admin, scan] }
 
-    /// Why the directory is stalled; `nil` while it responds.
+    /// A description of the stall while the disk does not respond; otherwise `nil`.
     var stall: String? { monitor?.stall }
 
     /// Runs a read-only job on ``disk``, and throws if the directory stalls before the job ends.
@@ -61,8 +61,8 @@ final class DirectoryQueues: Sendable {
 struct Directories: Sendable {
     /// The queues of each directory, in configuration order.
     let all: [DirectoryQueues]
-    /// Threads for work that is not tied to one directory; sized so that a stalled disk can block
-    /// some.
+    /// Threads for work that is not tied to one directory; there are enough to continue when some
+    /// are stuck on a stalled disk.
     let shared: WorkerPool
     let store: VolumeStore
 

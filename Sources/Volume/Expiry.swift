@@ -2,9 +2,7 @@ import Model
 import Needles
 import Platform
 
-/// The expiry rules for volumes with a TTL.
-///
-/// Times are in Unix seconds.
+/// The expiry rules for volumes with a TTL; all times are in Unix seconds.
 enum Expiry {
     /// The maximum grace period between a volume's expiry and its deletion, in seconds.
     static let longestDelay: UInt64 = 600
@@ -13,9 +11,7 @@ enum Expiry {
 
     static func now() -> UInt64 { WallClock.seconds }
 
-    /// Whether the last write is older than the volume's TTL.
-    ///
-    /// An empty volume never expires.
+    /// Whether the last write is older than the volume's TTL; an empty volume never expires.
     static func isOver(_ volume: VolumeInfo, now: UInt64) -> Bool {
         guard let end = end(of: volume) else { return false }
         return now > end

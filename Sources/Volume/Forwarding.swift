@@ -25,12 +25,12 @@ extension LocationCache {
 
 /// The rules for forwarding a request to another volume server.
 enum Forwarding {
-    /// The parameter that each forwarding server adds, in every release.
+    /// The query parameter that each forwarding server appends, in every release.
     static let mark = "proxied=true"
     /// The maximum number of hops, so that stale locations cannot cause a loop.
     static let hopLimit = 4
-    /// The timeout for a forwarded change: the receiver may wait for a replica, then for a
-    /// new epoch.
+    /// The timeout for a forwarded write or delete, which allows the next server to time out on a
+    /// replica and then wait for a new epoch.
     static let timeout = ReplicaUpload.timeout + ReplicaHost.changeTimeout + .seconds(2)
 
     /// How many servers have forwarded a request.

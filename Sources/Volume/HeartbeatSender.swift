@@ -17,7 +17,7 @@ final class HeartbeatSender: Sendable {
     private let task: Task<Void, Never>
     private let interval: Task<Void, Never>
     private let checks: Task<Void, Never>
-    /// The problems found by the last periodic check, by location; sent with every heartbeat.
+    /// The problems found by the last periodic check, by data directory; sent with every heartbeat.
     let findings = Mutex<[String: String]>([:])
 
     /// Starts calling `report` and `check` every `period`; a slow check never delays a report.
@@ -39,7 +39,6 @@ final class HeartbeatSender: Sendable {
     /// Schedules an extra heartbeat.
     func changed() { continuation.yield() }
 
-    /// Stops the heartbeats and checks.
     func stop() {
         interval.cancel()
         checks.cancel()
@@ -78,7 +77,8 @@ extension VolumeService {
         problems.merge(store.missingVolumeProblems) { "\($0); \($1)" }
         let findings = state.withLock { $0.heartbeatSender }?.findings.withLock { $0 }
         problems.merge(findings ?? [:]) { "\($0); \($1)" }
-        // Read this list first, so that a volume that opens meanwhile appears in at least one list.
+        // List opening volumes before open ones, so that a volume that opens meanwhile is not
+        // missed.
         let opening = store.openingVolumes
         let types = configuration.store.directories.map(\.diskType)
         let closed = store.closedDirectories
@@ -92,7 +92,8 @@ extension VolumeService {
         }
         let census = store.census
         var volumes = census.open.map(\.info)
-        // Expired volumes are left out of the list, but occupy a slot until they are deleted.
+        // Expired volumes are not listed, but count against the volume limit until they are
+        // deleted.
         let expired = volumes.filter { Expiry.isOver($0, now: now) }
         for volume in expired {
             let number = Int(volume.diskID)
@@ -125,8 +126,8 @@ extension VolumeService {
     ) {
         let statuses = replicas.statuses(of: census.open)
         var absences: [VolumeID: Absence] = [:]
-        // A volume without a status was closed after the census; the next heartbeat gives the
-        // reason.
+        // A volume without a status was closed after `census` listed it. Report it as opening until
+        // the next heartbeat has the real reason.
         let closing = report.volumes.map(\.id).filter { statuses[$0] == nil }
         for id in census.opening + closing { absences[id] = .opening }
         for id in census.unmounted { absences[id] = .unmounted }
@@ -154,7 +155,8 @@ extension VolumeService {
         var space: [String: DiskSpace] = [:]
         for members in store.fileSystems {
             var counted: Set<String> = []
-            // Skip closed directories, because a move cannot use their space.
+            // Skip directories that are closed to new volumes, because a move cannot use their
+            // space.
             for number in members
             where !closed.contains(store.directoryIDs[number])
                 && counted.insert(types[number]).inserted
@@ -187,8 +189,8 @@ extension VolumeService {
         }
     }
 
-    /// Marks as missing the volumes that the masters recorded for earlier directories of this
-    /// server.
+    /// Compares the masters' records of this server's data directories with the actual ones, and
+    /// marks the volumes of a replaced directory as missing.
     package func recall(_ records: [DirectoryRecord]) async {
         guard !records.isEmpty, !isStopping else { return }
         try? await directories.shared.run { [store] in store.recall(records) }
@@ -232,14 +234,14 @@ extension VolumeService {
         }
         if reply.volumeSizeLimit > 0, reply.volumeSizeLimit != store.volumeSizeLimit {
             store.volumeSizeLimit = reply.volumeSizeLimit
-            // The number of volume slots depends on the size limit.
+            // The maximum number of volumes depends on the size limit.
             reportSoon()
         }
     }
 }
 
 extension ReplicaHost.Masters {
-    /// Interprets the catalog authority of a heartbeat response, where 0 means no catalog.
+    /// Interprets `authority`, the catalog's id in a heartbeat response; 0 means no catalog.
     fileprivate init(authority: UInt64) {
         self = authority == 0 ? .withoutCatalog : .catalog(authority: authority)
     }

@@ -10,7 +10,6 @@ enum LocationError: Error, Sendable, Equatable {
     /// The lookup at the master failed.
     case unknown(String)
 
-    /// Returns the error message for clients.
     func message(for volume: VolumeID, copies: Int) -> String {
         switch self {
         case .tooFew(let found):
@@ -35,10 +34,10 @@ final class LocationCache: Sendable {
     /// The lifetime of an invalidated entry; it limits the lookup rate while a replica keeps
     /// failing.
     static let invalidatedTime = Duration.milliseconds(50)
-    /// The maximum age of an entry that is used when lookups fail.
+    /// The maximum age of an expired entry that is used as a fallback when the master lookup fails.
     ///
-    /// After that, the local replica may have been replaced, and its replacement would miss the
-    /// change.
+    /// After that, the master may have replaced the local replica with one on another server, which
+    /// would miss the writes sent to the old list.
     static let staleFallbackTime = Duration.seconds(60)
     /// How long other servers may still list this server for a volume that has moved away.
     static let leftTime = staleFallbackTime + usableTime
@@ -55,8 +54,8 @@ final class LocationCache: Sendable {
         /// Whether a replica has failed since the lookup.
         var isInvalidated = false
 
-        /// Returns the replica count; this server is excluded if a replicated volume lists only
-        /// others.
+        /// Returns the number of replicas, counting this server unless the volume is replicated and
+        /// the master listed only other servers.
         func count(for copies: Int) -> Int {
             others.count + (isNamed || others.isEmpty || copies < 2 ? 1 : 0)
         }
@@ -69,7 +68,6 @@ final class LocationCache: Sendable {
         }
     }
 
-    /// A lookup in flight.
     private struct PendingLookup {
         let number: Int
         let response: Task<Result<Entry, PeerError>, Never>
@@ -99,8 +97,8 @@ final class LocationCache: Sendable {
         self.ownAddress = ownAddress
     }
 
-    /// Returns the cached other replicas, or `nil` if they have expired or are too few for
-    /// `copies`.
+    /// Returns the cached addresses of the other replicas, or `nil` if the entry has expired or
+    /// counts fewer than `copies` replicas in total.
     ///
     /// Starts a background refresh if the entry is no longer fresh.
     func known(_ volume: VolumeID, copies: Int) -> [String]? {
@@ -174,7 +172,8 @@ final class LocationCache: Sendable {
         state.withLock { $0.entries[volume]?.isNamed == true }
     }
 
-    /// Whether the master knows of no such volume, connected or not; only then do its files not exist.
+    /// Returns whether the master confirms that the volume does not exist, even on a disconnected
+    /// server.
     func isUnknown(_ volume: VolumeID) async -> Bool {
         invalidate(volume)
         guard case .success(let others) = await find(volume, copies: 1) else { return false }

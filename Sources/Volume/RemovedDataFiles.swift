@@ -10,8 +10,8 @@ extension VolumeService {
     /// Reports open volumes whose data file was unlinked, and which will be lost when they are
     /// closed.
     ///
-    /// The same pass forgets duplicate volumes that were removed, and creates missing replica
-    /// files.
+    /// This periodic check also stops reporting duplicates of a volume that have been removed from
+    /// disk, and creates missing `.replica` (membership state) files.
     func checkDataFiles() async {
         for (number, queues) in directories.all.enumerated() where queues.stall == nil {
             await unlessStalled([queues]) { [self] in
@@ -33,9 +33,7 @@ extension VolumeService {
         }
     }
 
-    /// Returns a message for each open volume in a directory whose data file is gone.
-    ///
-    /// Blocks on disk I/O.
+    /// Returns a message for each open volume in a directory whose data file is gone; blocks.
     private func removedDataFiles(in number: Int) -> [String] {
         let settings = configuration.store
         return store.volumes(inDirectory: number).compactMap { volume in

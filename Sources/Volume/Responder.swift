@@ -6,7 +6,6 @@ import ReplicaControl
 
 /// A type that sends HTTP responses with a volume server's standard headers.
 protocol Responder {
-    /// The value of the `Server` header.
     var serverHeader: String { get }
     var configuration: VolumeConfiguration { get }
 }
@@ -67,7 +66,6 @@ extension Responder {
         }
     }
 
-    /// Sends a response with an empty body.
     func respondEmpty(
         _ exchange: Exchange, to request: HTTPRequest, _ status: HTTPStatus,
         headers extra: (inout HeaderWriter) -> Void = { _ in }

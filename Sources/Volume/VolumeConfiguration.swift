@@ -48,15 +48,15 @@ public struct VolumeConfiguration: Sendable {
     public var version = "0.1"
     /// The maximum number of threads per directory for the disk I/O of reads and uploads.
     public var diskThreads = 8
-    /// Processes that resize images; with 0, image parameters are ignored.
+    /// The number of processes that resize images; with 0, image parameters are ignored.
     package var imageWorkers = 0
     /// Whether uploaded JPEG files are rotated according to their EXIF orientation.
     package var fixesOrientation = false
-    /// How long a call may wait for a disk before its directory refuses requests.
+    /// How long a disk operation may take before requests for that data directory are refused.
     public var stallTimeout = Duration.seconds(10)
     /// The resource limits of the HTTP server.
     public var limits = Limits()
-    /// Whether requests are counted for ``VolumeService/write(to:)``.
+    /// Whether request metrics are collected.
     public var isMeasured = false
     /// The data directories and storage settings.
     public var store: StoreConfiguration
@@ -64,8 +64,8 @@ public struct VolumeConfiguration: Sendable {
     /// Creates the default configuration for a store.
     public init(store: StoreConfiguration) {
         self.store = store
-        // Drain oversized uploads, so that clients that read only after sending still see the
-        // error.
+        // Read and discard oversized uploads, so that a client that finishes sending before it
+        // reads still sees the error.
         limits.drainBytes = 1 << 30
     }
 }

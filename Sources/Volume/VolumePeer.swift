@@ -19,7 +19,6 @@ struct VolumePeer: Sendable {
         service.replicas.claim(volume)
     }
 
-    /// Deletes every volume of a collection.
     func deleteCollection(_ name: String) async throws(PeerError) {
         try await run { store in _ = try store.deleteCollection(name) }
     }
@@ -63,7 +62,7 @@ struct VolumePeer: Sendable {
         return volume
     }
 
-    /// Runs `work` on the pool of the volume's directory, or on the shared pool if `id` is `nil`.
+    /// Runs `work` on a worker thread of the volume's directory, or a shared one if `id` is `nil`.
     func run<T: Sendable>(
         for id: VolumeID? = nil, _ work: @escaping @Sendable (VolumeStore) throws -> T
     ) async throws(PeerError) -> T {

@@ -5,12 +5,11 @@ import Model
 
 /// How a volume server applies the access policy to HTTP requests.
 extension VolumeService {
-    /// The policy in effect.
     var policy: AccessPolicy { configuration.access.policy }
 
     /// Returns whether a request has a permission, and responds with 401 if not.
     ///
-    /// A token must name `fileID`, by default the file in the path.
+    /// If a token (JWT) is required, it must be for `fileID`, by default the file in the path.
     func authorize(
         _ permission: Permission, _ request: HTTPRequest, _ exchange: Exchange,
         fileID: String? = nil
@@ -62,7 +61,7 @@ extension AccessControl {
     /// Whether a response may show the cookies of file ids.
     func showsCookies(to exchange: Exchange) -> Bool { policy.admits(Caller(exchange)) }
 
-    /// Returns an error message as the caller of an exchange may see it.
+    /// Returns an error message, with the cookies of file ids masked for an untrusted caller.
     func visibleText(_ message: String, for exchange: Exchange) -> String {
         showsCookies(to: exchange) ? message : CookieMask.text(message)
     }
@@ -75,16 +74,17 @@ extension Caller {
 }
 
 extension HTTPRequest {
-    /// Whether a write does more than a token for one file should allow.
+    /// Whether a write does more than a client's token for one file should allow.
     ///
-    /// Servers sign read tokens for whatever chunks a manifest names. A message between members can carry
-    /// a manifest too, and changes one replica behind the back of the others.
+    /// A manifest (`cm=true`) lists other files as its chunks, and servers fetch those with their
+    /// own tokens, so its author could read any file. A ``MemberMessage`` can carry a manifest too,
+    /// and changes only one replica, which would make the replicas diverge.
     fileprivate func exceedsOneFile(hasReadKey: Bool) -> Bool {
         hasHeader(MemberMessage.epochHeader)
             || hasReadKey && hasQuery && UploadHead.isTrue(query["cm"])
     }
 
-    /// The first present of `?jwt=`, `Authorization: Bearer` and the cookie `AT`.
+    /// The request's token, from `?jwt=`, else `Authorization: Bearer`, else the HTTP cookie `AT`.
     fileprivate var token: String? {
         if hasQuery, let token = query["jwt"], !token.isEmpty { return token }
         if let value = header("authorization") {

@@ -2,7 +2,7 @@ import ReplicaControl
 import Replication
 
 extension VolumeService {
-    /// How long a request waits for the first response to a heartbeat.
+    /// How long a request waits after startup for a master to respond to the first heartbeat.
     static let firstResponseTimeout = Duration.seconds(3)
 
     /// Returns whether the masters keep a catalog, waiting briefly if none has responded yet.
@@ -19,8 +19,8 @@ extension VolumeService {
         count: Int, _ directive: @escaping @Sendable (Int) throws(StepError) -> Directive,
         receive: @escaping @Sendable (Int, DirectiveResult) -> Void
     ) async {
-        // Activation needs the catalog authority from a heartbeat response, which may arrive after
-        // the directive.
+        // Activating a replica needs the catalog's id. That id comes with a heartbeat response,
+        // which may arrive after the first directive.
         let isKnown = await knownMasters() != .unknown
         await withDiscardingTaskGroup { group in
             for index in 0..<count {

@@ -2,10 +2,10 @@ import Needles
 import ReplicaControl
 
 extension VolumeService {
-    /// Asks the cluster which index offset width its SeaweedFS build uses, unless the store knows.
+    /// Asks the cluster whether its SeaweedFS build uses 4- or 5-byte offsets in `.idx` files.
     ///
-    /// Index files for SeaweedFS servers and tools must use that width. Takes a few seconds at
-    /// most.
+    /// Index files written for SeaweedFS must use the same width. Takes a few seconds at most, and
+    /// does nothing if the width is already known.
     public func learnOffsetWidth() async {
         guard !store.knowsOffsetWidth, let master else { return }
         if let width = await master.firstVersion({ OffsetWidth(version: $0) }) { store.tell(width) }

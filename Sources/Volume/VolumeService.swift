@@ -23,9 +23,7 @@ public final class VolumeService: Sendable {
     public let store: VolumeStore
     /// The worker pools of each data directory.
     let directories: Directories
-    /// The event loops that requests run on.
     let loops: Loops
-    /// The master, when there is one.
     let master: (any MasterPeer)?
     let locationCache: LocationCache
     let peers: PeerClient
@@ -46,7 +44,6 @@ public final class VolumeService: Sendable {
     /// Callers whose token was missing or invalid.
     let invalidTokenCallers = RecentCallers()
     let counters = Counters()
-    /// The value of the `Server` header.
     let serverHeader: String
     let reads: ReadContext
     let state = Mutex(RunState())
@@ -255,13 +252,12 @@ public final class VolumeService: Sendable {
         try await directories.shared.run { [store] in try store.mountNew() }
     }
 
-    /// Pauses, seals or resumes a volume that is being moved; see ``WritePause``.
+    /// Stops or resumes writes to a volume that is being moved; see ``WritePause``.
     func hold(_ id: VolumeID, _ step: HoldStep, term: UInt64) async throws(PeerError) {
         let server = state.withLock { $0.server }
         try await compatibility.pause.hold(id, step, term: term, server: server)
     }
 
-    /// Whether health checks succeed.
     var isHealthy: Bool {
         state.withLock { !$0.isDraining && !$0.isStopping }
             && zip(directories.all, store.directoryIDs).contains { $0.stall == nil && !$1.isEmpty }

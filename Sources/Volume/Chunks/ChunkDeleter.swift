@@ -4,12 +4,13 @@ import Model
 import Needles
 import Platform
 
-/// Why the chunks of a manifest could not be deleted.
+/// Why the chunks of a large file could not be deleted.
+///
+/// Each chunk is stored as a file of its own, and a manifest lists their file ids.
 enum ChunkDeletionError: Error, Sendable, Equatable, CustomStringConvertible {
     case manifest(String)
     case chunk(String)
 
-    /// The error message for clients.
     var description: String {
         switch self {
         case .manifest(let text): "Load chunks manifest error: \(text)"

@@ -5,7 +5,9 @@ internal import Platform
 import Replication
 internal import Sockets
 
-/// A chunk could not be read.
+/// A failure to read a chunk of a large file.
+///
+/// Each chunk is stored as a file of its own, and a manifest lists their file ids.
 struct ChunkError: Error, Equatable, CustomStringConvertible {
     /// The HTTP status that a request for the chunk got, or would get.
     let status: Int
@@ -13,7 +15,6 @@ struct ChunkError: Error, Equatable, CustomStringConvertible {
     /// Details of the failure; empty if the status is sufficient.
     var reason = ""
 
-    /// The error message for clients.
     var description: String {
         "Read chunk needle error: [\(status)] \(fileID)" + (reason.isEmpty ? "" : ": \(reason)")
     }
@@ -129,7 +130,7 @@ struct LocalChunkFetcher: ChunkFetcher {
         )
     }
 
-    /// Checks the chunks in runs that share a directory, each on that directory's pool.
+    /// Checks each group of consecutive chunks in one data directory on that directory's threads.
     private func look(
         at chunks: ArraySlice<FileID>, after found: Findings, on loop: Loop,
         then: @escaping (ChunkError?) -> Void
@@ -151,7 +152,8 @@ struct LocalChunkFetcher: ChunkFetcher {
         }
     }
 
-    /// Looks chunks up, and verifies the first ones that only this server can serve.
+    /// Looks chunks up in the index, and verifies the checksums of the first chunks that have no
+    /// other replica to fall back on.
     private func check(_ chunks: ArraySlice<FileID>, after before: Findings) -> Findings {
         var found = before
         for chunk in chunks where found.missing == nil {

@@ -4,7 +4,8 @@ import Sockets
 import Synchronization
 
 extension PeerReader {
-    /// The maximum number of remote chunks that are checked before a response starts.
+    /// The maximum number of a large file's chunks that are checked on other servers before the
+    /// response starts.
     static let checkLimit = 256
     /// The maximum number of concurrent checks.
     static let checkWidth = 8
@@ -15,9 +16,7 @@ extension PeerReader {
     }
 }
 
-/// Checks with concurrent HEAD requests that chunks exist on other servers.
-///
-/// Confined to its event loop.
+/// Checks with concurrent HEAD requests that remote chunks exist; confined to its event loop.
 private final class RemoteChunkCheck {
     private let reader: PeerReader
     private let loop: Loop

@@ -2,22 +2,23 @@ import HTTPClient
 import HTTPServer
 import Platform
 
-/// The newest version of each recently changed file, so that all replicas keep the same change.
+/// Orders the writes and deletes of each file in compatibility mode, by version number.
 ///
 /// A request that timed out may arrive after a newer one, and concurrent changes may reach a third
-/// replica in either order. So a coordinator gives each change a version above any it has seen for
-/// the file. A replica refuses a version older than its newest, and the coordinator retries.
-/// Guarded by the lock of ``HintLog``.
+/// replica in either order. So the coordinator, the server that received the client's request,
+/// gives each change a version above any that it has seen for the file. A replica refuses a change
+/// if it has seen a higher version, and the coordinator then retries with a new version. Guarded by
+/// the lock of ``HintLog``.
 struct ChangeVersions {
-    /// The header that carries the version of a change or, in a refusal, the replica's newest
-    /// version.
+    /// The header with a change's version or, in a refusal, the replica's newest version.
     ///
-    /// It is lower case for lookups.
+    /// The name is in lower case, as `HTTPRequest.header(_:)` requires.
     static let header: StaticString = "x-change-version"
-    /// How long a version is remembered; this covers the time that an older change can be in
-    /// flight.
+    /// How often the tables rotate; long enough to cover a change that is still in flight.
     static let keepTime = ReplicaUpload.largeTimeout
-    /// The maximum number of files in `recent`; when it fills up, it replaces `earlier`.
+    /// The number of files in `recent` at which the tables rotate early.
+    ///
+    /// A rotation discards the versions in `earlier`, and moves those in `recent` there.
     static let limit = 1 << 17
 
     private var recent: [NeedleRef: UInt64] = [:]
@@ -38,7 +39,6 @@ struct ChangeVersions {
         recent[file] = version
     }
 
-    /// Returns the version in a request's header.
     static func version(of request: HTTPRequest) -> UInt64? {
         request.header(header).flatMap { UInt64($0) }
     }

@@ -5,10 +5,11 @@ import Platform
 import ReplicaControl
 import Replication
 
-/// Replicates changes that no epoch covers, using the protocol of SeaweedFS.
+/// Replicates writes and deletes in compatibility mode, using the protocol of SeaweedFS.
 ///
-/// The coordinator sends each change to the replicas that the master lists (``FanOut``). If a replica may
-/// have missed it, a hint is recorded (``HintLog``) and replayed later (``HintReplayer``).
+/// The coordinator, the server that received the client's request, sends each change to the
+/// replicas that the master lists (``FanOut``). If a replica may have missed the change, a hint is
+/// recorded (``HintLog``) and replayed later (``HintReplayer``).
 final class CompatibilityReplicator: Sendable {
     let hintLog: HintLog
     let replayer: HintReplayer
@@ -40,9 +41,9 @@ final class CompatibilityReplicator: Sendable {
             replayer: replayer, address: address)
     }
 
-    /// Applies a client's change to all replicas, and ends `admission`.
+    /// Applies a client's change to all replicas, then ends `admission`, its permission to write.
     ///
-    /// Call it on the event loop of the change. `completion` is called once, on any thread.
+    /// Must be called on `change.loop`. `completion` is called once, on any thread.
     func replicate(
         _ change: ReplicatedWrite, replicaCount: Int, _ admission: Admission,
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
@@ -51,9 +52,7 @@ final class CompatibilityReplicator: Sendable {
             .start(replicaCount: replicaCount)
     }
 
-    /// Applies a change that another server coordinates without an epoch.
-    ///
-    /// `completion` is called once, on any thread.
+    /// Applies a change that another server coordinates, and calls `completion` on any thread.
     func follow(
         _ mutation: Mutation, in volume: Volume,
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
@@ -79,9 +78,11 @@ final class CompatibilityReplicator: Sendable {
         }
     }
 
-    /// Applies a change, keeping the append time of a replayed file so that all replicas expire together.
+    /// Applies another server's change to the local replica.
     ///
-    /// The time is not kept while the catalog is off, because release 0.1 expects append times to increase.
+    /// A file with a TTL that arrives by hint replay keeps its original append time, so that it
+    /// expires on all replicas at once. Without a catalog it gets the current time instead, because
+    /// release 0.1 expects append times to increase.
     private func applyFollowed(
         _ mutation: Mutation, to volume: Volume,
         _ completion: @escaping @Sendable (Result<Mutation.Receipt, NeedleError>) -> Void
@@ -108,16 +109,16 @@ final class CompatibilityReplicator: Sendable {
         }
     }
 
-    /// Called after a change that was not replicated because its volume had one replica.
+    /// Records a hint if a volume became replicated while a change was applied to its only replica.
     ///
-    /// If the replication was raised meanwhile, the new replica may have been copied without the change,
-    /// so a hint is recorded.
+    /// The new replica may have been copied before the change was written.
     func changedAlone(_ id: FileID, in volume: Volume) {
         guard volume.replication.copies > 1, replicas.phase(of: volume) != .single else { return }
         hintLog.recordHint(for: id) {}
     }
 
-    /// Returns the lowest address among the replicas of a volume in compatibility mode, unless it is this server's.
+    /// Returns the lowest address among a volume's replicas, or `nil` if that address is this
+    /// server's, the volume is not in compatibility mode, or the volume lookup fails.
     func firstReplica(of volume: Volume) async -> String? {
         let count = volume.replication.copies
         guard count > 1, replicas.phase(of: volume) == .compatibility,

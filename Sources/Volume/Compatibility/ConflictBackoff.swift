@@ -2,11 +2,11 @@ import HTTPClient
 import Model
 import Sockets
 
-/// The retry schedule for a change that conflicts with another server's change of the same file.
+/// The retry schedule for when two servers replicate changes of the same file at the same time.
 ///
-/// A replica refuses a change while it coordinates one for the same file. The server with the lower address
-/// has priority and keeps resending. The other server ends its attempt, pauses and starts over, which
-/// overwrites its partial result on every replica.
+/// Each server refuses the other's change while its own is in flight. The server with the lower
+/// address has priority and keeps resending. The other server ends its attempt, pauses and starts
+/// over. Its change is thus applied last on every replica.
 struct ConflictBackoff {
     /// The deadline for all attempts.
     let until = ContinuousClock.now + ReplicaUpload.timeout
@@ -16,12 +16,11 @@ struct ConflictBackoff {
     /// The maximum delay between attempts.
     static let longestPause = Duration.milliseconds(320)
 
-    /// Returns whether a round lost a conflict and there is still time to retry.
+    /// Returns whether an attempt lost a conflict and there is still time to retry.
     func mustRepeat<Local: Sendable>(_ outcome: FanOutRound<Local>.Outcome) -> Bool {
         outcome.lostConflict && ContinuousClock.now < until
     }
 
-    /// The schedule for the next attempt.
     var next: ConflictBackoff {
         var next = self
         next.pause = min(pause * 2, ConflictBackoff.longestPause)

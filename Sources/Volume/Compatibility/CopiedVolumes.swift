@@ -2,9 +2,9 @@ import Model
 
 /// Tracks the files that change while other servers copy a volume from this one.
 ///
-/// The target of a copy receives changes only once the master lists it as a replica, and other
-/// replicas may use a stale lookup for longer. Changes in that window are remembered, and become
-/// hints when the target is listed. Guarded by the lock of ``HintLog``.
+/// The copying server (the target) receives writes and deletes only once the master lists it as a
+/// replica, and even later from replicas that have cached the old list. The files that change in
+/// that window get hints when the target is listed. Guarded by the lock of ``HintLog``.
 struct CopiedVolumes {
     /// The maximum number of files tracked per copy; beyond it, the copy must be repeated.
     static let fileLimit = 1 << 17
@@ -19,8 +19,7 @@ struct CopiedVolumes {
         var sending = 0
         /// When tracking ends; `nil` until a transfer has ended.
         var until: ContinuousClock.Instant?
-        /// Whether the master lists the target, so that it receives the changes that this server
-        /// coordinates.
+        /// Whether the master lists the target, so that this server replicates changes to it.
         var isKnown = false
         /// The changed files that have no hint yet.
         var changed: Set<FileID> = []
@@ -57,10 +56,10 @@ struct CopiedVolumes {
         copies[volume]?[address]?.until = now + CopiedVolumes.waitTime
     }
 
-    /// Records a change of a file; `isLeader` is whether this server coordinates the change.
+    /// Records a change of a file; `isLeader` is whether this server sends it to the other
+    /// replicas.
     mutating func change(_ id: FileID, isLeader: Bool) {
-        // A live view of the keys would trigger copy-on-write of all tracked files, so use an
-        // array.
+        // Copy the keys, or mutating the dictionary in the loop would copy all tracked files.
         guard let addresses = copies[id.volume].map({ Array($0.keys) }) else { return }
         for address in addresses {
             copies[id.volume]?[address]?.change(id, isLeader: isLeader)

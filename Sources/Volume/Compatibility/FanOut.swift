@@ -31,7 +31,8 @@ struct FanOut: Sendable {
             case (.success, .check):
                 change.apply(isRepeated: false) { finish($0.mapError(ChangeError.local)) }
             case (.success(let replicas), _): lock(replicas, ConflictBackoff())
-            // An upload passed this lookup before its body arrived, so ask the client to retry.
+            // The same volume lookup succeeded before the upload's body was read, so ask the client
+            // to retry.
             case (.failure(let error), .put):
                 finish(.failure(.busy(error.message(for: id.volume, copies: count))))
             case (.failure(let error), _):
@@ -52,8 +53,8 @@ struct FanOut: Sendable {
     }
 
     private func send(to known: [String], _ slot: Int, _ backoff: ConflictBackoff) {
-        // The client may have given up while the key was locked. Any earlier attempt already has a
-        // hint.
+        // The client may have given up while this change waited for the lock. Stopping is safe,
+        // because an earlier attempt, if there was one, has recorded a hint.
         if change.isAbandoned {
             hintLog.end(id, slot)
             return finish(.failure(ChangeClient.refusal))

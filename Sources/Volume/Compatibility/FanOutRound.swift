@@ -17,8 +17,8 @@ final class FanOutRound<Local: Sendable> {
         var failures: [(address: String, reason: String)] = []
         /// Whether a peer that failed may nevertheless have applied the change.
         var isUncertain = false
-        /// Whether the change succeeded locally and failed on peers only because it lost a
-        /// conflict.
+        /// Whether the change succeeded locally, and peers refused it only in favour of a
+        /// concurrent change of the same file; see ``ConflictBackoff``.
         var lostConflict = false
 
         /// Whether the replicas may now differ.
@@ -29,7 +29,6 @@ final class FanOutRound<Local: Sendable> {
             }
         }
 
-        /// The failures in one line.
         var text: String {
             failures.map { "\($0.address): \($0.reason)" }.joined(separator: "; ")
         }
@@ -81,8 +80,8 @@ final class FanOutRound<Local: Sendable> {
         }
     }
 
-    /// Sends the change to one peer, and resends it while the peer coordinates a conflicting change
-    /// of lower priority.
+    /// Sends the change to one peer, and resends it while that peer is busy replicating its own,
+    /// lower-priority change of the file.
     ///
     /// `problemOf` returns the error in a response, or `nil` for success.
     func send(
@@ -97,8 +96,7 @@ final class FanOutRound<Local: Sendable> {
                 if let problem = problemOf(response) {
                     if LegacyError.isConcurrentChange(problem) {
                         if let newest = ChangeVersions.newest(in: response) {
-                            // The peer has a newer change, so the next round needs a higher
-                            // version.
+                            // The peer has a newer version, which the next attempt must exceed.
                             replicator.hintLog.learn(id, newest)
                             preceding += 1
                         } else if message.address < replicator.address.url {

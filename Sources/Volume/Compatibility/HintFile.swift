@@ -20,7 +20,8 @@ struct Hint: Hashable, Sendable {
 /// The on-disk storage of a ``HintLog``: an append-only file of checksummed 32-byte records, which
 /// is compacted by rewriting it.
 ///
-/// The single writer copies this value out of the log's state, and stores it back after the I/O.
+/// One thread writes at a time. It works on a copy of this struct, so that the lock of the
+/// ``HintLog`` is not held during I/O.
 struct HintFile: Sendable {
     /// A record that adds or removes a hint.
     struct Change: Sendable {
@@ -39,7 +40,6 @@ struct HintFile: Sendable {
     private let path: String
     private var file: any DiskFile
     private var end: UInt64
-    /// The number of records in the file.
     private(set) var records: Int
     /// Whether a write has failed, so that the file must be rewritten.
     var isBehind = false
@@ -76,9 +76,7 @@ struct HintFile: Sendable {
         file = try disk.open(path, .readWrite)
     }
 
-    /// Appends records; new hints are durable on return.
-    ///
-    /// Blocks.
+    /// Appends records, and blocks until the new hints are durable.
     mutating func append(_ changes: [Change]) throws(DiskError) {
         var buffer = ByteBuffer()
         for change in changes { HintFile.encode(change, into: &buffer) }
@@ -89,9 +87,7 @@ struct HintFile: Sendable {
         records += changes.count
     }
 
-    /// Replaces the file with one that contains only `hints`.
-    ///
-    /// Blocks.
+    /// Replaces the file with one that contains only `hints`; blocks on disk I/O.
     mutating func rewrite(_ hints: [Hint: UInt64]) throws(DiskError) {
         var buffer = ByteBuffer()
         for (hint, since) in hints {
@@ -127,7 +123,8 @@ struct HintFile: Sendable {
 }
 
 extension HintFile {
-    /// Adds a directory's stored hints to `hints`, and its interrupted changes to `found`.
+    /// Adds a directory's stored hints to `hints`, and the files in its ``InFlightTable`` to
+    /// `found`.
     static func readAll(
         _ directory: String, _ disk: any Disk, _ hints: inout [Hint: UInt64],
         _ found: inout [FileID], _ damaged: inout Int

@@ -4,7 +4,7 @@ import Platform
 import Synchronization
 
 extension HintLog {
-    /// Writes queued updates on a disk thread until the queue is empty.
+    /// Writes the queued additions and removals of hints to the ``HintFile``, on a worker thread.
     func write() {
         pool.submit { [self] in
             while let job = takeJob() {

@@ -21,8 +21,9 @@ struct NeedleRef: Hashable, Sendable {
 /// failure. Replay sends the file's current local state to the other replicas, so it is safe to
 /// replay a hint twice, late, or after further changes.
 ///
-/// This server *leads* the changes that it coordinates, and *follows* those of other servers.
-/// Methods may be called on any thread.
+/// This server *leads* a change that it received from a client and sends to the other replicas, and
+/// *follows* a change that another server leads. Each change that it leads occupies a *slot* in the
+/// ``InFlightTable``. Methods may be called on any thread.
 final class HintLog: Sendable {
     /// The maximum number of pending hints; at the limit, this server refuses to lead changes.
     static let hintLimit = 1 << 20
@@ -123,9 +124,7 @@ final class HintLog: Sendable {
         self.state = Mutex(state)
     }
 
-    /// Opens the log in the first of `directories` that can store it.
-    ///
-    /// Blocks.
+    /// Opens the log in the first of `directories` that can store it; blocks on disk I/O.
     static func open(
         inFirstOf directories: [String], disk: any Disk, pool: WorkerPool, logger: Logger
     ) throws -> HintLog {
@@ -147,9 +146,7 @@ final class HintLog: Sendable {
 
     /// The result of ``begin(_:start:)``.
     enum Begin {
-        /// The change may proceed.
-        ///
-        /// Pass this slot to `end`.
+        /// The change may proceed, and must pass this slot to `end`.
         case started(Int)
         /// `start` will be called, on any thread, when the earlier change of the file is over.
         case waiting
@@ -214,9 +211,7 @@ final class HintLog: Sendable {
 
     /// The result of ``follow(_:_:)``.
     enum Following: Equatable {
-        /// The change may proceed.
-        ///
-        /// End it with ``unfollow(_:)``.
+        /// The change may proceed, and must end with ``unfollow(_:)``.
         case started
         /// Another change or a replay of the file is in flight; overlapping with it could make
         /// replicas diverge.
@@ -227,7 +222,8 @@ final class HintLog: Sendable {
 
     /// Begins a change that another server leads.
     ///
-    /// Versioned changes of a file never overlap, because they could reach the disk out of order.
+    /// A change with a version (see ``ChangeVersions``) is refused while another change of the file
+    /// is in flight, because the two could reach the disk out of order.
     func follow(_ id: FileID, _ version: UInt64?) -> Following {
         let ref = NeedleRef(id)
         return state.withLock { state in
@@ -282,7 +278,6 @@ final class HintLog: Sendable {
         if let (waiter, slot) = next { waiter.start(slot) }
     }
 
-    /// Calls `body` with the tracked volume copies, under the lock.
     func withCopied<R>(_ body: (inout CopiedVolumes) -> R) -> R {
         state.withLock { body(&$0.copied) }
     }

@@ -21,10 +21,11 @@ final class HintReplayer: Sendable {
     static let longestWait = 4.0
     /// How long to keep the hints of a missing volume in case it returns, in seconds.
     static let absentSeconds: UInt64 = 86_400
-    /// The age at startup, in seconds, above which a hint's replay is delayed by the same amount.
+    /// Without a catalog, a hint that is this many seconds old at startup waits as long again
+    /// before it is replayed.
     ///
-    /// The volume may have gained other replicas meanwhile, and a master without a catalog needs
-    /// time to compare them.
+    /// The volume may have gained replicas while this server was down, and the master needs time to
+    /// compare them with the local one.
     static let oldSeconds: UInt64 = 60
 
     private struct Pause {
@@ -111,7 +112,8 @@ final class HintReplayer: Sendable {
         }
     }
 
-    /// Tries to replay all hints of a volume before its local replica, their only source, is deleted.
+    /// Tries to replay all hints of a volume, which becomes impossible once its local replica is
+    /// deleted.
     ///
     /// Does nothing unless the replayer is running.
     func replayBeforeDelete(_ volume: VolumeID) async {
@@ -205,7 +207,8 @@ final class HintReplayer: Sendable {
         case .failure(let error):
             return Problem(text: error.message(for: volume, copies: copies), isWaiting: true)
         }
-        // The other replicas may be newer than an excluded one.
+        // A replica that the master no longer lists may be stale, and must not overwrite the
+        // others.
         guard !locationCache.isLeftOut(volume) else {
             return Problem(
                 text: "the master has excluded this replica", isWaiting: true, isExpected: true)
@@ -249,8 +252,9 @@ final class HintReplayer: Sendable {
         } catch {
             return Problem(text: "\(id) cannot be read here: \(error)")
         }
-        // Every acknowledged change is here too, so the replay may take a new version. That also
-        // makes replicas refuse the failed request, should it still arrive.
+        // The local replica has every acknowledged change, so its state can safely be sent as the
+        // newest version (see `ChangeVersions`). If the request whose failure caused the hint
+        // arrives late, replicas then refuse it as outdated.
         let expires = needle?.ttl.isNone == false || !volume.info.ttl.isNone
         let message = ReplicaRequest(
             id, file: needle.map { ReplicaUpload($0, id: id) },
@@ -275,7 +279,7 @@ final class HintReplayer: Sendable {
         // The replica has another cookie for this key, so it does not have the deleted file.
         case .success(let response) where isDelete && response.status == 400: return nil
         case .success(let response):
-            // The next round then sends a higher version.
+            // Remember the peer's version, so that the next replay sends a higher one.
             if let newest = ChangeVersions.newest(in: response) {
                 hintLog.learn(message.id, newest)
             }

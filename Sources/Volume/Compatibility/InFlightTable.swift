@@ -15,10 +15,8 @@ import Model
 
     private let memory: UnsafeMutableRawPointer
 
-    /// Maps the file in `directory`, creating it if needed, and appends the interrupted changes to
-    /// `found`.
-    ///
-    /// Blocks.
+    /// Maps the table's file in `directory`, creating it if needed, and appends the file ids of
+    /// interrupted changes to `found`; blocks on disk I/O.
     init(in directory: String, found: inout [FileID]) throws(InFlightTableError) {
         let path = directory + "/" + InFlightTable.name
         let descriptor = unsafe open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o644)

@@ -8,9 +8,9 @@ import Synchronization
 
 /// Pauses client writes during the last step of a volume move in compatibility mode.
 ///
-/// A volume stays writable for most of a move. At the end, the leader pauses client writes on every replica,
-/// waits for those in flight, and seals the replica that is leaving. Paused writes then resume wherever the
-/// volume is.
+/// A volume stays writable for most of a move. At the end, the leader pauses client writes on every
+/// replica and waits for those in flight. It then *seals* the source replica, which makes that
+/// replica refuse all writes, even after a restart. Paused writes resume at the new locations.
 final class WritePause: Sendable {
     /// How long a paused write waits before its client is told to retry.
     static let timeout = Duration.seconds(10)
@@ -28,7 +28,7 @@ final class WritePause: Sendable {
     private let locationCache: LocationCache
     private let replayer: HintReplayer
     private let address: OwnAddress
-    /// The newest term in which a leader has moved each volume.
+    /// The highest Raft term seen in move requests for each volume.
     private let terms = Mutex<[VolumeID: (term: UInt64, since: ContinuousClock.Instant)]>([:])
 
     private var store: VolumeStore { directories.store }
@@ -45,7 +45,7 @@ final class WritePause: Sendable {
         self.address = address
     }
 
-    /// Returns whether client writes must wait here; a volume with epochs waits for an activation instead.
+    /// Returns whether client writes are paused; a volume that uses epochs is fenced instead.
     func isPaused(_ volume: Volume) -> Bool {
         guard volume.hold != .none else { return false }
         guard case .catalog = replicas.masters else { return true }

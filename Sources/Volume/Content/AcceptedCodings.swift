@@ -64,13 +64,12 @@ struct AcceptedCodings: Sendable, Equatable {
 struct ContentCoding: Sendable, Equatable {
     /// Whether gzip is the only encoding.
     var isGzip = false
-    /// Any other list of encodings, which is passed on to readers of the file.
+    /// The list of encodings if it is not just gzip; returned as a header when the file is read.
     var other = ""
 
     /// Creates the identity encoding.
     init() {}
 
-    /// Parses a header value.
     init(_ header: String) {
         let codings = header.split(separator: ",").map { $0.utf8.trimmedText }
             .filter { !$0.isEmpty && $0.lowercased() != "identity" }

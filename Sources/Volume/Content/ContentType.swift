@@ -59,7 +59,6 @@ private struct ExtensionKey: Hashable {
 }
 
 extension Span<UInt8> {
-    /// Whether the bytes begin with an ASCII text.
     func starts(with prefix: StaticString) -> Bool {
         guard count >= prefix.utf8CodeUnitCount else { return false }
         return prefix.withUTF8Buffer { text in
@@ -68,7 +67,6 @@ extension Span<UInt8> {
         }
     }
 
-    /// Whether the bytes equal `text`.
     func equals(_ text: StaticString) -> Bool {
         count == text.utf8CodeUnitCount && starts(with: text)
     }

@@ -81,7 +81,8 @@ struct Disposition {
     }
 
     private static func form(of name: Span<UInt8>) -> Form {
-        // Bit n of each pair says whether byte n is a blank or a separator, or a control byte.
+        // Each pair is a 128-bit set of ASCII codes: `special` needs quotes, `control` needs
+        // escapes.
         let special: (UInt64, UInt64) = (0xfc00_9305_0000_0200, 0x0000_0000_3800_0001)
         let control: (UInt64, UInt64) = (0x0000_0000_ffff_fdff, 0x8000_0000_0000_0000)
         var isQuoted = name.isEmpty

@@ -84,7 +84,6 @@ struct UploadDigest: ~Copyable {
         inflater = isGzip ? try? Inflater(nil) : nil
     }
 
-    /// Adds the next piece of the upload.
     mutating func update(_ piece: ByteBuffer) {
         plainSize += UInt64(piece.readableBytes)
         plain?.update(piece.readableBytesSpan)

@@ -6,7 +6,7 @@ import Sockets
 extension ImageSource {
     /// Creates an image source backed by a `ContentReader`; must be called on `loop`.
     ///
-    /// `open` is called on the first read, so a cache hit opens no reader.
+    /// `open` is called on the first read, so a hit in the image cache opens no reader.
     init(_ file: FileID, length: UInt64, on loop: Loop, open: @escaping () -> any ContentReader) {
         var reader: (any ContentReader)?
         let read = loop.returning { (wanted: (range: Range<UInt64>, deliver: Delivery)) in

@@ -9,7 +9,7 @@ import Sockets
 struct ResizedImage: Sendable {
     let image: EncodedImage
     let format: ImageFormat
-    /// The manifest of the stored file, if it is chunked.
+    /// The list of chunks, if the original is a large file that is stored in chunks.
     let manifest: ChunkManifest?
 }
 

@@ -12,17 +12,15 @@ import Sockets
 extension UploadContext {
     /// Whether an upload is eligible for rotation.
     ///
-    /// A filer's chunks are excluded: it records their sizes, and a chunk may be only part of an
-    /// image.
+    /// Uploads from a SeaweedFS filer, which carry an `Idempotency-Key`, are not rotated. The filer
+    /// splits files into chunks and records their sizes, and a chunk may be only part of an image.
     func needsOrientation(_ upload: PreparedUpload, _ part: MultipartHeaders) -> Bool {
         handler.configuration.fixesOrientation && !head.isReplicate && !head.isChunkManifest
             && !upload.content.isCompressed && !part.hasIdempotencyKey
             && UploadRules.isJPEG(name: upload.sentName, mime: upload.sentMime)
     }
 
-    /// Stores an upload upright, or unchanged if rotation fails.
-    ///
-    /// Called on the event loop.
+    /// Stores an upload upright, or unchanged if rotation fails; called on the event loop.
     func writeUpright(_ upload: PreparedUpload, for client: ChangeClient) {
         guard let images = handler.images else { return write(upload, for: client) }
         let (loop, pool, body) = (

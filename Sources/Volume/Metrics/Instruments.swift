@@ -46,11 +46,11 @@ final class Instruments: Sendable {
         ["delete", "success"], ["delete", "failure"])
     let replicaFailures = EventCounter(
         "operation", "reason", starting: ["write", "server_error"], ["delete", "server_error"])
-    /// How many changes went to 0, 1, 2 … other replicas.
+    /// A histogram: element `n` counts the writes and deletes that were sent to `n` other replicas.
     let targets = Mutex<[UInt64]>([])
     /// Volumes in which `ScrubVolume` found damage.
     let scrubFailures = EventCounter("mode", starting: ["FULL"])
-    /// When `ScrubVolume` last ended, by mode; Unix seconds.
+    /// When a `ScrubVolume` call last ended, in Unix seconds, by scrub mode.
     let scrubTimes = Mutex<[String: UInt64]>([:])
 
     /// Starts timing a stage, and returns the start time, or `nil` if metrics are disabled.

@@ -5,7 +5,7 @@ import Synchronization
 extension VolumeService {
     private static let prefix = "SeaweedFS_volumeServer_"
 
-    /// Writes the metrics of requests on both ports.
+    /// Writes the HTTP request metrics of the main port and the read-only public port.
     func writeRequests(to text: inout MetricsText) async {
         let (main, open) = state.withLock { ($0.server, $0.publicServer) }
         let mainTraffic = await main?.traffic()

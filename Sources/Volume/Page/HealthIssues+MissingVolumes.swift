@@ -2,7 +2,7 @@ import Needles
 import Pages
 
 extension VolumeService {
-    /// A health issue for each data directory path whose former volumes are missing.
+    /// One health issue for each data directory that no longer contains the volumes it once had.
     var missingVolumeIssues: [HealthIssue] {
         store.missingVolumeProblems.sorted { $0.key < $1.key }.map { path, problem in
             HealthIssue(

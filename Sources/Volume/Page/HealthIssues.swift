@@ -17,7 +17,7 @@ extension VolumeService {
         return damaged
     }
 
-    /// The volumes that lost part of their data file, each with a message.
+    /// The volumes with gaps (unreadable parts) in their data file, each with a message.
     private var gaps: [(volume: Volume, text: String)] {
         store.volumes.filter { $0.lostBytes > 0 }.sorted { $0.id < $1.id }.map { volume in
             (
@@ -188,7 +188,7 @@ extension VolumeService {
                 "They are repaired automatically when the other replicas are reachable.")
     }
 
-    /// The replication phase of each open volume.
+    /// The state of each local replica in the replication protocol.
     var phases: [VolumeID: ReplicaPhase] {
         Dictionary(store.volumes.map { ($0.id, replicas.phase(of: $0)) }) { first, _ in first }
     }

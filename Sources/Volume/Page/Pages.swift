@@ -28,7 +28,8 @@ enum FixedRoute: String, CaseIterable {
         switch self {
         case .status, .health, .ready, .overview, .favicon, .disks, .memory, .counters, .tls:
             .anyone
-        // No token names this path, so with a write key it is always refused.
+        // A token is valid for one file only, so a server that requires write tokens refuses
+        // batches.
         case .batchDelete: .write
         case .undelete: .write
         case .deleted: .admin

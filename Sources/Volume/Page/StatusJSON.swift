@@ -9,7 +9,6 @@ enum StatusJSON {
         volumes.map(\.info).sorted { $0.id < $1.id }
     }
 
-    /// Writes one directory.
     static func write(_ directory: DirectoryStatus, to json: inout JSONWriter) {
         func percent(_ part: UInt64) -> Double {
             guard directory.all > 0 else { return 0 }

@@ -10,7 +10,6 @@ enum StatusPage {
     /// The query parameter prefixes of the volume and directory tables.
     static let tables = ["", "d-"]
 
-    /// Renders the page.
     static func html(_ service: VolumeService, _ address: TableQuery) -> HTML {
         let volumes = StatusJSON.sorted(service.store.volumes)
         let directories = DirectoryRow.rows(service, volumes)
@@ -73,7 +72,7 @@ struct DirectoryRow {
     /// The maximum number of volumes.
     let limit: Int
     var volumes = 0
-    /// Bytes that a compaction of its volumes would free.
+    /// The number of bytes that compacting the directory's volumes would free.
     var garbage: UInt64 = 0
 
     static func rows(_ service: VolumeService, _ volumes: [VolumeInfo]) -> [DirectoryRow] {

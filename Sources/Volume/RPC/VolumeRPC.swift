@@ -12,8 +12,8 @@ public enum VolumeRPC {
 
     /// Starts the gRPC server for masters, filers and tools.
     ///
-    /// `master` is notified when a volume is marked read-only or writable. Only the masters and
-    /// callers that the access policy admits may call; tokens are ignored.
+    /// `master` is notified when a volume is marked read-only or writable. Calls are accepted only
+    /// from masters and from callers that the access policy trusts; JSON Web Tokens are ignored.
     public static func start(
         _ service: VolumeService, host: String, port: Int, loops: Loops,
         channels: PeerChannels, master: RemoteMaster?, logger: Logger
@@ -32,8 +32,7 @@ public enum VolumeRPC {
         }
     }
 
-    /// Starts the server; `masters` returns the hosts that may call in addition to admitted
-    /// callers.
+    /// Starts the server; `masters` returns the masters' hosts, which need no allow list entry.
     static func start(
         _ rpc: VolumeRPCService, host: String, port: Int, loops: Loops,
         logger: Logger, masters: @escaping @Sendable () -> Set<String>

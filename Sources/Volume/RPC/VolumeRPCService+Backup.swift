@@ -11,7 +11,7 @@ extension VolumeRPCService {
             otherwise: RPCError(code: .notFound, message: "not found volume id \(id)"))
     }
 
-    /// Returns the size and revision of a volume, for incremental backups.
+    /// Returns the size and compaction revision of a volume, for incremental backups.
     func volumeSyncStatus(
         request: VolumeServerPb_VolumeSyncStatusRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeSyncStatusResponse {
@@ -36,7 +36,7 @@ extension VolumeRPCService {
         response: RPCWriter<VolumeServerPb_VolumeIncrementalCopyResponse>, context: ServerContext
     ) async throws {
         let volume = try found(request.volumeID)
-        // Use the admin pool, because the search may read the whole data file.
+        // Use the threads for long work, because finding `sinceNs` may read the whole data file.
         let (data, range) = try await run(on: admin(volume.id)) { _ in
             try volume.missing(since: request.sinceNs)
         }

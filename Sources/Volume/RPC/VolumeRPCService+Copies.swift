@@ -14,7 +14,7 @@ extension VolumeRPCService {
     static let pieceBytes = 1 << 20
     /// The value with which a caller accepts any compaction revision.
     static let anyRevision = UInt32.max
-    /// The maximum size of a fetched `.vif` file, in bytes.
+    /// The maximum size of a fetched `.vif` (volume info) file, in bytes.
     static let infoBytes: UInt64 = 1 << 20
 
     /// Streams a volume's `.dat` up to its current end, its `.idx` in SeaweedFS format, or its
@@ -47,7 +47,8 @@ extension VolumeRPCService {
         }
         switch request.ext {
         case ".dat":
-            // Outside compatibility mode a new replica is reconciled, and needs no hints.
+            // In compatibility mode, hints deliver the changes that the caller misses while it
+            // copies. Otherwise the leader brings the new replica up to date.
             let needsHints =
                 service.replicas.masters == .unknown
                 || service.replicas.role(of: volume) == .compatibility
@@ -55,7 +56,8 @@ extension VolumeRPCService {
             service.compatibility.beginCopy(id, to: receiver)
             defer { service.compatibility.endCopy(id, to: receiver) }
             let start = request.startOffset
-            // Do not throttle catch-up passes, or a slow copy would never catch up.
+            // A nonzero offset fetches data appended during the copy. Do not throttle that, or the
+            // copy might never catch up.
             var pacer = Pacer(start == 0 ? service.store.maintenance : nil)
             try await response.write(head)
             let range = start..<max(start, min(request.stopOffset, data.length))
@@ -69,8 +71,8 @@ extension VolumeRPCService {
                 if pause > .zero { try await Task.sleep(for: pause) }
             }
         case ".idx":
-            // A weed receiver then retries without a stop offset, which works while the volume
-            // changes.
+            // Send no index if the caller can do without one. A weed server then asks again without
+            // a stop offset, which works even while the volume changes.
             guard !request.ignoreSourceFileNotFound else { return }
             try await sendIndex(of: volume, upTo: request.stopOffset, head, response)
         case ".vif":
@@ -154,9 +156,9 @@ extension VolumeRPCService {
 
     /// Copies a volume from another server and mounts it.
     ///
-    /// An existing replica serves until the copy replaces it, and is kept if it has files that the
-    /// source lacks. A failed copy is removed. With a catalog, a tool's call returns once the copy
-    /// is a member.
+    /// An existing local replica serves until the copy replaces it, and is kept if it has files
+    /// that the source lacks. A failed copy is removed. If an admin tool calls and the masters keep
+    /// a catalog, the call returns only after the leader has made the copy a member.
     func volumeCopy(
         request: VolumeServerPb_VolumeCopyRequest,
         response: RPCWriter<VolumeServerPb_VolumeCopyResponse>, context: ServerContext
@@ -191,7 +193,8 @@ extension VolumeRPCService {
         try await response.write(
             .with {
                 $0.lastAppendAtNs = volume.lastAppend
-                // A move resumes from this source offset, regardless of later appends to the copy.
+                // Report the bytes copied, not the current size: a move continues reading the
+                // source from this offset.
                 $0.processedBytes = Int64(clamping: length)
                 $0.compactionRevision = UInt32(info.compactRevision)
             })

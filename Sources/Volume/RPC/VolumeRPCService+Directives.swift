@@ -38,7 +38,7 @@ extension VolumeRPCService {
     }
 }
 
-/// A buffer that batches the results that become ready during a write into the next message.
+/// Collects directive results while a message is being sent, so that the next one batches them.
 private final class PendingResults: Sendable {
     let wakes: AsyncStream<Void>
     let wake: AsyncStream<Void>.Continuation

@@ -12,8 +12,8 @@ extension VolumeRPCService {
     static let recordsAtOnce = 256
     static let recordBytesAtOnce = 8 << 20
 
-    /// Tails a volume on another server and applies its records, until the source is idle for the
-    /// timeout.
+    /// Streams the newly appended records of a volume from another server (the source) and applies
+    /// them locally, until the source has been idle for the requested timeout.
     func volumeTailReceiver(
         request: VolumeServerPb_VolumeTailReceiverRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeTailReceiverResponse {
@@ -49,7 +49,7 @@ extension VolumeRPCService {
             }
         }.get()
         if request.startOffset > 0 {
-            // Sync now, because the source is about to be deleted.
+            // Only a move passes an offset. Sync now, because it will delete the source replica.
             try await run(on: disk(volume.id)) { _ in try volume.makeDurable() }
         }
         if count > 0 || request.startOffset == 0 {

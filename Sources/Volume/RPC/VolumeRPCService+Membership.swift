@@ -7,7 +7,7 @@ import Synchronization
 import ReplicaControl
 import WireMessages
 
-/// Forwards tools' requests to add or remove replicas to the leader, which owns the catalog.
+/// Asks the leader to update the catalog when an admin tool copies or deletes a replica here.
 extension VolumeRPCService {
     /// How long a request to the leader is retried, for example during an election.
     static let leaderTimeout = Duration.seconds(10)
@@ -72,7 +72,7 @@ extension VolumeRPCService {
                 message: "delete volume \(id): the leader did not remove the replica on "
                     + "\(service.url): \(error)\(advice)")
         }
-        // A repair may have put a new replica in its place already.
+        // Do not delete a new replica that a repair has created here in the meantime.
         switch service.store.lookup(id) {
         case .open(let present) where present === volume: break
         case .failed where volume == nil: break
@@ -116,9 +116,10 @@ extension VolumeRPCService {
         }
     }
 
-    /// Whether a replica is known to have every change that the one at `source` has acknowledged.
+    /// Whether the local replica is known to have every change that `source` has acknowledged.
     ///
-    /// Writing the source's records again would put old versions over newer ones.
+    /// If so, `VolumeTailReceiver` must not apply the source's records again, because old versions
+    /// of files could overwrite newer ones.
     func isInSync(_ volume: Volume, with source: PeerAddress) async throws -> Bool {
         guard case .catalog = service.replicas.masters else { return false }
         let hasJoined = joined[volume.id] == source
@@ -135,9 +136,9 @@ extension VolumeRPCService {
         }
     }
 
-    /// Waits, as long as a write would, for the end of a reconfiguration.
+    /// Waits, up to the timeout of a write, until the leader decides whether a replica is a member.
     ///
-    /// A tool's previous step often starts one, for example by replacing another replica.
+    /// A decision is often pending because the tool's previous call replaced another replica.
     func awaitRole(of volume: Volume) async throws {
         let deadline = ContinuousClock.now + ReplicaHost.changeTimeout
         while service.replicas.role(of: volume) == .undecided, .now < deadline {

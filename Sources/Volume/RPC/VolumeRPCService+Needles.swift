@@ -93,7 +93,8 @@ extension VolumeRPCService {
         var isKnown = true
     }
 
-    /// Looks a file up; unless the cookie is skipped, throws for a wrong one and for a manifest.
+    /// Looks a file up; without `skipsCookie`, throws if the cookie is wrong or the file is a
+    /// manifest (the list of a large file's chunks).
     private func find(_ id: FileID, _ volume: Volume, skipsCookie: Bool) async throws -> LocalFile {
         let file = try await service.directories[volume].disk.run {
             guard let cookie = try volume.cookie(of: id.key)?.cookie else {
@@ -128,7 +129,7 @@ extension VolumeRPCService {
         if Task.isCancelled { throw refusal(ChangeClient.refusal) }
         switch staleness {
         case nil: break
-        // Forwarding needs the cookie.
+        // A non-member can forward the delete only if the file's real cookie is known.
         case .notMember? where file.cookie != nil || !skipsCookie: break
         case let error?: throw refusal(error)
         }

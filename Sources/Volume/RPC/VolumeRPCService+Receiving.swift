@@ -3,7 +3,7 @@ import RPC
 import WireMessages
 
 extension VolumeRPCService {
-    /// The extensions of a volume's core files.
+    /// The extensions of a volume's core files: data, index and volume info.
     private static let coreExtensions: Set<String> = [".dat", ".idx", ".vif"]
 
     /// Receives a core file of a new volume, or a companion (auxiliary) file of an existing one.

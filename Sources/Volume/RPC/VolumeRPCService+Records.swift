@@ -6,7 +6,7 @@ import Replication
 import WireMessages
 
 extension VolumeRPCService {
-    /// Returns the raw record at an offset.
+    /// Returns the raw bytes of the record at an offset in a volume's data file.
     func readNeedleBlob(
         request: VolumeServerPb_ReadNeedleBlobRequest, context: ServerContext
     ) async throws -> VolumeServerPb_ReadNeedleBlobResponse {
@@ -113,7 +113,8 @@ extension VolumeRPCService {
         await withCheckedContinuation { continuation in
             service.replicas.awaitReadRule(of: volume) { _ in continuation.resume() }
         }
-        // SeaweedFS tools repair one replica at a time, or merge into a replica that they created.
+        // Write only to the local replica in these cases: SeaweedFS tools repair replicas one at a
+        // time, or fill a replica that they created and that is not a member.
         if service.replicas.phase(of: volume) == .compatibility
             || !service.replicas.isMember(volume)
         {

@@ -37,7 +37,7 @@ extension VolumeRPCService {
                     id, store,
                     otherwise: RPCError(code: .unknown, message: "volume id \(id) not found"))
             }
-        // Allow one scrub at a time, because it occupies an admin thread for hours.
+        // Allow one scrub at a time, because each can occupy a worker thread for hours.
         let isFirst = service.state.withLock { state in
             defer { state.isScrubbing = true }
             return !state.isScrubbing

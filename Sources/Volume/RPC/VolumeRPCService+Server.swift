@@ -99,7 +99,6 @@ extension VolumeRPCService {
         }
     }
 
-    /// The timeout for pinging another server.
     static let pingTimeout = Duration.seconds(5)
 
     /// Returns this server's time, and the target's time if the request names one.

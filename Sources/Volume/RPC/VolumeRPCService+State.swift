@@ -14,7 +14,7 @@ extension VolumeRPCService {
             code: .unknown, message: "volume server \(service.url) is in maintenance mode")
     }
 
-    /// Returns the maintenance flag, and the version that an update must carry.
+    /// Returns the maintenance flag, and the version number that the next `SetState` must pass.
     func getState(
         request: VolumeServerPb_GetStateRequest, context: ServerContext
     ) async throws -> VolumeServerPb_GetStateResponse {
@@ -33,7 +33,7 @@ extension VolumeRPCService {
         return .with { $0.state = state.value }
     }
 
-    /// Pauses, seals or resumes a volume that is being moved.
+    /// Stops or resumes writes to a volume that is being moved; see ``WritePause``.
     func volumeHold(
         request: VolumeServerPb_VolumeHoldRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeHoldResponse {

@@ -78,7 +78,7 @@ extension VolumeRPCService {
         }
     }
 
-    /// Sends records sorted by offset, reading neighbours together if they fit into one piece.
+    /// Sends records in offset order, using one disk read for neighbours within ``pieceBytes``.
     private func send(
         _ records: [Range<UInt64>], of data: DataSnapshot, in volume: Volume, version: UInt32,
         _ response: RPCWriter<VolumeServerPb_VolumeTailSenderResponse>

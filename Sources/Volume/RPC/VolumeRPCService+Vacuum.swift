@@ -23,7 +23,7 @@ extension VolumeRPCService {
         let id = request.volumeID
         let size = service.store.volume(id)?.info.size ?? 0
         let peer = peer
-        // If the caller disconnects, the compaction continues until it is discarded.
+        // The compaction keeps running if the caller disconnects.
         try await VolumeRPCService.withKeepalive(response) {
             .init()
         } while: {

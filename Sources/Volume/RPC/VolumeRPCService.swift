@@ -22,7 +22,7 @@ struct VolumeRPCService: RPCService {
     /// Whether this server has ever reported to a weed master, including in earlier runs.
     let wasInCluster: @Sendable () -> Bool
     let joined = JoinedReplicas()
-    /// The hosts of the masters, which may call without being admitted.
+    /// Returns the hosts of the masters, which may call without being on the allow list.
     var masterHosts: @Sendable () -> Set<String> = { [] }
 
     /// Notifies the master that a local replica is marked read-only or writable.
@@ -161,7 +161,7 @@ extension VolumeRPCService {
         return .init()
     }
 
-    /// Deletes a volume and its files; with a catalog, a tool's request goes through the leader.
+    /// Deletes the local replica; if the masters keep a catalog, the leader must approve first.
     func volumeDelete(
         request: VolumeServerPb_VolumeDeleteRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeDeleteResponse {
@@ -250,7 +250,8 @@ extension VolumeRPCService {
             otherwise: RPCError(
                 code: .notFound, message: "not found volume id \(request.volumeID)"))
         await service.learnOffsetWidth()
-        // Read the index size first, so that a concurrent change makes the later index copy fail.
+        // Read the index size before the data size. A write in between then makes the index size
+        // outdated, which `copyFile` detects.
         let index = try await run(on: disk(volume.id)) { _ in try volume.legacyIndex().length }
         let info = volume.info
         return .with {

@@ -36,10 +36,9 @@ struct ConditionalRequest: Sendable {
         return names.contains { $0 != nil } ? found : nil
     }
 
-    /// Whether the preconditions allow changing `needle`, which is `nil` if the file does not
-    /// exist.
+    /// Whether the preconditions allow changing `needle`, which is `nil` for a missing file.
     ///
-    /// The tags of the gzip and identity representations both match.
+    /// The client may name the entity tag of either the gzip or the uncompressed representation.
     func allowChange(of needle: StoredNeedle?) -> Bool {
         guard let needle else { return ifMatch == nil }
         let tags = [false, true].map { EntityTag(needle.checksum, isPacked: $0) }

@@ -9,7 +9,7 @@ import Platform
 import Sockets
 import Synchronization
 
-/// Reads files and chunks from the servers that hold them.
+/// Reads files, and the chunks that large files are split into, from other volume servers.
 struct PeerReader: ChunkFetcher {
     let client: HTTPClient
     let locationCache: LocationCache
@@ -21,7 +21,8 @@ struct PeerReader: ChunkFetcher {
 
     /// Responds to a read with the file from the first of `locations` that has it, or else calls `otherwise`.
     ///
-    /// Set `skipsSlowPeers` if the local replica can serve as a fallback. Call it on the job's event loop.
+    /// Set `skipsSlowPeers` if the local replica can serve as a fallback. Must be called on the
+    /// request's event loop.
     func forward(
         _ job: ReadJob, to locations: [String], skipsSlowPeers: Bool = false,
         otherwise: @escaping (ReadMisses) -> Void
@@ -34,7 +35,7 @@ struct PeerReader: ChunkFetcher {
         failover.send(to: candidates[...])
     }
 
-    /// The token with which this server reads a chunk; `nil` without a key.
+    /// Returns a token for reading a chunk from a peer, or `nil` if there is no signing key.
     func token(_ chunk: FileID) -> String? {
         access.policy.readTokens.sign(chunk.description, for: .server)
     }
@@ -155,9 +156,7 @@ private final class RemoteChunk: ContentReader {
     }
 }
 
-/// Proxies a read to one server after another until one of them has the file.
-///
-/// Confined to the event loop of its exchange.
+/// Proxies a read to one server after another until one has the file; confined to its event loop.
 private struct ReadFailover {
     /// How long a response may make no progress.
     private static let timeout = Duration.seconds(20)

@@ -6,7 +6,6 @@ import Synchronization
 
 /// The source of a file's bytes in a response.
 enum ReadContent: Sendable {
-    /// Bytes in memory.
     case bytes(ByteBuffer)
     /// A range of the volume's data file.
     case file(FileBody)
@@ -40,9 +39,7 @@ enum ReadContent: Sendable {
     static let pieceBytes = 160 << 10
 }
 
-/// Reads byte ranges of a file asynchronously.
-///
-/// Confined to its event loop, with one read at a time.
+/// Reads byte ranges of a file asynchronously, one at a time; confined to its event loop.
 protocol ContentReader: AnyObject {
     /// Reads between 1 and `count` bytes at `offset`; the range must lie within the content.
     ///
@@ -114,9 +111,7 @@ final class StoredReader: ContentReader {
 }
 
 extension StoredNeedle.Body {
-    /// Reads up to `count` bytes, and throws if `offset` is at or past the end.
-    ///
-    /// Blocks if the body is on disk.
+    /// Reads up to `count` bytes, possibly blocking; throws if `offset` is at or past the end.
     fileprivate func part(at offset: UInt64, count: Int) throws -> ByteBuffer {
         let bytes = try read(at: offset, count: count)
         guard bytes.readableBytes > 0 else { throw ContentEndedEarly(offset: offset) }
@@ -173,7 +168,7 @@ final class InflateReader: ContentReader {
     }
 }
 
-/// Reads an upload that is buffered in a spool.
+/// Reads an upload that is buffered in a spool (a temporary file).
 final class SpoolReader: ContentReader {
     private let spool: Spool
     private let pool: WorkerPool

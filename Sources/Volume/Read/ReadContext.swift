@@ -17,7 +17,6 @@ final class ReadContext: Sendable {
     let access: AccessControl
     /// How reads of volumes on other servers are handled.
     let readMode: ReadMode
-    /// The value of the `Server` header.
     let serverHeader: String
     /// The preformatted headers that start every response of `ReadPath.serveDirectly`.
     let directLines: [UInt8]
@@ -73,7 +72,7 @@ final class ReadFailureLog: Sendable {
 
     init(_ logger: Logger) { self.logger = logger }
 
-    /// Records a failed read, and returns whether it was the file's first and therefore logged.
+    /// Records a failed read; logs it and returns `true` only for the file's first failure.
     @discardableResult
     func report(_ id: FileID, _ error: any Error) -> Bool {
         let isNew = memory.withLock { memory in
@@ -93,8 +92,8 @@ final class ReadFailureLog: Sendable {
         let all = memory.withLock { $0.damaged }
         let healed = all.filter { id, damage in
             guard let volume = store.volume(id.volume) else { return true }
-            // A damaged record throws. An uncached file counts as repaired only if it has a newer
-            // record.
+            // Read the file again, which throws if it is still damaged. If it is not in the page
+            // cache, it counts as repaired only if a newer record has replaced the damaged one.
             switch try? volume.readCached(id.key, cookie: id.cookie) {
             case .found?, .notFound?: return true
             case .wouldBlock?: return volume.hasRecord(of: id.key, behind: damage.offset)

@@ -9,7 +9,7 @@ import Sockets
 
 /// One GET or HEAD of a file, from the lookup in the local replica to the response.
 ///
-/// Its methods run on the event loop of the exchange, and hand blocking work to ``pool``.
+/// Its methods run on the request's event loop, and hand blocking work to ``pool``.
 struct ReadJob: Sendable {
     let request: HTTPRequest
     /// The parsed options of the request.
@@ -17,13 +17,13 @@ struct ReadJob: Sendable {
     let exchange: Exchange
     let fileID: FileID
     let context: ReadContext
-    /// The directory of the local replica, if there is one.
+    /// The index of the data directory that holds the local replica, if there is one.
     var directory = 0
 
-    /// Whether the local replica is known to be current, so that a file that it lacks does not exist.
+    /// Whether the local replica is known to be up to date, so that a miss can be reported as 404.
     var isConfirmed = true
 
-    /// The same read from a replica that may be stale.
+    /// A copy of this job for a local replica that may be stale.
     var unconfirmed: ReadJob {
         var job = self
         job.isConfirmed = false
@@ -33,7 +33,6 @@ struct ReadJob: Sendable {
     /// The threads that may wait for the disk of the local replica.
     var pool: WorkerPool { context.directories.all[directory].disk }
 
-    /// Whether deleted files are shown.
     var includesDeleted: Bool { ask.query?.includesDeleted ?? false }
 
     /// Serves the read from the local replica.
@@ -70,7 +69,7 @@ struct ReadJob: Sendable {
         }
     }
 
-    /// Responds with a needle, moving to the worker pool if planning would block.
+    /// Responds with a needle, moving to a worker thread if building the response would block.
     func respond(_ needle: StoredNeedle) {
         if let wanted = ask.query?.resize { return resize(needle, wanted) }
         do {
@@ -162,7 +161,8 @@ struct ReadJob: Sendable {
         }
     }
 
-    /// Verifies the first bytes that will be sent, while corruption can still be reported by status.
+    /// Verifies the first bytes before the headers are sent, so that corruption can still yield a
+    /// 500.
     private func verify(_ file: FileBody, _ ranges: [ByteRange], then: @escaping () -> Void) {
         var left = StoredSlices.verifiedAhead
         var stale: [ByteRange] = []
@@ -181,9 +181,9 @@ struct ReadJob: Sendable {
         }
     }
 
-    /// Checks that all chunks of the response exist.
+    /// Starts a streamed response, first checking a file that is stored in chunks for missing ones.
     ///
-    /// Once the head is sent, a missing chunk can only abort the connection.
+    /// Once the headers are sent, a missing chunk can only abort the connection.
     private func begin(_ response: ReadResponse, _ content: ReadContent, _ parts: [ReadPart]) {
         guard case .chunks(let manifest) = content else {
             return prefetch(response, content, parts)
@@ -253,7 +253,7 @@ struct ReadJob: Sendable {
 
     /// Handles a failed read by trying other replicas or responding with an error.
     ///
-    /// A 500 response includes the reason only for an invalid manifest.
+    /// A 500 response includes the reason only if a file's manifest (its chunk list) is invalid.
     func fail(_ error: any Error) {
         // The volume has moved away since the read began.
         if case .closed? = error as? NeedleError, context.store.volume(fileID.volume) == nil {

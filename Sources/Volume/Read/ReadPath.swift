@@ -9,11 +9,10 @@ internal import Sockets
 /// Data in the page cache is served on the event loop; other reads go through a worker pool.
 /// `ReadPlan` builds the response without touching the connection, and `ReadJob` sends it.
 enum ReadPath {
-    /// Serves a read from the local replica, or from another server if it is absent or may be
+    /// Serves a read locally, or from another server if the local replica is absent or may be
     /// stale.
     ///
-    /// `urlName` is the last part of `/3/01637037d6/name.jpg`, or the extension that follows the
-    /// file id in the comma form. Called on the event loop.
+    /// `urlName` is the file name in `/3/01637037d6/name.jpg`, if any. Called on the event loop.
     static func serve(
         _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, urlName: String?,
         context: ReadContext
@@ -40,8 +39,8 @@ enum ReadPath {
 }
 
 extension ReplicaHost {
-    /// Calls `then` on `loop` with the volume's read rule, synchronously unless the rule is
-    /// pending.
+    /// Calls `then` on `loop` with the ``ReadRule`` that says which replica may serve the read;
+    /// synchronously if the rule is already known.
     func withReadRule(of volume: Volume, on loop: Loop, _ then: @escaping (ReadRule) -> Void) {
         let rule = readRule(of: volume)
         guard case .pending = rule else { return then(rule) }

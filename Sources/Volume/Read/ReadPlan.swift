@@ -19,7 +19,8 @@ enum ReadPlan {
 
     /// Returns the response for a file, or for its `resized` image.
     ///
-    /// Returns `nil` if that would block or take long; retry on a worker with `mayBlock`.
+    /// Without `mayBlock`, returns `nil` if the work is too slow for an event loop; the caller then
+    /// retries on a worker thread.
     ///
     /// - Throws: `InflateError`, `ChunkManifestError` or `NeedleError` when the file is unreadable.
     static func response(
@@ -111,13 +112,14 @@ enum ReadPlan {
         addStored(needle, ask, renamed: newName, to: &response)
     }
 
-    /// Adds the stored headers and query overrides; `renamed` is the name of a converted image.
+    /// Adds the headers stored with the file and those that the query overrides; `renamed` is the
+    /// new file name if an image was converted to another format.
     private static func addStored(
         _ needle: StoredNeedle, _ ask: ReadRequest, renamed: HeaderText = .none,
         to response: inout ReadResponse
     ) {
         if needle.pairs != nil { apply(ReadPairs.parse(needle.pairs), to: &response) }
-        // A stored disposition has the extension from before the conversion, so replace its name.
+        // A stored `Content-Disposition` still has the old extension, so replace its file name.
         if !renamed.isNone, case .verbatim(let stored) = response.naming {
             let isAttachment = stored.lowercased().hasPrefix("attachment")
             response.naming = .named(

@@ -10,7 +10,7 @@ extension ReadPlan {
         let content: ReadContent
         /// Whether the content is sent with `Content-Encoding: gzip`.
         var isGzip = false
-        /// The manifest, if the file is chunked.
+        /// The list of chunks, if the file is stored as several smaller files.
         var manifest: ChunkManifest?
         /// The image format, if the content is a resized image.
         var format: ImageFormat?

@@ -4,16 +4,13 @@ import Images
 /// The parts of a GET or HEAD request that affect the response.
 struct ReadRequest: Sendable {
     var isHead = false
-    /// The `Range` header.
     var range: String?
     var conditions = ConditionalRequest()
     /// The encodings that the client accepts; parsed only for compressed files.
     var codings = AcceptedCodings()
-    /// Whether the request has an `Origin` header.
     var hasOrigin = false
     /// The file name in the URL; empty when there is none.
     var name = ""
-    /// The query parameters, if any.
     var query: ReadQuery?
 
     /// A plain GET.
@@ -37,7 +34,7 @@ struct ReadRequest: Sendable {
 struct ReadQuery: Sendable {
     /// Whether to serve a deleted file that has not been vacuumed yet.
     var includesDeleted = false
-    /// Whether to return the chunk manifest instead of the assembled file.
+    /// Whether to return a large file's manifest (its list of chunks) instead of its content.
     var wantsManifest = false
     /// Whether to send the file as an attachment.
     var isDownload = false

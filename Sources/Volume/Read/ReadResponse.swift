@@ -40,7 +40,6 @@ struct ReadResponse: Sendable {
     enum Body: Sendable {
         /// No body, and no length: 304.
         case none
-        /// Bytes in memory.
         case bytes(ByteBuffer)
         /// One range of the file.
         case content(ReadContent, ByteRange)
@@ -84,7 +83,7 @@ struct ReadResponse: Sendable {
 
     /// Turns this response into an error with a plain-text body, which may be empty.
     ///
-    /// The file's headers are dropped, or a cache would keep the error as long as the file.
+    /// The file's headers are dropped, so that its `Cache-Control` does not apply to the error.
     mutating func become(_ status: HTTPStatus, message: String) {
         let old = self
         self = ReadResponse()
@@ -122,7 +121,6 @@ struct ReadResponse: Sendable {
         return response
     }
 
-    /// Writes the header lines.
     func write(_ headers: inout HeaderWriter, server: String, hasOrigin: Bool) {
         headers.add("Server", server)
         // Send this even without an `Origin`, because a cache may reuse the response for a CORS

@@ -1,9 +1,7 @@
 internal import Bytes
 import HTTPServer
 
-/// Streams a response body that consists of file ranges and literal bytes.
-///
-/// Confined to its event loop.
+/// Streams a response body of file ranges and literal bytes; confined to its event loop.
 final class ReadStream: BodySource {
     private var parts: ArraySlice<ReadPart>
     private var reader: (any ContentReader)?

@@ -15,7 +15,7 @@ struct ReadMisses {
     var hasFailed = false
     /// A server did not say whether the file exists.
     var isUncertain = false
-    /// The stored epochs of replicas that wait for a leader.
+    /// The last epochs that peers stored on disk; sent by peers that have not heard from a leader.
     var storedEpochs: [UInt64] = []
 
     static let epochHeader: StaticString = "x-stored-epoch"
@@ -41,7 +41,8 @@ extension ReadResponse {
     }
 }
 
-/// A volume is here, but its files cannot be used.
+/// The error that is logged when a local volume is unusable, or a volume lookup at the master
+/// fails.
 private struct VolumeUnusable: Error, CustomStringConvertible {
     let reason: String
     var description: String { "its volume is unavailable: \(reason)" }
@@ -49,7 +50,7 @@ private struct VolumeUnusable: Error, CustomStringConvertible {
 
 /// Serves reads that the local disk cannot satisfy, by proxying or redirecting them.
 enum RemoteRead {
-    /// Serves a read of a volume that is not open here, according to the read mode.
+    /// Serves a read of a volume that is not open here, according to the configured ``ReadMode``.
     ///
     /// If the local replica has failed or is still opening, other servers are tried in every mode.
     /// To prevent loops, a request from another server is forwarded only if the volume has just
@@ -102,7 +103,8 @@ enum RemoteRead {
     /// Proxies a read because the local replica may be stale; calls `otherwise` if no peer is
     /// available.
     ///
-    /// A request from another server gets `refusal`, so that it sees neither stale content nor a second hop.
+    /// A request that another server has already forwarded gets the response `refusal`: serving it
+    /// locally could return stale data, and forwarding it again could create a loop.
     static func ask(
         _ peers: [String], _ job: ReadJob, skipsSlowPeers: Bool = false,
         refusal: ReadResponse = .unavailable, otherwise: @escaping (ReadMisses) -> Void
@@ -117,13 +119,20 @@ enum RemoteRead {
         }
     }
 
-    /// Serves a read of a replica that has not heard from a leader yet, and so may have been excluded.
+    /// Serves a read when the local replica has not heard from a leader since it was opened.
+    ///
+    /// The replica may have lost its membership and missed writes meanwhile. So the read goes first
+    /// to `members`, the other members that it last stored on disk. If none is available, the local
+    /// replica serves the read, unless a peer reports a newer epoch.
     static func ask(remembered members: [String], of volume: Volume, _ job: ReadJob) {
         let epoch = volume.replicaFile?.epoch ?? 0
         var refusal = ReadResponse.unavailable
         refusal.extras.append((ReadMisses.epochHeader, "\(epoch)"))
         ask(members, job, skipsSlowPeers: true, refusal: refusal) { misses in
-            // Epochs are offset by the masters' authority, so only a small difference means anything.
+            // A stored epoch is the epoch number plus a 64-bit hash that identifies the catalog.
+            // Within one catalog the hash cancels out, so a small positive difference means that
+            // the peer is ahead. Any other difference means that it is not, or is from another
+            // catalog.
             let isBehind = misses.storedEpochs.contains {
                 $0 != 0 && (1..<epochLimit).contains($0 &- epoch)
             }
@@ -181,9 +190,10 @@ enum RemoteRead {
         job.send(missing)
     }
 
-    /// Sends `missing`, but turns a 404 into 503 unless the master knows no such volume.
+    /// Sends the response `missing`, but a 404 only if the master confirms that the volume does not
+    /// exist.
     ///
-    /// A peer would take the 404 as proof that the file does not exist.
+    /// Otherwise sends 503, because a peer would take a 404 as proof that the file does not exist.
     private static func giveUpIfUnknown(
         _ job: ReadJob, _ missing: ReadResponse, _ locationCache: LocationCache
     ) {
@@ -201,7 +211,8 @@ enum RemoteRead {
         guard !locations.isEmpty else { return giveUp(job, missing) }
         guard mode != .proxy else { return proxy(job, locations, mayRetry: true, else: missing) }
         let servers = job.context.locationCache?.publicURLs(job.fileID.volume).compactMap {
-            // A plaintext client of a public port may not trust the cluster's CA.
+            // Do not force a plaintext client of a public port to HTTPS: it may not trust the
+            // cluster's CA.
             job.exchange.isEncrypted || locations.contains($0)
                 ? PublicURL(server: $0) : PublicURL($0)
         }
@@ -225,7 +236,8 @@ enum RemoteRead {
         }
         forwarder.forward(job, to: locations.shuffled()) { misses in
             guard misses.isUncertain else {
-                // All peers returned 404, so a replica in an unusable local directory would too.
+                // All peers returned 404. Trust them even if an unusable local directory may hold a
+                // replica.
                 guard case .outOfReach = context.store.lookup(volume) else {
                     return job.send(missing)
                 }

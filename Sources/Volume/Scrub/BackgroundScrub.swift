@@ -2,7 +2,7 @@ import Needles
 import Platform
 import Synchronization
 
-/// Runs a ``Scrubber`` for each directory of a store, so that disks are scrubbed in parallel.
+/// Periodically reads and verifies all stored data, with one ``Scrubber`` per data directory.
 final class BackgroundScrub: Sendable {
     /// The maximum number of directories that are read concurrently.
     private static let threadLimit = 16
@@ -27,7 +27,7 @@ final class BackgroundScrub: Sendable {
         }
     }
 
-    /// Bytes of data files that were scrubbed since the start.
+    /// The number of bytes scrubbed since the server started.
     var bytesRead: UInt64 { scrubbers.reduce(0) { $0 + $1.bytesRead } }
 
     /// Stops the scrubbers, and waits until their progress is saved.

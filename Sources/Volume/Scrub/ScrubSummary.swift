@@ -5,7 +5,7 @@ import Pages
 import Synchronization
 import ReplicaControl
 
-/// The state of the scrub on one server, for `/status`, the page and metrics.
+/// The progress of the scrub (background verification), for `/status`, the status page and metrics.
 struct ScrubSummary {
     /// The scrub period in seconds; 0 if the scrub is disabled.
     private let period: Int
@@ -77,7 +77,7 @@ struct ScrubSummary {
         }
     }
 
-    /// The age of the oldest scrub, for the page.
+    /// The text of the status page's "Oldest scrub" entry.
     var fact: String {
         guard period > 0 else { return "disabled" }
         let ages = volumes.map(\.status).filter { $0.scrubbedAt != nil }.map(\.age)

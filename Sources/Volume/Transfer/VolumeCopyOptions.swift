@@ -3,20 +3,21 @@ import Needles
 import Synchronization
 import WireMessages
 
-/// The options and progress of one `VolumeCopy` call to this server.
+/// The options and progress of a `VolumeCopy` call, which makes this server fetch a volume.
 final class VolumeCopyOptions: Sendable {
-    /// The number of bytes by which the copy of a move may lag; tailing fetches them later.
+    /// The number of newly appended bytes that a move may leave for `VolumeTailReceiver` to fetch.
     static let moveLagBytes: UInt64 = 8 << 20
 
     /// The rate limit; 0 for none.
     let bytesPerSecond: Int64
-    /// Whether the leader requested the copy and will bring it up to date; see `VolumeCopyRequest`.
+    /// Whether the copy may lack the latest writes, because the leader will bring it up to date.
     let mayLag: Bool
-    /// Whether a leader without a catalog is moving the volume, and will catch up by tailing.
+    /// Whether the copy is part of a move by a leader that keeps no catalog.
     let isMoving: Bool
-    /// Whether a tool requested the copy, so that the leader must be asked to make it a member.
+    /// Whether this server must ask the leader to make the copy a member, as for an admin tool.
     let asksToJoin: Bool
-    /// The initial hold of the copy; a sealed copy is inactive until the leader has reconciled it.
+    /// How writes to the copy are blocked at first; `.sealed` refuses them until the leader has
+    /// brought the copy up to date.
     let hold: VolumeHold
     /// The number of bytes received.
     let copied = Atomic(0)
@@ -29,14 +30,15 @@ final class VolumeCopyOptions: Sendable {
         hold = request.isJoining || asksToJoin ? .sealed : request.isMoving ? .waiting : .none
     }
 
-    /// Sets up the transfer to the server at `url`.
+    /// Applies the options to `transfer`; `url` is this server's address.
     func configure(_ transfer: inout VolumeTransfer, to url: String) {
         transfer.bytesPerSecond = Int(clamping: bytesPerSecond)
-        // A joining copy catches up as far as possible, because compatibility mode does not
-        // reconcile it.
+        // Outside a move, fetch as much as possible: in compatibility mode, the leader does not
+        // reconcile the copy afterwards.
         transfer.allowedLag = isMoving ? VolumeCopyOptions.moveLagBytes : 0
         transfer.mayLag = mayLag
-        // A move needs no hints from the source, because tailing picks up concurrent changes.
+        // Given this address, the source records hints for changes made during the copy. A move
+        // needs none, because it fetches those changes afterwards.
         transfer.receiver = isMoving ? "" : url
         transfer.onProgress = { self.copied.add($0, ordering: .relaxed) }
     }

@@ -5,7 +5,9 @@ import Platform
 import ReplicaControl
 import Replication
 
-/// Restores a deleted file by rewriting its last record as a conditional upload.
+/// Restores a deleted file by uploading its last stored version again, unless the id is in use.
+///
+/// For a manifest, the list of a large file's chunks, the chunks are restored too.
 struct Undelete: Sendable {
     /// The result of an undelete or its dry run.
     struct Outcome: Sendable, Decodable {
@@ -27,7 +29,6 @@ struct Undelete: Sendable {
     }
 
     struct Failure: Error, Sendable {
-        /// The HTTP status.
         let status: Int
         let text: String
     }

@@ -29,7 +29,8 @@ extension VolumeService {
         var undelete = Undelete(
             service: self, id: id, isDryRun: query["dryRun"] == "true",
             isLocal: query["local"] == "true", restoresChunks: query["chunks"] != "false")
-        // Release 0.2 omits `check=false` from its probes, so infer it from the other parameters.
+        // A peer that only searches for the newest version sends `check=false`. Release 0.2 does
+        // not, so recognize its search by `local=true&chunks=false`.
         undelete.checksWrites =
             query["check"].map { $0 == "true" } ?? (!undelete.isLocal || undelete.restoresChunks)
         respondLater(request, exchange) { [undelete] json throws(Undelete.Failure) in
@@ -62,7 +63,8 @@ extension VolumeService {
         respondLater(request, exchange) { [self] json throws(Undelete.Failure) in
             let page: (files: [DeletedFile], next: NeedleKey?)
             do {
-                // The times of deletes are kept with the fingerprints.
+                // The index has deletion times only after its fingerprints (per-file hashes) have
+                // been computed.
                 if within > 0, volume.digest == nil {
                     try await directories[volume].scan.run { try volume.prepareFingerprints() }
                 }

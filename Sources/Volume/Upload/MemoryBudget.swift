@@ -7,12 +7,12 @@ import Synchronization
 final class MemoryBudget: Sendable {
     /// The default capacity; with several directories, each gets half of this.
     static let defaultBytes = 96 << 20
-    /// The headroom that uploads which could be spooled to disk must leave for other uploads.
+    /// The bytes that must stay free for a large upload to use memory instead of a temporary file.
     static let headroomBytes = 32 << 20
-    /// The capacity of the separate budget for puts from other members.
+    /// The capacity of the separate budget for uploads that other servers replicate to this one.
     ///
-    /// With a shared budget, two servers full of uploads that replicate to each other would
-    /// deadlock.
+    /// With one budget, two servers could fill it with client uploads and deadlock, each waiting
+    /// for the other to accept the replicated writes.
     static let memberBytes = 64 << 20
     /// The maximum number of waiting uploads; more are refused at once.
     static let waitersLimit = 4096

@@ -11,7 +11,7 @@ public struct MultipartHeaders: Sendable, Equatable {
     var coding = ContentCoding()
     /// The base64 MD5 the client computed; empty for none.
     public var contentMD5 = ""
-    /// Whether the part has an `Idempotency-Key`, as the chunks of a SeaweedFS filer do.
+    /// Whether the part has an `Idempotency-Key` header, as uploads from a SeaweedFS filer do.
     var hasIdempotencyKey = false
 
     /// Creates empty headers.

@@ -5,11 +5,10 @@ import Platform
 import Sockets
 import Synchronization
 
-/// Buffers one uploaded file: in memory at first, then in a spool (a temporary file) that disk
-/// threads write.
+/// Buffers one uploaded file: in memory at first, then in a spool (a temporary file).
 ///
-/// One disk job runs at a time, and data that arrives meanwhile is batched for the next. Confined
-/// to the exchange's event loop.
+/// One disk job writes to the spool at a time, on a worker thread, and data that arrives meanwhile
+/// is batched for the next job. Confined to the request's event loop.
 final class SpoolWriter {
     /// The state shared with disk jobs.
     ///
@@ -112,7 +111,6 @@ final class SpoolWriter {
         writeWaiting { _ in }
     }
 
-    /// Discards all received data.
     func discard() {
         isDiscarded = true
         waiting = []

@@ -17,7 +17,7 @@ struct UploadedFile: Sendable {
     var checksum: UInt32?
     /// Whether the file is too large to compress, although it is in memory.
     var isLarge = false
-    /// The encoded metadata, if another member sent the file; see ``MemberMessage``.
+    /// The encoded metadata, if another replica sent the file; see ``MemberMessage``.
     var fields = ByteBuffer()
 }
 
@@ -114,8 +114,8 @@ final class PreparedUpload: Sendable {
         guard case .bytes(let bytes) = file.body,
             needsMD5 || file.headers.coding.isGzip && !isReplicate
         else {
-            // A replicated write needs no decompression: its coordinator knows the uncompressed
-            // size.
+            // Skip decompressing a replicated write: only the server that responds to the client
+            // needs the uncompressed size.
             return (file.body.length, nil)
         }
         var digest = UploadDigest(isGzip: file.headers.coding.isGzip, needsMD5: needsMD5)
@@ -198,8 +198,8 @@ final class UploadContext: Sendable {
     static let memoryLimit = 1 << 20
     /// The maximum size of a body that is held in memory if the budget has room.
     ///
-    /// This covers the chunks of filers and gateways. Other bodies are spooled, which writes each
-    /// byte twice.
+    /// This covers the chunks that SeaweedFS filers and gateways upload. Other bodies go through a
+    /// temporary file, so each byte is written twice.
     static let spareMemoryLimit = 8 << 20
     /// The allowance for multipart overhead on top of the two memory limits.
     static let formLimit = 16 << 10
@@ -211,10 +211,9 @@ final class UploadContext: Sendable {
     /// Releases the reserved memory; called once, when the upload ends.
     func release() { handler.budget(for: head, in: volume).release(reserved) }
 
-    /// Stores a file and responds.
+    /// Stores a file and responds; called on the event loop.
     ///
-    /// Called on the event loop. Pass `client` if the body was complete earlier, so that the wait
-    /// counts from then.
+    /// `client` tracks how long the client has waited; by default the wait starts now.
     func store(_ file: UploadedFile, for client: ChangeClient? = nil) {
         if case .member(let stamp, _) = head.form { return store(file, stamp) }
         let client = client ?? ChangeClient(exchange)
@@ -231,18 +230,14 @@ final class UploadContext: Sendable {
         }
     }
 
-    /// Responds with 400 to an invalid upload.
-    ///
-    /// Called on the event loop.
+    /// Responds with 400 to an invalid upload; called on the event loop.
     func refuse(_ error: UploadError) {
         handler.counters.count(handler.counters.failures)
         handler.respond(exchange, to: request, 400, error: error.description)
         release()
     }
 
-    /// Responds to an upload that failed in the volume.
-    ///
-    /// Called on the event loop.
+    /// Responds to an upload that failed in the volume; called on the event loop.
     func fail(_ error: NeedleError) { fail(ChangeError.local(error).recognizingStall(of: volume)) }
 
     private func fail(_ error: ChangeError) {
@@ -276,9 +271,7 @@ final class UploadContext: Sendable {
         }
     }
 
-    /// Submits an upload to the write path, and responds.
-    ///
-    /// Called on the event loop.
+    /// Submits an upload to the write path, and responds; called on the event loop.
     func write(_ upload: PreparedUpload, for client: ChangeClient) {
         var mutation = head.mutation
         (mutation.kind, mutation.client) = (.put(upload.content), client)
@@ -291,9 +284,7 @@ final class UploadContext: Sendable {
         }
     }
 
-    /// Tells the client that the file is stored.
-    ///
-    /// Called on the event loop.
+    /// Tells the client that the file is stored; called on the event loop.
     private func respond(_ upload: PreparedUpload, _ receipt: Mutation.Receipt) {
         let eTag = PreparedUpload.eTag(receipt.checksum)
         let json = upload.json(eTag: eTag, pretty: request.wantsPretty)

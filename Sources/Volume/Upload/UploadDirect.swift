@@ -63,7 +63,6 @@ struct PlainUpload: Sendable {
         unsafe bytes.withUnsafeBufferPointer { unsafe String(decoding: $0, as: UTF8.self) }
     }
 
-    /// Returns the content to store.
     func content(_ body: consuming ByteBuffer) -> NeedleContent {
         NeedleContent(body: .bytes(body), name: name, mime: mime)
     }
@@ -139,7 +138,7 @@ final class DirectUpload: Sendable {
     }
 
     func store(_ body: ByteBuffer) {
-        // The volume may be about to get a second replica.
+        // Fall back to the general path if the volume may be about to get a second replica.
         guard let admission = handler.replicas.admitAlone(volume) else {
             context?.take(.success(body))
             return

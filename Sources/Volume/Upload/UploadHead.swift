@@ -12,7 +12,7 @@ struct UploadHead: Sendable {
         case raw
         /// The file is one part of a multipart form.
         case multipart(boundary: String)
-        /// Another member sends the stored fields, then the data; see ``MemberMessage``.
+        /// Another replica sends `fieldBytes` of metadata, then the data; see ``MemberMessage``.
         case member(ChangeStamp, fieldBytes: Int)
     }
 
@@ -25,16 +25,16 @@ struct UploadHead: Sendable {
     var lastModified: UInt64?
     var ttl = TimeToLive.none
     var isChunkManifest = false
-    /// The change, still without its content.
+    /// The write to submit; its content is filled in once the body has arrived.
     private(set) var mutation: Mutation
     let pairs: String?
     /// Whether the request has a `Seaweed-Content-Encoding` header.
     let hasEncodingPair: Bool
 
-    /// Whether another server coordinates the write.
+    /// Whether the request is another server's replication of a write, not a client's upload.
     var isReplicate: Bool { !mutation.isFromClient }
 
-    /// Creates the head of a put from another member, which carries its metadata in the body.
+    /// Creates the head of a ``MemberMessage``, which carries the file's metadata in its body.
     init(_ fileID: FileID, _ stamp: ChangeStamp, fieldBytes: Int) {
         self.fileID = fileID
         form = .member(stamp, fieldBytes: fieldBytes)

@@ -23,8 +23,9 @@ enum UploadRules {
 
     /// Returns the content type to store; empty for none.
     ///
-    /// The type that was sent is used, unless it is missing or is `application/octet-stream` in a
-    /// multipart part. Then the file extension decides. A manifest sent as a part gets no type.
+    /// The client's type is used, unless it is missing or is `application/octet-stream` in a
+    /// multipart form; then the file extension decides. A manifest (the list of a large file's
+    /// chunks) that is sent in a form gets no type.
     static func mime(_ headers: MultipartHeaders, name: String, head: UploadHead) -> String {
         let isRaw = head.form == .raw
         if head.isChunkManifest, !isRaw { return "" }

@@ -60,7 +60,7 @@ extension WriteHandler {
         }
     }
 
-    /// Receives the body of an upload.
+    /// Reserves memory, and receives the body either whole or through an ``UploadStream``.
     func receive(
         _ request: HTTPRequest, _ exchange: Exchange, _ head: UploadHead, _ volume: Volume
     ) {
@@ -164,7 +164,8 @@ extension UploadContext {
         }
         do {
             let part = try WholePart.find(in: body, boundary: boundary)
-            // Match `UploadStream`, which would have spooled this part and stored it uncompressed.
+            // Leave a large part uncompressed, as `UploadStream` does, so that the stored bytes do
+            // not depend on how the body was received.
             let isLarge =
                 reserved > UploadContext.memoryLimit
                 && part.data.readableBytes > UploadStream.memoryBytes
@@ -194,7 +195,6 @@ struct PartChoice: Sendable {
         return takesData
     }
 
-    /// Ends the current part.
     mutating func end() { takesData = false }
 
     /// Whether the file is complete, so that the remaining parts can be ignored.

@@ -22,7 +22,7 @@ final class UploadStream: BodySink {
     private var choice = PartChoice()
     private var headers: MultipartHeaders
     private var writer: SpoolWriter
-    /// The stored fields that another member sends before the data.
+    /// The file's metadata, which precedes the data in a ``MemberMessage``.
     private var fields = ByteBuffer()
     private var isPaused = false
     /// Whether the stream has finished or failed; further input is dropped.
@@ -48,7 +48,6 @@ final class UploadStream: BodySink {
             limit: hasEnvelope ? limit + UploadContext.envelopeLimit : limit, into: stream)
     }
 
-    /// Takes the next piece of the body.
     func receive(_ piece: ByteBuffer) {
         guard !isDone else { return }
         var piece = piece

@@ -6,7 +6,8 @@ import Platform
 import ReplicaControl
 
 extension WriteHandler {
-    /// The error for a chunk manifest in a batch, whose deletion would orphan its chunks.
+    /// The error for a manifest (a large file's chunk list): a batch delete would orphan the
+    /// chunks.
     static let manifestInBatch = "ChunkManifest: not allowed in batch delete mode."
 
     /// Handles `/delete?fid=…&fid=…`: deletes many files and reports a result for each.

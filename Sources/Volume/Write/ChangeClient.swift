@@ -3,11 +3,12 @@ import HTTPServer
 
 /// Detects whether the client of a write or delete has given up.
 ///
-/// Such a client may go on to overwrite or delete the file, and its abandoned change must not undo
-/// that. So ``hasGivenUp`` is checked before a change is started, retried or forwarded.
+/// A client that has timed out may send a newer write or delete, which the abandoned request must
+/// not overwrite. So ``hasGivenUp`` is checked before a change is started, retried or forwarded.
 struct ChangeClient: Sendable {
-    /// How long a closed connection is ignored, because a half-close looks the same as a
-    /// disconnect.
+    /// How long a request may wait before end-of-stream from its client counts as a disconnect.
+    ///
+    /// A client that has closed only its sending side looks the same, but still expects a response.
     static let grace = Duration.seconds(1)
     /// The time after which any client counts as gone; a partition or proxy can hide a disconnect.
     private static let limit = Duration.seconds(30)
@@ -17,10 +18,11 @@ struct ChangeClient: Sendable {
     private let inputEnd: InputEnd?
     private var start = ContinuousClock.now
 
-    /// Creates a client that starts waiting now; without `inputEnd`, only the time limit applies.
+    /// Starts timing the wait; `inputEnd` signals end-of-stream, and without it only `limit`
+    /// applies.
     init(_ inputEnd: InputEnd? = nil) { self.inputEnd = inputEnd }
 
-    /// Creates the client of a fully received request; called on its event loop.
+    /// Starts watching the client of a fully received request; called on the request's event loop.
     init(_ exchange: Exchange) {
         inputEnd = exchange.inputEnd
         guard exchange.wasDelayed else { return }
@@ -36,8 +38,10 @@ struct ChangeClient: Sendable {
 }
 
 extension Exchange {
-    /// Marks the request as delayed if it waited long before its body was read, since unread data
-    /// can hide a disconnect.
+    /// Marks the request as delayed if it waited long before its body was read.
+    ///
+    /// The client may have disconnected unnoticed meanwhile, because end-of-stream follows the
+    /// unread body. A delayed request therefore gets no ``ChangeClient/grace`` period.
     func noteWait(since start: ContinuousClock.Instant) {
         if .now - start >= ChangeClient.grace { wasDelayed = true }
     }

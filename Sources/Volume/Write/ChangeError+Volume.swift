@@ -15,7 +15,8 @@ extension ChangeError {
             ))
     }
 
-    /// Returns `busy` if a stall of the volume's directory caused this error, and otherwise `self`.
+    /// Returns the retryable `busy` if an unresponsive disk caused this error, and otherwise
+    /// `self`.
     func recognizingStall(of volume: Volume) -> ChangeError {
         guard case .local(let error) = self else { return self }
         return volume.monitor?.stall(in: error).map { .busy($0) } ?? self

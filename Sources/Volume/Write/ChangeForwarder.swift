@@ -3,7 +3,7 @@ import Model
 import Needles
 import Replication
 
-/// Hands a fully received change to another server when the local replica is absent or is not a member.
+/// Forwards a fully received write or delete when the local replica is absent or is not a member.
 struct ChangeForwarder: Sendable {
     let store: VolumeStore
     let locationCache: LocationCache
@@ -25,7 +25,8 @@ struct ChangeForwarder: Sendable {
         if let outcome = await attempt.send(to: members, self) { return outcome }
         guard hasMaster else { return .failure(attempt.failure ?? absence(of: id)) }
         if store.volume(id) != nil { locationCache.invalidate(id) }
-        // The second lookup is fresh: a failure invalidates the cached one.
+        // Try twice: a failed send invalidates the cached locations, so a second volume lookup may
+        // find other servers.
         for _ in 0..<2 {
             switch await locationCache.find(id, copies: 1) {
             case .success(let locations):
@@ -73,7 +74,7 @@ private struct ForwardAttempt {
     /// The error from the last server tried.
     var failure: ChangeError?
     var tried: Set<String> = []
-    /// No further server is tried after this.
+    /// The time after which no further server is tried.
     let deadline = ContinuousClock.now + ReplicaHost.changeTimeout
 
     /// Returns the first definite outcome, or `nil` if every server was unreachable or returned 5xx.

@@ -7,7 +7,9 @@ import Sockets
 import ReplicaControl
 
 extension WriteHandler {
-    /// Handles DELETE of a file; for a chunk manifest, the chunks are deleted first.
+    /// Handles DELETE of a file.
+    ///
+    /// If the file is a manifest, the list of a large file's chunks, the chunks are deleted first.
     func delete(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         guard let volume = store.volume(id.volume) else {
             return forwardDelete(request, exchange, id)
@@ -46,7 +48,8 @@ extension WriteHandler {
             }
         }
         guard !mutation.keepsChunks else { return deleteFile() }
-        // A replica that may be stale cannot tell a manifest from a plain file.
+        // A stale replica may not know that the file is now a manifest, so take the path that
+        // checks with the other members first.
         guard case .local = replicas.readRule(of: volume) else { return deleteWithChunks() }
         switch try? volume.readCached(id.key, cookie: id.cookie) {
         case .found(let needle)? where needle.isChunkManifest: deleteWithChunks()
@@ -105,8 +108,8 @@ extension WriteHandler {
         }
         let chunks = WritePathChunkDeleter(path: path)
         let deleted = await ManifestDeletion.run(needle, pool: pool, chunks: chunks)
-        // A manifest without chunks must be deleted even if the client has given up, but a file that
-        // has replaced it must stay.
+        // Once the chunks are gone, delete the manifest even if the client has given up. `If-Match`
+        // protects a file that the client has uploaded in its place meanwhile.
         var rest = mutation
         if rest.isAbandoned {
             (rest.client, rest.conditions) = (nil, ConditionalRequest())

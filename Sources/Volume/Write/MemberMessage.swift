@@ -7,11 +7,11 @@ import Platform
 import Replication
 import Sockets
 
-/// The wire format of a change between two members of an epoch; see `docs/reference/http.md`.
+/// The HTTP format in which one member of a volume replicates a write or delete to another.
 ///
 /// The metadata ("fields") of a put precedes its data in the body, because headers cannot carry all
-/// values exactly. The request is a POST without a content type, which servers without epoch
-/// support refuse.
+/// values exactly. A put is a POST without a content type, so that servers without epoch support
+/// refuse it. See `docs/reference/http.md`.
 enum MemberMessage {
     /// The header with the change's epoch; a response echoes it to show that the receiver supports
     /// epochs.
@@ -105,7 +105,7 @@ enum MemberMessage {
 
     // MARK: The receiver
 
-    /// Returns the status that reports an error to the coordinator, and whether it counts as a failed request.
+    /// Returns the HTTP status for an error, and whether the error counts as a failure in metrics.
     ///
     /// Every status except 500 guarantees that this request left the replica unchanged.
     static func status(for error: ChangeError) -> (status: HTTPStatus, isFailure: Bool) {
@@ -118,7 +118,7 @@ enum MemberMessage {
         }
     }
 
-    /// Returns the stamp of a request, or `nil` if the request is malformed or was forwarded.
+    /// Returns a request's stamp (epoch and version), or `nil` if it is malformed or was forwarded.
     static func stamp(of request: HTTPRequest) -> ChangeStamp? {
         guard request.withQuery({ $0.equals("type=replicate") }),
             let epoch = request.withHeader(epochHeader, number),
@@ -141,7 +141,7 @@ enum MemberMessage {
     // MARK: The fields
 
     /// Encodes flags, checksum, TTL and modification time, then the length-prefixed name, content
-    /// type and pairs.
+    /// type and custom headers (`pairs`).
     static func encode(_ content: NeedleContent, forcesSync: Bool) -> ByteBuffer {
         var flags: Flags = []
         if content.isCompressed { flags.insert(.compressed) }

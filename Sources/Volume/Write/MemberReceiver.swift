@@ -6,7 +6,7 @@ import Replication
 import Sockets
 import ReplicaControl
 
-/// The receiving end of a ``MemberMessage``.
+/// Receives the writes and deletes that other members of a volume send as a ``MemberMessage``.
 extension WriteHandler {
     /// Handles a change that carries an epoch; such a change is never forwarded.
     func receiveFromMember(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
@@ -62,9 +62,7 @@ extension WriteHandler {
 }
 
 extension UploadContext {
-    /// Stores a file that another member sent, and responds.
-    ///
-    /// Called on the event loop.
+    /// Stores a file that another member sent, and responds; called on the event loop.
     func store(_ file: UploadedFile, _ stamp: ChangeStamp) {
         let finish = { @Sendable [self] (outcome: Mutation.Outcome) in
             if case .success = outcome { handler.counters.count(handler.counters.writes) }

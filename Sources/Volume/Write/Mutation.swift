@@ -14,15 +14,13 @@ struct Mutation: Sendable {
 
     /// The sender of a change, which determines how the change is replicated.
     enum Origin: Sendable {
-        /// A client, through `hops` other servers.
-        ///
-        /// This server coordinates the change.
+        /// A client, whose request was forwarded `hops` times; this server replicates the change.
         case client(hops: Int)
-        /// A coordinator without an epoch; see ``ChangeVersions``.
+        /// A server that replicates the change in compatibility mode; see ``ChangeVersions``.
         case replica(version: UInt64?)
-        /// A tool that repairs or fills only this replica, which need not be a member.
+        /// An admin tool that writes only to the local replica, which need not be a member.
         case tool
-        /// Another member.
+        /// Another member of the volume, which replicates the change with this epoch and version.
         case member(ChangeStamp)
     }
 
@@ -56,7 +54,8 @@ struct Mutation: Sendable {
     var appendedAt: UInt64?
     /// Whether an earlier attempt through another server may have taken effect.
     var isRepeated = false
-    /// Whether deleting a manifest keeps its chunks, even if the delete is forwarded.
+    /// Whether deleting a manifest (a large file's chunk list) leaves the chunks in place, even if
+    /// the delete is forwarded.
     var keepsChunks = true
     /// The name and content type as the client sent them, even if they are too long to store.
     var sentName: String?

@@ -24,9 +24,9 @@ final class PeerClient: Sendable {
         access.policy.writeTokens.sign(id.description, for: .server)
     }
 
-    /// Asks a member whether it would accept a change with this stamp, without changing anything.
+    /// Asks another replica whether it would accept a change with the epoch and version in `stamp`.
     ///
-    /// Call it on `loop`. `completion` also receives the transport error, if there was one.
+    /// Changes nothing, and must be called on `loop`. `completion` also gets any transport error.
     func probe(
         _ peer: String, _ id: FileID, _ stamp: ChangeStamp, timeout: Duration? = nil, on loop: Loop,
         _ completion: @escaping (ChangeOutcome<Void>, ClientError?) -> Void
@@ -41,7 +41,7 @@ final class PeerClient: Sendable {
         }
     }
 
-    /// Sends a change that carries no epoch.
+    /// Sends a forwarded change, or one that is replicated in compatibility mode.
     func send(_ message: ReplicaRequest, to address: String) async -> Result<
         ClientResponse, ClientError
     > {

@@ -11,7 +11,8 @@ import Sockets
 struct ReplicaRequest: Sendable {
     /// The parts of the request that do not depend on the file's content.
     struct Envelope: Sendable {
-        /// `type=replicate` changes only the receiver's replica.
+        /// The query string; `type=replicate` tells the other server to change only its own
+        /// replica.
         var query = "type=replicate"
         var headers: [(name: String, value: String)] = []
         /// The minimum timeout; a large body may raise it.
@@ -33,7 +34,7 @@ struct ReplicaRequest: Sendable {
         }
     }
 
-    /// Creates a request that forwards a client's change to another coordinator.
+    /// Creates a request that forwards a client's change to a server that will replicate it.
     init(forwarding mutation: Mutation) {
         id = mutation.id
         file = ReplicaUpload(mutation)

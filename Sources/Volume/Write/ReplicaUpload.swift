@@ -10,8 +10,8 @@ import Sockets
 /// Encodes a file as an upload request that makes another replica store identical bytes and
 /// metadata.
 ///
-/// SeaweedFS understands the request too. The body is raw if that preserves all metadata, and
-/// otherwise a multipart form.
+/// SeaweedFS understands the request too. The body is raw (just the file's bytes) if that preserves
+/// all metadata, and otherwise a multipart form.
 struct ReplicaUpload: Sendable {
     /// The source of the file's data.
     enum Body: Sendable {
@@ -94,13 +94,13 @@ struct ReplicaUpload: Sendable {
 
     /// Whether a raw body preserves all metadata.
     ///
-    /// For a raw body, the receiver derives a missing name from the path, and a manifest's missing
-    /// type from its name. A form avoids that, but cannot preserve `application/octet-stream`.
+    /// Given a raw body, the other server fills in a missing name from the URL path, and a chunk
+    /// manifest's missing content type from its name. A multipart form keeps both empty, but loses
+    /// the content type `application/octet-stream`.
     private var isRaw: Bool { !name.isEmpty && !(mime.isEmpty && isChunkManifest) }
 
     private var hasControls: Bool { name.utf8.contains { $0 < 0x20 || $0 == 0x7f } }
 
-    /// Builds the request for the server at `address`.
     func request(
         to address: String, _ envelope: ReplicaRequest.Envelope, pool: WorkerPool, on loop: Loop
     ) -> ClientRequest {

@@ -13,17 +13,18 @@ final class ReplicatedWrite: Change {
     private struct Progress {
         /// An attempt may have taken effect on some replica.
         var mayHaveEffect = false
-        /// The size from the first attempt that found the file; later attempts find nothing to delete.
+        /// The size that the first successful delete removed; retries find nothing to delete.
         var deletedSize: UInt64?
-        /// The stamp of the first attempt that was sent.
+        /// The epoch and version of the first attempt that was sent.
         var firstStamp: ChangeStamp?
         /// The other replicas that were contacted; counted only for metrics.
         var targets: Set<String> = []
     }
 
-    /// The timeout for a small change when two other members could continue without the slow one.
+    /// A shorter timeout for small changes when the volume has at least three members, so that two
+    /// can continue without a slow one.
     ///
-    /// It applies only to the first attempt, so that slow disks delay a change and do not fail it.
+    /// Retries use the normal timeout, so that slow disks delay a change but do not fail it.
     static let spareMemberTimeout = Duration.seconds(3)
 
     private let path: WritePath
@@ -80,8 +81,8 @@ final class ReplicatedWrite: Change {
 
     /// Whether the local replica must accept the change before it is sent to other members.
     ///
-    /// This includes changes that only the local replica is likely to refuse: applying them elsewhere would
-    /// end the epoch.
+    /// This includes changes that only the local replica is likely to refuse. If the others applied
+    /// such a change, the replicas would differ, and the leader would have to start a new epoch.
     var isConditional: Bool {
         switch mutation.kind {
         case .put: mutation.conditions != nil
@@ -94,8 +95,8 @@ final class ReplicatedWrite: Change {
         isRepeated: Bool,
         _ completion: @escaping @Sendable (Result<Mutation.Receipt, NeedleError>) -> Void
     ) {
-        // An earlier attempt may have run in another replication mode, which the caller does not
-        // track.
+        // The caller's `isRepeated` misses attempts made before the volume entered or left
+        // compatibility mode.
         let isRepeated = isRepeated || progress.withLock { $0.mayHaveEffect }
         mutation.apply(to: volume, isRepeated: isRepeated, measuredBy: path.instruments) {
             [self] result in
@@ -143,7 +144,7 @@ final class ReplicatedWrite: Change {
         let retries = if case .source = request.body { mayRetry } else { false }
         path.peers.http.send(request, on: loop) { [self] result in
             note(result, from: peer)
-            // Retrying is safe because a member applies each stamp only once.
+            // Retrying is safe because a member recognizes a duplicate by its epoch and version.
             if retries, case .failure(.closed) = result {
                 return send(to: peer, stamp, mayRetry: false, completion)
             }

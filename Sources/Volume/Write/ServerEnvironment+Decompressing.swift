@@ -3,8 +3,7 @@ import Needles
 import Platform
 
 extension ServerEnvironment {
-    /// The maximum decompressed size of a file that is compared; equal to the size limit of a
-    /// needle.
+    /// The maximum size to which a file is decompressed to compare replicas; a needle's size limit.
     private static let decompressedLimit = UInt64(Int32.max)
 
     /// Returns whether two files have the same length and CRC-32C after decompression.

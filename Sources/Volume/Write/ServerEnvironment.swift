@@ -44,7 +44,9 @@ final class ServerEnvironment: ReplicaEnvironment {
 
     func directoryID(of volume: Volume) -> String { store.directoryIDs[volume.directory] }
 
-    /// Tests connectivity and the write token with a probe of volume 0; a healthy peer responds "wrong epoch".
+    /// Checks that a peer is reachable and accepts this server's tokens, and reports any error.
+    ///
+    /// The request names volume 0, which never exists, so a healthy peer responds "wrong epoch".
     func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void) {
         let (loop, id) = (loops.next(), FileID(volume: 0, key: 1, cookie: 0))
         loop.execute { [peers] in

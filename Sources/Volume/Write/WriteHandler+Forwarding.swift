@@ -97,9 +97,11 @@ extension WriteHandler {
         }
     }
 
-    /// Responds to a delete that cannot be forwarded; 404 must be certain, since clients read it as "deleted".
+    /// Responds to a delete that cannot be forwarded.
+    ///
+    /// Clients take 404 to mean "deleted", so it is sent only if the volume exists nowhere.
     private func refuseDelete(_ request: HTTPRequest, _ exchange: Exchange, _ id: VolumeID) {
-        // The sender has a replica, so the volume exists whatever the master says.
+        // A replicated delete comes from a server that has the volume, so the volume exists.
         if request.hasQuery, request.query["type"] == "replicate",
             case .local = path.forwarder.absence(of: id)
         {

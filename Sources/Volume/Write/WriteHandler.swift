@@ -6,9 +6,11 @@ import ReplicaControl
 import Replication
 import Sockets
 
-/// The HTTP front of the ``WritePath``: turns uploads and deletes into mutations, and outcomes into responses.
+/// Turns HTTP uploads and deletes into ``Mutation``s for the ``WritePath``, and sends the
+/// responses.
 ///
-/// It has no mutable state. Methods that take an exchange are called on that exchange's event loop.
+/// It has no mutable state. Methods that take an `Exchange` are called on that request's event
+/// loop.
 final class WriteHandler: Responder, Sendable {
     let path: WritePath
     let configuration: VolumeConfiguration
@@ -41,14 +43,16 @@ final class WriteHandler: Responder, Sendable {
             """.utf8)
     }
 
-    /// Returns `true` if the volume is paused, and then calls `again` to restart the request once it resumes.
+    /// Returns `true` if a move has paused the volume's writes, and calls `again` when they resume.
     ///
-    /// Call it before reading the body. Changes that another server coordinates are never deferred.
+    /// Must be called before the body is read. Changes replicated by another server are never
+    /// deferred.
     func deferIfPaused(
         _ request: HTTPRequest, _ exchange: Exchange, for volume: Volume, isReplicate: Bool,
         _ again: @escaping () -> Void
     ) -> Bool {
-        // Tag the request before checking the pause, so that `WritePause` counts every request that missed it.
+        // `WritePause` waits for the requests tagged with the volume's id. Tag this one first, so
+        // that a pause that begins just after the check still waits for it.
         exchange.subject = UInt64(volume.id)
         guard !isReplicate, path.compatibility.pause.isPaused(volume) else { return false }
         exchange.subject = 0
@@ -77,7 +81,8 @@ final class WriteHandler: Responder, Sendable {
 
     /// Calls `receive` unless a volume in compatibility mode is known to lack replicas.
     ///
-    /// Failing early avoids receiving the body. A volume with epochs needs no lookup.
+    /// Failing early avoids receiving the body. In other modes the replica knows its peers, so the
+    /// master is not asked.
     func checkReplicas(
         _ request: HTTPRequest, _ exchange: Exchange, of volume: Volume,
         then receive: @escaping () -> Void
@@ -97,7 +102,8 @@ final class WriteHandler: Responder, Sendable {
         }
     }
 
-    /// Responds with 409 and the newer version that superseded the coordinator's change.
+    /// Refuses a replicated change with 409, reporting the file's newer version; see
+    /// ``ChangeVersions``.
     func refuseSuperseded(_ exchange: Exchange, to request: HTTPRequest, _ newest: UInt64) {
         var json = JSONWriter()
         json.object { $0.field("error", LegacyError.concurrentChange) }

@@ -60,7 +60,8 @@ final class WritePath: Sendable {
         case .replica, .tool: compatibility.follow(mutation, in: volume, finish)
         case .client where mutation.isAbandoned: finish(.failure(ChangeClient.refusal))
         case .client:
-            // No timestamp is added here, so that a put identical to the stored file writes nothing.
+            // With one replica, leave the modification time unset, so that the volume can recognize
+            // and skip an upload that is identical to the stored file.
             if let admission = replicas.admitAlone(volume) {
                 return applyAlone(mutation, to: volume, admission, finish)
             }
@@ -87,7 +88,7 @@ final class WritePath: Sendable {
         }
     }
 
-    /// Applies a change to a volume that has one replica, and ends its admission.
+    /// Applies a change to a volume's only replica, then ends `admission`, its permission to write.
     func applyAlone(
         _ mutation: Mutation, to volume: Volume, _ admission: Admission,
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
@@ -100,10 +101,11 @@ final class WritePath: Sendable {
         }
     }
 
-    /// Deletes a file of a batch through the replica with the lowest address.
+    /// Performs one delete of a batch; in compatibility mode, through the replica with the lowest
+    /// address.
     ///
-    /// Filers send a batch to all replicas at once. With one coordinator those deletes queue up; with
-    /// several they would collide, back off and record hints.
+    /// SeaweedFS filers send the same batch to all replicas at once. On one server the duplicate
+    /// deletes queue up. If each server replicated its own, they would conflict and need retries.
     func deleteThroughFirstReplica(_ mutation: Mutation, _ volume: Volume) async -> Mutation.Outcome
     {
         let id = mutation.id
@@ -111,7 +113,8 @@ final class WritePath: Sendable {
             return await submit(mutation)
         }
         let outcome = await forwarder.forward(mutation, through: first)
-        // SeaweedFS does not replicate the delete of a file that it lacks.
+        // SeaweedFS does not replicate the delete of a file that it lacks, so repeat the delete
+        // here if the local replica still has the file.
         guard case .success(let receipt) = outcome, receipt.deletedSize == nil,
             (try? await directories[volume].disk.run({ try volume.isLive(id.key) })) != false
         else { return outcome }
