@@ -1,10 +1,11 @@
 import CLMDB
 import Synchronization
 
-/// Look-ups for threads that must not wait for the disk, in environments with named tables.
+/// Lookups in named tables that proceed only if the pages are resident in memory, for event loops.
 extension Environment {
-    /// Like ``value16(for:in:)``, but returns `.none` instead of waiting for the disk or a map
-    /// resize.
+    /// Like ``value16(for:in:)``, but never waits for the disk or a map resize.
+    ///
+    /// Returns `.none` if the lookup would wait, and `.some(nil)` if the key does not exist.
     package func residentValue16(
         for key: UInt64, in table: Table
     ) throws(LMDBError) -> (UInt64, UInt64)?? {
@@ -22,8 +23,7 @@ extension Environment {
         return .some(try value16(for: key, in: table))
     }
 
-    /// Returns whether the pages needed to look up `key`, with an optional prefix byte, are in
-    /// memory.
+    /// Returns whether the pages needed to look up `key`, after any `prefix` byte, are in memory.
     package func isResident(_ key: UInt64, prefix: UInt8? = nil, in table: Table) -> Bool {
         guard gate.tryEnter() else { return false }
         let (entered, trees) = opening.withLock { ($0.enter(), $0.trees) }
@@ -42,7 +42,7 @@ extension Environment {
         }
     }
 
-    /// Unregisters a reader that did not begin a transaction, and leaves the gate.
+    /// Unregisters a reader that did not begin a transaction, and releases the ``Gate``.
     private func leave(_ number: UInt32, returning idle: ReaderHandle?) {
         defer { gate.leave() }
         if let idle {

@@ -5,8 +5,8 @@ import Synchronization
 /// Switches an environment between writable and *resting*: open read-only, without the lock file.
 ///
 /// During a switch the file is briefly open twice, so readers never wait. That is safe because only
-/// the writable handle uses LMDB's locks. A write waits for all readers of the resting handle to
-/// finish, because LMDB cannot see them.
+/// the writable handle uses LMDB's locks. A write waits for all readers of the resting handle: they
+/// are not in the lock file, so LMDB could overwrite the pages that they read.
 extension Environment {
     /// The headroom of a writable map, in addition to twice the file size.
     private static let roomToWrite = 4 << 20
@@ -62,8 +62,7 @@ extension Environment {
         }
     }
 
-    /// Switches to the handle that `open` returns, and closes the old one once its readers are
-    /// done.
+    /// Switches to the handle that `open` returns, and closes the old one after its last reader.
     func reopen(
         _ open: () throws(LMDBError) -> OpenedEnvironment?
     ) throws(LMDBError) {

@@ -2,31 +2,29 @@ import CLMDB
 import Glibc
 import Synchronization
 
-/// Through the lock file, another process can block a writer, keep it from reusing pages, or lock it
-/// out. An owner then *detaches*: it copies the data file, gives the copy a new lock file, and renames
-/// both into place. The other process keeps the old, unlinked files: its snapshot stays whole, and
-/// nothing it writes reaches the owner's data.
+/// Protects the process that owns a file from other processes that open it.
+///
+/// Through the lock file, another process can block writes, prevent page reuse or take all reader
+/// slots. The owner then *detaches*: it copies the data file, gives the copy a new lock file, and
+/// renames both into place. The other process keeps the old, unlinked files, so its snapshot stays
+/// valid and its writes never reach the owner's data.
 extension Environment {
     /// How a process relates to others that open the same file.
     package enum Role: Sendable {
         /// Follows LMDB's rules: waits for writers and preserves every reader's snapshot.
         case peer
-        /// The only legitimate writer, ensured by an external lock.
-        ///
-        /// Detaches from processes that block it.
+        /// The sole writer, as ensured by an external lock; detaches from processes that block it.
         case owner
         /// A reader that creates no file, and reads without locks if it cannot use the lock file.
         case guest
     }
 
-    /// A snapshot that a reader holds, and the bytes in use when a write first saw it.
+    /// A snapshot that a reader holds, and the file's used bytes when a write first noticed it.
     struct PinnedSnapshot: Sendable {
         let snapshot: Int
         let usedBytes: Int
 
-        /// How far the file may grow before the owner detaches.
-        ///
-        /// It is proportional to the file size, so that copies stay rare.
+        /// How far the file may grow before a detach; scales with the file to keep copies rare.
         var allowance: Int { max(512 << 10, usedBytes / 4) }
     }
 
@@ -44,7 +42,7 @@ extension Environment {
                     if isWriteLockBlocked {
                         try detach()
                     } else if try isHeldBackByReaders(&pinned) {
-                        // The write may still succeed if there is no space for a copy.
+                        // Ignore a failure: the write may succeed even without space for a copy.
                         try? detach()
                     }
                     guard let result = try attempt() else { continue }
@@ -103,7 +101,8 @@ extension Environment {
 
     /// Throws `.busy` if a read without locks may have seen pages that a writer reused.
     ///
-    /// The next transaction frees pages of a snapshot, and the third after it may overwrite them.
+    /// Transaction n + 1 frees pages of snapshot n, and n + 3 may overwrite them. The read is
+    /// therefore safe only if n + 2 has not committed yet.
     func checkUnlockedRead(_ reader: ReaderHandle) throws(LMDBError) {
         let handle = unsafe EnvironmentHandle(raw: mdb_txn_env(reader.raw))
         guard handle.lockFile == nil, unsafe handle.lastTransaction > mdb_txn_id(reader.raw) + 1

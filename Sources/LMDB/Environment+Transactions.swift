@@ -52,7 +52,7 @@ extension Environment {
         return result
     }
 
-    /// Returns `nil` when the write lock was not obtained.
+    /// Runs a write, growing the map as needed; returns `nil` if the write lock was not obtained.
     private func writeGrowing<R>(
         _ body: (borrowing WriteTransaction) throws(LMDBError) -> R
     ) throws(LMDBError) -> R? {
@@ -127,9 +127,7 @@ extension Environment {
         throw error
     }
 
-    /// Enters the gate.
-    ///
-    /// On success, the caller must call `gate.leave()`.
+    /// Takes shared access to the ``Gate``, which blocks map resizes until `gate.leave()`.
     func enterGate() throws(LMDBError) {
         do throws(Gate.Refusal) { try gate.enter() } catch { throw refusal(error) }
     }

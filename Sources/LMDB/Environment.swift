@@ -18,15 +18,11 @@ import Synchronization
 public final class Environment: Sendable {
     /// How to open an environment.
     public struct Options: Sendable {
-        /// The initial map size in bytes.
-        ///
-        /// It uses only address space, not memory or disk.
+        /// The initial map size in bytes, which uses only address space, not memory or disk.
         public var mapSize = 1 << 30
         /// The size up to which the map may grow by doubling.
         public var maxMapSize = 1 << 42
-        /// Names of the tables, at most 64.
-        ///
-        /// If empty, the environment has only the table `main`.
+        /// The names of up to 64 tables; if empty, the environment has only the table `main`.
         public var tables: [String] = []
         /// The maximum number of concurrent read transactions across all processes.
         public var maxReaders = 254
@@ -36,14 +32,12 @@ public final class Environment: Sendable {
         public var createIfMissing = true
         /// Tell the kernel not to read ahead: for maps larger than memory.
         public var randomAccess = false
-        /// Verify the structure of every page before mapping, so that corruption cannot crash the
-        /// process.
+        /// Verify every page's structure on opening, so that corruption cannot crash the process.
         public var verifiesPages = false
-        /// Keep the file read-only before the first write and after `rest`, using one descriptor,
-        /// not four.
+        /// Let the file rest (stay open read-only) before the first write and after `rest()`.
         ///
-        /// Use this only if no other process writes to the file. A write nested in a read can then
-        /// deadlock until the one-minute timeout.
+        /// A resting file uses one descriptor instead of four. Use this only if no other process
+        /// writes to the file. A write nested in a read can deadlock until the one-minute timeout.
         public var restsBetweenWrites = false
         /// How other processes that open the file are treated.
         package var role = Role.peer
@@ -55,15 +49,11 @@ public final class Environment: Sendable {
     public let path: String
     let options: Options
     let gate = Gate()
-    /// The current LMDB handle and its readers.
-    ///
-    /// Only a thread inside the gate may replace it.
+    /// The current LMDB handle and its readers, replaced only with shared access to the ``Gate``.
     let opening: Mutex<Opening>
-    /// The number of pending writes, which keep the file writable; see `rest`.
+    /// The number of pending writes, during which ``rest()`` must not make the file read-only.
     let writers = Mutex(0)
-    /// Serializes an owner's writes.
-    ///
-    /// The value is the oldest snapshot that a reader has pinned.
+    /// Serializes writes in the ``Role/owner`` role, and tracks the oldest snapshot being read.
     let ownerWrite = Mutex<PinnedSnapshot?>(nil)
     /// The current map size in bytes.
     let mapBytes: Atomic<Int>
@@ -143,9 +133,7 @@ public final class Environment: Sendable {
     /// Whether the calling thread is inside a write closure of this environment.
     var isWriting: Bool { writer.load(ordering: .relaxed) == UInt(pthread_self()) }
 
-    /// Closes the handles.
-    ///
-    /// No transaction may be open.
+    /// Closes the handles; no transaction may be open.
     private func finish() {
         guard !isFinished.exchange(true, ordering: .acquiringAndReleasing) else { return }
         let last = opening.withLock { $0 }

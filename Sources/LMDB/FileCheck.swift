@@ -68,7 +68,7 @@ struct FileCheck: ~Copyable {
         }
         if fileSize < needed { try checkLength(newest, needed) }
         if allPages {
-            // The free list exposes a transaction number that is corrupt but still plausible.
+            // A corrupt transaction number can look plausible, so compare it with the free list.
             for meta in [newest, metas.other] {
                 try checkTransaction(meta.transaction, free: meta.free)
             }

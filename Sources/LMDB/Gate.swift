@@ -20,7 +20,8 @@ import Synchronization
 
     /// How long a new transaction yields to a pending resize.
     ///
-    /// The limit prevents a deadlock if it is nested in a transaction that the resize waits for.
+    /// The limit prevents a deadlock if the new transaction is nested in one that blocks the
+    /// resize.
     static let yieldMilliseconds = 100
 
     /// Why a transaction may not start.
@@ -91,9 +92,7 @@ import Synchronization
         }
     }
 
-    /// Releases shared access.
-    ///
-    /// The last transaction to leave wakes any waiters.
+    /// Releases shared access; the last transaction to leave wakes any waiters.
     @inline(__always)
     func leave() {
         let new = state.subtract(1, ordering: .acquiringAndReleasing).newValue
@@ -123,9 +122,7 @@ import Synchronization
         wake()
     }
 
-    /// Refuses all future transactions and waits for open ones.
-    ///
-    /// Returns `false` on timeout.
+    /// Refuses all future transactions and waits for open ones; returns `false` on timeout.
     func close(milliseconds: Int) -> Bool {
         state.bitwiseOr(Self.closed, ordering: .acquiringAndReleasing)
         return wait(for: milliseconds) { $0 & (Self.countMask | Self.exclusive) == 0 }
@@ -154,8 +151,7 @@ import Synchronization
         unsafe pthread_mutex_lock(mutex)
         defer { unsafe pthread_mutex_unlock(mutex) }
         while true {
-            // If an exchange in `condition` fails, the state has changed and is rechecked after a
-            // wakeup.
+            // `condition` may lose a compare-and-swap race, and is then retried after a wakeup.
             if condition(state.load(ordering: .acquiring)) { return true }
             guard milliseconds != nil else {
                 unsafe pthread_cond_wait(changed, mutex)

@@ -1,9 +1,7 @@
 import CLMDB
 import Glibc
 
-/// An LMDB error.
-///
-/// Cases are named after the C codes in `lmdb.h`.
+/// An LMDB error, with cases named after the C codes in `lmdb.h`.
 public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
     /// Which call failed, on which file.
     public struct Origin: Sendable, Equatable {
@@ -37,7 +35,7 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
     case txnFull(Origin)
     /// `MDB_BAD_TXN`: an earlier call of this transaction failed and the failure was ignored.
     case badTxn(Origin)
-    /// `MDB_BAD_VALSIZE`: an empty key, or one above 511 bytes, or a value of another size.
+    /// `MDB_BAD_VALSIZE`: a key is empty or above 511 bytes, or a value has an unexpected size.
     case badValsize(Origin)
     /// `MDB_BAD_DBI`: the table belongs to another environment.
     case badDbi(Origin)
@@ -84,9 +82,7 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// Whether the file is corrupt.
-    ///
-    /// It must then be rebuilt or restored, not written to.
+    /// Whether the file is corrupt, and must be rebuilt or restored instead of written to.
     public var isDamage: Bool {
         switch self {
         case .pageNotFound, .corrupted, .invalid, .truncated, .versionMismatch: true
@@ -94,8 +90,7 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// Whether the cause is a lack of memory, address space, descriptors or permission, not the
-    /// file.
+    /// Whether the process lacks memory, address space, descriptors or permission.
     package var isLackOfResources: Bool {
         switch self {
         case .io(_, let code):
@@ -105,7 +100,7 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// File, call, code and what to do next.
+    /// A message with the file, the failed call, the error code and advice.
     public var description: String {
         switch self {
         case .truncated(let path, let expected, let found):

@@ -43,9 +43,8 @@ final class LockFile: Sendable {
         close(descriptor)
     }
 
-    /// Preallocates the lock file.
-    ///
-    /// LMDB writes to it through a memory map, which would raise SIGBUS on a full disk.
+    /// Preallocates the lock file, as LMDB's memory-mapped writes would raise SIGBUS on a full
+    /// disk.
     static func reserve(_ descriptor: CInt, readers: Int, path: String) throws(LMDBError) {
         // LMDB needs 64 bytes per reader and less than a page for the header.
         guard weed_reserve(descriptor, 0, off_t(max(readers, 1) * 64 + 4096)) != 0 else { return }
@@ -106,7 +105,7 @@ final class LockFile: Sendable {
 }
 
 extension EnvironmentHandle {
-    /// The lock file, unless the environment was opened as a peer or without locks.
+    /// The lock file, or `nil` if opened without locks or in the ``Environment/Role/peer`` role.
     var lockFile: LockFile? {
         guard let context = unsafe mdb_env_get_userctx(raw) else { return nil }
         return unsafe Unmanaged<LockFile>.fromOpaque(context).takeUnretainedValue()

@@ -6,7 +6,7 @@ import Synchronization
 ///
 /// It follows LMDB's path through the tree (see ``FileCheck`` for the layout), and calls `mincore`
 /// before it touches a page. It reads without a transaction, so the result is only a prediction.
-/// Use it only while inside the ``Gate``.
+/// The caller must hold the ``Gate``, so that the file is not remapped meanwhile.
 struct MappedTrees: Sendable {
     private let address: UInt
 
@@ -16,7 +16,8 @@ struct MappedTrees: Sendable {
     private static let (magicAt, pageBytesAt, mainTreeAt, lastPageAt, transactionAt) =
         (16, 40, 88, 136, 144)
 
-    /// Derives the map's address from a pointer to a table's record, as LMDB does not expose it.
+    /// Finds the map's address, which LMDB does not expose, from the address and number of one
+    /// page.
     init?(_ handle: EnvironmentHandle, _ options: Environment.Options) {
         guard options.restsBetweenWrites, let table = options.tables.first else { return nil }
         var begun: OpaquePointer?
@@ -82,9 +83,7 @@ struct MappedTrees: Sendable {
         return nil
     }
 
-    /// Returns the last node at or below `key`, or else the first.
-    ///
-    /// Returns `nil` for a malformed page.
+    /// Returns the last node at or below `key`, or else the first; `nil` for a malformed page.
     private static func node(in page: UInt, atOrBelow key: UnsafeRawBufferPointer) -> UInt? {
         func node(_ index: Int) -> UInt? {
             let start = UInt(load(page, FileCheck.headerBytes + 2 * index, UInt16.self))
@@ -124,9 +123,7 @@ struct MappedTrees: Sendable {
 /// Caches positive `mincore` results for the rest of the current second.
 private enum ResidentPages {
     private static let slotBits: UInt = 14
-    /// The address of the cache slots.
-    ///
-    /// Each packs a page's address with the second of its last check.
+    /// The address of the cache, whose slots each pack a page address and the time of its check.
     private static let slots: UInt = {
         let memory = UnsafeMutablePointer<Atomic<UInt>>.allocate(capacity: 1 << slotBits)
         for index in 0..<1 << Int(slotBits) { unsafe (memory + index).initialize(to: Atomic(0)) }

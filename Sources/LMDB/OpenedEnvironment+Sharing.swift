@@ -2,10 +2,10 @@ import CLMDB
 import Glibc
 
 extension OpenedEnvironment {
-    /// Opens a file with its locks.
+    /// Opens a file with LMDB's locks, so that other processes can use it too.
     ///
-    /// If the lock file is unusable, an owner switches to a copy of the file (see `detached`), and
-    /// a guest opens the file without locks.
+    /// If the lock file is unusable, the ``Environment/Role`` decides: an owner (the sole writer)
+    /// switches to a copy of the file, and a guest (a reader) opens the file without locks.
     static func shared(
         _ path: String, _ options: Environment.Options
     ) throws(LMDBError) -> OpenedEnvironment {
@@ -28,10 +28,10 @@ extension OpenedEnvironment {
         }
     }
 
-    /// Throws `.busy` if the lock file has no room for this process or belongs to another data file.
+    /// Throws `.busy` if the lock file is short of reader slots or belongs to another data file.
     ///
-    /// LMDB takes the last transaction number from the lock file. If a process with an earlier data
-    /// file open keeps a stale number there, LMDB would continue from the wrong meta page.
+    /// LMDB chooses the meta page by the transaction number in the lock file. That number is stale
+    /// if the data file was replaced while another process kept the lock file open.
     private func checkLockFile(of path: String, _ role: Environment.Role) throws(LMDBError) {
         let busy = LMDBError.busy(.init(call: "lock file", path: path))
         if role == .owner, ReaderTable(handle).isCrowded { throw busy }
@@ -51,8 +51,8 @@ extension OpenedEnvironment {
 
     private static func isCausedByOthers(_ error: LMDBError, _ path: String) -> Bool {
         switch error {
-        // The last two can be a lock file of another LMDB build. If the data file is corrupt
-        // instead, the copy fails.
+        // A lock file of another LMDB build can cause `invalid` and `versionMismatch`. If the data
+        // file is corrupt instead, copying it fails.
         case .busy, .readersFull, .invalid, .versionMismatch: return true
         case .io(_, EINVAL), .io(_, ENOTRECOVERABLE), .io(_, EEXIST): return true
         case .io(_, EACCES):
@@ -64,7 +64,7 @@ extension OpenedEnvironment {
         }
     }
 
-    /// Replaces the data file by a compact copy with a new lock file, and opens that.
+    /// Detaches from other processes by replacing the data file with a copy and a new lock file.
     ///
     /// The copy is opened before the rename, so that no other process initializes its lock file. A
     /// crash at any point leaves a complete data file with the same contents.

@@ -20,7 +20,7 @@ import Glibc
     ) throws(LMDBError) -> (OpenedEnvironment, [UInt32]) {
         if options.role == .owner {
             removeCopy(of: path)
-            // A process killed while replacing the file may not have synced its rename.
+            // A previous process may have been killed in `detached`, before it synced its renames.
             if !options.restsBetweenWrites { try Registry.syncDirectory(of: path) }
         }
         if rests {
@@ -35,9 +35,7 @@ import Glibc
         return (opened, try opened.openTables())
     }
 
-    /// Opens a file.
-    ///
-    /// With `isResting`, it is opened read-only and without LMDB's locks.
+    /// Opens a file; with `isResting`, read-only and without LMDB's locks.
     init(
         path: String, options: Environment.Options, isResting: Bool = false
     ) throws(LMDBError) {
@@ -73,7 +71,7 @@ import Glibc
         }
         try check(unsafe mdb_env_open(raw, path, flags, 0o644), "mdb_env_open")
         if isWritable { witness = try SyncFailureDetector(path: path) }
-        // The other two descriptors are opened with O_CLOEXEC by the library.
+        // LMDB sets O_CLOEXEC on its other two descriptors, but not on the main one.
         _ = fcntl(try descriptor(), F_SETFD, FD_CLOEXEC)
     }
 

@@ -9,9 +9,9 @@ struct Opening: Sendable {
     let isWritable: Bool
     /// Detects failed syncs; `nil` unless the file is open for writing.
     let witness: SyncFailureDetector?
-    /// `nil` where the map's address is not needed or not known.
+    /// Predicts whether a lookup would wait for the disk; `nil` if unneeded or unavailable.
     var trees: MappedTrees?
-    /// A generation number that distinguishes current readers from those of the previous handle.
+    /// Counts the reopenings, to distinguish current readers from those of the previous handle.
     private(set) var number: UInt32 = 0
     /// The pool of reset read transactions.
     private(set) var idle: [ReaderHandle] = []
@@ -34,8 +34,8 @@ struct Opening: Sendable {
 
     /// Unregisters a reader and returns its transaction to the pool.
     ///
-    /// Returns `false` if it belongs to the previous handle. The caller must then abort it and call
-    /// `leave`.
+    /// Returns `false` if the transaction belongs to the previous handle. The caller must then
+    /// abort the transaction and call `leave`.
     mutating func keep(_ reader: ReaderHandle) -> Bool {
         guard reader.opening == number else { return false }
         idle.append(reader)

@@ -41,9 +41,10 @@ extension FileCheck {
         try check(main, .main, on: 0)
     }
 
-    /// Checks that a transaction number is the last key of the free-page tree.
+    /// Checks a meta page's transaction number against the last key of its free-page tree.
     ///
-    /// This holds because every transaction after the first frees pages.
+    /// The two must match, because every transaction after the first frees pages, and lists them
+    /// under its own number.
     func checkTransaction(_ number: UInt64, free: [UInt8]) throws(LMDBError) {
         var page = free.load64(40)
         var depth = Int(free.load16(6))
@@ -184,9 +185,7 @@ extension FileCheck {
         for index in 0..<Int(list.load64(0)) { try take(list.load64(8 + 8 * index), 1) }
     }
 
-    /// Marks pages as visited.
-    ///
-    /// Throws if a page is out of range or referenced twice.
+    /// Marks pages as visited; throws if a page is out of range or referenced twice.
     private mutating func take(_ first: UInt64, _ count: UInt64) throws(LMDBError) {
         guard first <= lastPage, count <= lastPage + 1 - first else {
             throw damage(first, "beyond the last page, \(lastPage)")

@@ -4,7 +4,7 @@ import Synchronization
 
 /// A snapshot of an environment, valid inside the closure that received it.
 ///
-/// Borrowed bytes point into the map. They are only 2-byte aligned, and are invalid afterwards.
+/// Borrowed bytes point into the memory map, are only 2-byte aligned, and expire with the snapshot.
 @safe public struct ReadTransaction: ~Copyable {
     let raw: OpaquePointer
     /// Unretained, because the enclosing transaction call keeps the environment alive.
@@ -182,9 +182,7 @@ extension Environment {
 }
 
 extension MDB_val {
-    /// Wraps bytes without copying.
-    ///
-    /// LMDB does not modify the keys and values passed to it.
+    /// Wraps bytes without copying, which is safe because LMDB does not modify its arguments.
     init(_ bytes: UnsafeRawBufferPointer) {
         unsafe self.init(
             mv_size: bytes.count, mv_data: UnsafeMutableRawPointer(mutating: bytes.baseAddress))

@@ -3,7 +3,8 @@ import Synchronization
 
 /// The environments this process has open, by real path.
 ///
-/// LMDB's own locks are POSIX record locks: opening one file twice in a process corrupts it.
+/// A process must not open a file twice. LMDB uses POSIX record locks, which belong to the whole
+/// process, so the two handles would not exclude each other and could corrupt the file.
 enum Registry {
     private static let open = Mutex<Set<String>>([])
     private static let serial = Atomic<UInt32>(0)
@@ -21,9 +22,7 @@ enum Registry {
         serial.add(1, ordering: .relaxed).newValue
     }
 
-    /// Resolves symlinks in `path`.
-    ///
-    /// The directory must exist, but the file need not.
+    /// Resolves symlinks in `path`; the directory must exist, but the file need not.
     static func realPath(_ path: String) throws(LMDBError) -> String {
         if let found = resolve(path) { return found }
         let split = splitPath(path)
@@ -45,7 +44,7 @@ enum Registry {
         return unsafe String(cString: found)
     }
 
-    /// Makes a directory's entries durable.
+    /// Syncs the directory that contains `path`.
     static func syncDirectory(of path: String) throws(LMDBError) {
         let directory = splitPath(path).directory
         let descriptor = unsafe Glibc.open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)

@@ -6,7 +6,7 @@ import Glibc
 /// A failed call invalidates the transaction, so its error must propagate out of the closure.
 /// Borrowed bytes are valid only until the next change.
 @safe public struct WriteTransaction: ~Copyable {
-    /// Reads see the transaction's own changes.
+    /// A read view that includes this transaction's uncommitted changes.
     public let reading: ReadTransaction
     private var raw: OpaquePointer { unsafe reading.raw }
     private var environment: Environment { reading.environment }

@@ -32,8 +32,7 @@ public struct ByteWriter: Sendable {
 public protocol ByteFaults: Sendable {
     /// The error type.
     associatedtype Failure: Error
-    /// Returns the error for a read of `wanted` bytes at `position` that exceeds the input's
-    /// `length`.
+    /// Returns the error for reading `wanted` bytes at `position`, beyond the input's `length`.
     func truncated(at position: Int, wanted: Int, length: Int) -> Failure
     /// Returns the error for a record that ends at `position`, before the input's `length`.
     func trailing(at position: Int, length: Int) -> Failure

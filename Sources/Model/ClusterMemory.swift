@@ -4,9 +4,9 @@ public struct ClusterMemory: Sendable, Hashable {
     public var masters: [String]
     /// The cluster id, or an empty string until the server has joined a cluster that has one.
     public var topologyID: String
-    /// The highest cluster epoch seen.
+    /// The highest cluster epoch seen, which is unrelated to the epochs of volumes.
     ///
-    /// A master with a lower epoch predates a cluster recovery.
+    /// Recovering the masters raises the cluster epoch, so a master with a lower one is stale.
     public var epoch: UInt64
 
     /// Creates a value, which by default describes a server that has not joined a cluster.

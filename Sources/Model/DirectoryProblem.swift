@@ -20,7 +20,7 @@ package enum DirectoryProblem {
         "volume \(id) \(unavailable): \(reason)"
     }
 
-    /// `files` are second copies of volumes that the server has in another directory.
+    /// Returns the message for `files` that duplicate volumes which the server already has.
     package static func duplicates(files: String) -> String {
         "\(notServed), because the server has another copy of the volume: \(files)"
     }
@@ -32,7 +32,7 @@ package enum DirectoryProblem {
             + "\(path)/\(DirectoryRecord.missingListName)"
     }
 
-    /// Returns whether `report` means that `place` may contain files the master cannot see.
+    /// Returns whether `report`, keyed by a ``ProblemPlace``, implies files the master cannot see.
     package static func hidesContent(_ report: String, at place: String) -> Bool {
         report.hasPrefix(unusablePrefix) || report.contains(notServed)
             || report.contains(unavailable)

@@ -28,23 +28,21 @@ package struct DirectoryRecord: Sendable, Equatable {
 
     /// The name of the file that lists a directory's missing volumes.
     ///
-    /// Heartbeats mention this name while volumes are missing.
+    /// The name is part of the heartbeat protocol; see ``DirectoryProblem``.
     package static let missingListName = "missing-volumes"
     /// The maximum size of the stored form: 64 bytes for each volume that a cluster may have.
     package static let textLimit = 128 << 20
 
     /// The content of the directory's `vol_dir.uuid`.
     package var id: String
-    /// The Unix time at which the record was made.
-    ///
-    /// The newest record of a path wins.
+    /// The Unix time at which the record was made; the newest record of a path wins.
     package var time: UInt64
     package var path: String
     /// The address of the volume server; empty in that server's own files.
     package var server = ""
-    /// Earlier directories at this path whose loss has been handled, each as `id@time`.
+    /// Earlier directories at this path whose loss was already reported, each as `id@time`.
     package var replaced: [String] = []
-    /// Ascending by id.
+    /// The directory's volumes, sorted by id.
     package var volumes: [Volume]
 
     package init(id: String, time: UInt64, path: String, volumes: [Volume]) {

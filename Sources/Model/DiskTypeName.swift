@@ -1,6 +1,4 @@
-/// Normalizes disk type names.
-///
-/// The default type is `hdd` to users, and "" internally and on the wire.
+/// Normalizes disk type names: the default is `hdd` to users, but "" internally and on the wire.
 public enum DiskTypeName {
     /// Returns the internal form of `name`: lower case, with "" for `hdd`.
     public static func inner(_ name: String) -> String {

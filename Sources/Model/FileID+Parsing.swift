@@ -41,8 +41,8 @@ extension FileID {
 
     /// Parses a hexadecimal key and cookie with an optional decimal `_delta`.
     ///
-    /// 9 to 24 digits, of which the last eight are the cookie. The delta is added to the key; a sum
-    /// past 64 bits is refused rather than wrapped onto another file.
+    /// The text has 9 to 24 hex digits, of which the last eight are the cookie. The delta is added
+    /// to the key. An overflow throws, because a wrapped key would name another file.
     public static func parseKey(
         _ bytes: Span<UInt8>
     ) throws(FileIDError) -> (key: NeedleKey, cookie: UInt32) {

@@ -1,9 +1,7 @@
 /// The number of a volume; 0 is not used.
 public typealias VolumeID = UInt32
 
-/// The key of a needle (a stored file).
-///
-/// The master never assigns the same key twice.
+/// The key of a needle (a stored file), which the master never assigns twice.
 public typealias NeedleKey = UInt64
 
 /// Names one stored file: `<volume>,<key hex><cookie, 8 hex digits>`, `3,01637037d6`.

@@ -11,9 +11,7 @@ public struct HostPort: Sendable, Hashable, CustomStringConvertible {
         self.port = port
     }
 
-    /// Parses `host:port`, or returns `nil`.
-    ///
-    /// An IPv6 host may be enclosed in brackets.
+    /// Parses `host:port`, where an IPv6 host may be enclosed in brackets, or returns `nil`.
     public init?(_ text: some StringProtocol) {
         guard let colon = text.lastIndex(of: ":"),
             let port = HostPort.port(text[text.index(after: colon)...])

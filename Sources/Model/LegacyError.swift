@@ -2,8 +2,7 @@
 ///
 /// No other code may branch on the wording of a message.
 package enum LegacyError {
-    /// The response of a server in compatibility mode while it coordinates a change of the same
-    /// file.
+    /// A replica's refusal, in compatibility mode, while it replicates its own change of that file.
     package static let concurrentChange =
         "the file is being changed through another server, try again"
     /// SeaweedFS's response to a delete with the wrong cookie.
@@ -29,14 +28,15 @@ package enum LegacyError {
             && (isDeletedFile(text) || ["no needle", "not found"].contains(where: text.contains))
     }
 
-    /// Whether a lookup without locations means "not now" rather than "no such volume".
+    /// Whether a failed volume lookup is worth retrying, as opposed to the volume not existing.
     package static func isTemporaryLookupFailure(_ text: String) -> Bool {
         ["warming up", "temporarily unavailable"].contains(where: text.contains)
     }
 
-    /// Whether a replica was explicitly marked read-only.
+    /// Whether `reason` says that a replica was made read-only on purpose, not by a fault.
     ///
-    /// SeaweedFS gives no reason and marks volumes routinely, so its reports count as marks.
+    /// SeaweedFS reports no reason but routinely marks volumes read-only, so its replicas count
+    /// too.
     package static func isReadOnlyMark(_ reason: String) -> Bool {
         reason.hasPrefix("marked read") || reason.hasSuffix(" sets readOnly")
             || reason == "reported read only by its server"

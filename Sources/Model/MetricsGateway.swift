@@ -1,10 +1,10 @@
 /// A Prometheus Pushgateway to which the servers of a cluster send their metrics.
 public struct MetricsGateway: Sendable, Hashable {
-    /// `host:port`.
+    /// The gateway's `host:port`.
     public let address: String
     /// Seconds from one push to the next.
     public let intervalSeconds: Int
-    /// Whether it is reached by HTTPS.
+    /// Whether the gateway uses HTTPS.
     package let isSecure: Bool
     /// The URL path prefix before `/metrics`, which is empty or starts with a slash.
     package let path: String

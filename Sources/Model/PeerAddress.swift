@@ -13,9 +13,7 @@ public struct PeerAddress: Sendable, Hashable, CustomStringConvertible {
     /// Port of the gRPC service.
     public let grpcPort: Int
 
-    /// Creates an address.
-    ///
-    /// A `grpcPort` of 0 selects the default.
+    /// Creates an address; a `grpcPort` of 0 selects the default.
     public init(host: String, port: Int, grpcPort: Int = 0) {
         self.host = host
         self.port = port
@@ -43,7 +41,7 @@ public struct PeerAddress: Sendable, Hashable, CustomStringConvertible {
     /// The gRPC address, `host:grpcPort`.
     public var grpc: String { "\(HostPort(host: host, port: grpcPort))" }
 
-    /// The form `host:port.grpcPort`, used for the addresses of leaders and filers.
+    /// The form `host:port.grpcPort`, which includes the gRPC port even if it is the default.
     public var long: String { "\(http).\(grpcPort)" }
 
     /// `host:port`, followed by the gRPC port if it is not the default.

@@ -36,8 +36,7 @@ public struct PublicURL: Sendable, Hashable {
         return "\(address)"
     }
 
-    /// Returns the URL for the raw `path` (with a leading slash) and `query` (without `?`) of a
-    /// request.
+    /// Returns the URL for a request's raw `path` (with a leading slash) and `query` (without `?`).
     public func url(path: String, query: String = "") -> String {
         base + PublicURL.escaped(query.isEmpty ? path : "\(path)?\(query)")
     }
@@ -49,7 +48,7 @@ public struct PublicURL: Sendable, Hashable {
     public static func escaped(_ text: String) -> String {
         func isAllowed(_ byte: UInt8) -> Bool {
             switch byte {
-            // "#<>\^`{|}
+            // These are the characters "#<>\^`{|}.
             case 0x22, 0x23, 0x3c, 0x3e, 0x5c, 0x5e, 0x60, 0x7b...0x7d: false
             default: (0x21...0x7e).contains(byte)
             }

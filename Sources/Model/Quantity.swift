@@ -21,9 +21,7 @@ public enum Quantity {
         }
     }
 
-    /// Formats a count with its noun, as in `2 volumes`.
-    ///
-    /// Pass `many` for an irregular plural.
+    /// Formats a count with its noun, as in `2 volumes`; pass `many` for an irregular plural.
     public static func count(
         _ number: some BinaryInteger, _ one: String, _ many: String? = nil
     ) -> String {

@@ -8,7 +8,7 @@ extension String {
         func isControl(_ scalar: Unicode.Scalar) -> Bool {
             scalar.properties.generalCategory == .control
         }
-        // Logs and pages replace control characters, so those are written as escapes.
+        // Logs and status pages would mangle control characters, so escape them with `$'...'`.
         guard unicodeScalars.contains(where: isControl) else {
             return "'" + unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
         }

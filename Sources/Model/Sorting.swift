@@ -1,9 +1,9 @@
 extension Sequence {
     /// Returns the elements sorted with a stable sort.
     ///
-    /// This shadows the standard library's method wherever `Model` is imported. The compiler
-    /// specializes the standard sort at each call site, which costs a sixth of the master's build
-    /// time.
+    /// This shadows the standard library's method wherever `Model` is imported, so that all callers
+    /// share one compiled sort. The standard sort is specialized at each call site, which would
+    /// cost a sixth of the master's build time.
     @inlinable
     public func sorted(by isBefore: (Element, Element) -> Bool) -> [Element] {
         let elements = Array(self)

@@ -52,9 +52,7 @@ public struct TimeToLive: Sendable, Hashable {
     /// No TTL: files never expire.
     public static let none = TimeToLive(stored: 0, 0)
 
-    /// Decodes the two stored bytes.
-    ///
-    /// An unknown unit or a zero count means no TTL.
+    /// Decodes the two stored bytes; an unknown unit or a zero count means no TTL.
     public init(stored count: UInt8, _ unit: UInt8) {
         let known = Unit(rawValue: unit) ?? .none
         self.count = known == .none ? 0 : count

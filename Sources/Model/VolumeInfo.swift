@@ -6,13 +6,13 @@ public struct VolumeInfo: Sendable, Hashable {
     public var collection: String
     /// The replication setting.
     public var replication: ReplicaPlacement
-    /// The time to live of its files.
+    /// The time to live of the volume's files.
     public var ttl: TimeToLive
     /// Disk type; empty for `hdd`.
     public var diskType: String
-    /// Index of the `-dir` that holds it.
+    /// The position of the volume's directory in the server's `-dir` list.
     public var diskID: UInt32
-    /// Bytes in `.dat`.
+    /// The size of the data file in bytes.
     public var size: UInt64
     /// Needles ever written and not yet compacted away, deleted ones included.
     public var fileCount: UInt64

@@ -5,7 +5,7 @@ public struct VolumeName: Sendable, Hashable, CustomStringConvertible {
     /// The volume's number.
     public let id: VolumeID
 
-    /// A name from its parts.
+    /// Creates a name from its parts.
     public init(collection: String, id: VolumeID) {
         self.collection = collection
         self.id = id
@@ -37,8 +37,11 @@ public struct VolumeName: Sendable, Hashable, CustomStringConvertible {
     /// The base name.
     public var description: String { collection.isEmpty ? "\(id)" : "\(collection)_\(id)" }
 
-    /// Whether a collection name can be part of a file name: no separators, control characters or
-    /// leading dot, at most 200 bytes.
+    /// Returns whether a collection name can be part of a file name.
+    ///
+    /// The name must have at most 200 bytes, and no slash, backslash, control character or leading
+    /// dot. A leading dot with a combining mark is accepted, so that such volumes from earlier
+    /// releases still open.
     public static func isValid(collection: String) -> Bool {
         collection.utf8.count <= 200 && !collection.hasPrefix(".")
             && collection.unicodeScalars.allSatisfy {
@@ -46,10 +49,7 @@ public struct VolumeName: Sendable, Hashable, CustomStringConvertible {
             }
     }
 
-    /// Whether a client may create volumes in a collection.
-    ///
-    /// ``isValid(collection:)`` also accepts a leading dot with a combining mark, so that such volumes
-    /// of earlier releases keep opening.
+    /// Like ``isValid(collection:)``, but for new volumes: every leading dot is rejected.
     package static func isCreatable(collection: String) -> Bool {
         isValid(collection: collection) && collection.utf8.first != UInt8(ascii: ".")
     }

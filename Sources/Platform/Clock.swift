@@ -1,6 +1,6 @@
 import Glibc
 
-/// Wall-clock time as the engine stores it.
+/// The system's wall clock, which is used for stored timestamps.
 public enum WallClock {
     /// Nanoseconds since 1970.
     public static var nanoseconds: UInt64 {

@@ -11,7 +11,6 @@ package enum Descriptor {
         unsafe writeAll(bytes.span.bytes, to: descriptor)
     }
 
-    /// Writes borrowed bytes in the same way.
     package static func writeAll(_ bytes: RawSpan, to descriptor: CInt) -> CInt? {
         var written = 0
         while written < bytes.byteCount {

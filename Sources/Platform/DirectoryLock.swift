@@ -1,7 +1,6 @@
 import Glibc
 
-/// A lock on a directory that one process at a time may hold; released by the system when the
-/// process ends.
+/// An inter-process lock on a directory, released on deinitialization or when the process ends.
 public final class DirectoryLock: Sendable {
     private let descriptor: CInt
 
@@ -13,7 +12,7 @@ public final class DirectoryLock: Sendable {
         case disk(DiskError)
     }
 
-    /// Locks `path`, a file made for that purpose, and writes this process's id into it.
+    /// Creates and exclusively locks the lock file `path`, and writes this process's id into it.
     public init(path: String) throws(Failure) {
         let descriptor = try DirectoryLock.take(path, O_RDWR | O_CREAT)
         let text = Array("\(getpid())\n".utf8)

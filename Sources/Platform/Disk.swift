@@ -2,9 +2,9 @@
 ///
 /// Calls block and are thread-safe, but the caller must ensure that there is one writer at a time.
 public protocol DiskFile: AnyObject, Sendable {
-    /// Where the file was opened.
+    /// The path at which the file was opened.
     var path: String { get }
-    /// Its length in bytes.
+    /// Returns the file's length in bytes.
     func length() throws(DiskError) -> UInt64
     /// Reads until the buffer is full or the file ends; returns the bytes read.
     func read(
@@ -32,8 +32,7 @@ public protocol DiskFile: AnyObject, Sendable {
     func sync() throws(DiskError)
     /// Truncates the file.
     func truncate(to length: UInt64) throws(DiskError)
-    /// Reserves space without changing the length; throws ``DiskError`` with `isNoSpace` when there
-    /// is none.
+    /// Preallocates space without changing the length; throws if the disk is full.
     func reserve(at offset: UInt64, length: UInt64) throws(DiskError)
     /// Asks the system to begin writing a range back; best effort.
     func startWriteback(at offset: UInt64, length: UInt64)

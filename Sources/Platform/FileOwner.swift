@@ -74,8 +74,8 @@ package struct FileOwner: Sendable, Equatable {
 extension FileOwner {
     /// Gives the file at `path` the owner, group and mode of `source`; does nothing if either is missing.
     ///
-    /// An unprivileged process still applies the mode, and the group if it is a member. File
-    /// systems without owners or modes are tolerated.
+    /// An unprivileged process still applies the mode, and the group if it belongs to that group.
+    /// File systems without owners or modes are tolerated.
     package static func copy(from source: String, to path: String) throws(DiskError) {
         guard let wanted = FileOwner(of: source) else { return }
         // Do not follow links, because the directory may belong to another user.

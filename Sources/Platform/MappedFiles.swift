@@ -4,7 +4,8 @@ internal import CPosix
 public enum MappedFiles {
     /// Installs a handler that names the failed file before the process exits.
     ///
-    /// An index or LMDB lock file is also removed, so that the next start rebuilds it instead of
-    /// crashing again. Without `/proc`, the process exits silently.
+    /// If the failed file is an index or an LMDB lock file, the handler removes it, so that the
+    /// next start rebuilds it instead of crashing again. Without `/proc`, the process exits
+    /// silently.
     public static func watch() { _ = weed_watch_mapped_files() }
 }

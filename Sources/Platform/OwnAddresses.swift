@@ -77,10 +77,10 @@ public enum OwnAddresses {
         interfaces.contains { $0.address == address }
     }
 
-    /// Returns a replacement for a guessed address that peers cannot reach, or `nil` to keep it.
+    /// Returns a replacement for an auto-detected address that peers cannot reach, or else `nil`.
     ///
-    /// Loopback and IPv4 addresses that this machine lacks are replaced. Without a network, the
-    /// fallback is loopback.
+    /// `host` is replaced if it is loopback, or an IPv4 address that this machine does not have.
+    /// The replacement is the first of ``all``, or loopback if there is no network.
     public static func replacement(for host: String) -> String? {
         let isNumber = host.utf8.allSatisfy { $0 == 0x2e || $0 >= 0x30 && $0 <= 0x39 }
         guard isNumber || host == "localhost" else { return nil }

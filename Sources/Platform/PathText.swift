@@ -3,7 +3,7 @@
 /// Linux file names need not be UTF-8. Each invalid byte is escaped as a private-use character, and
 /// restored when the name is used.
 public enum PathText {
-    /// The first of 256 characters at the end of the last private plane.
+    /// The first of the 256 private-use code points that stand for escaped bytes.
     private static let first: UInt32 = 0x10_FE00
 
     private static func byte(_ scalar: Unicode.Scalar) -> UInt8? {
@@ -45,7 +45,7 @@ public enum PathText {
 
     /// The components of a path, split at the byte `/` as the kernel splits it.
     ///
-    /// To `String`, a slash followed by a combining mark is one character and no separator.
+    /// Splitting by `Character` would miss a slash that is followed by a combining mark.
     package static func components(_ path: String) -> [String] {
         path.utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }
     }

@@ -5,7 +5,7 @@ internal import Synchronization
 ///
 /// On a file system without `O_TMPFILE`, it has a hidden name until then.
 package final class PendingFile: Sendable {
-    /// Open for reading and writing.
+    /// The file's descriptor, open for reading and writing.
     package let descriptor: CInt
     private let directory: CInt
     private let path: String
@@ -19,7 +19,8 @@ package final class PendingFile: Sendable {
         let directory = unsafe openat(
             parent, PathText.path(path), PosixDisk.pathOnly | O_DIRECTORY | O_CLOEXEC)
         guard directory >= 0 else { throw DiskError(call: "open", path: path, code: errno) }
-        // Only a link in /proc lets an ordinary user name a nameless file.
+        // Use `O_TMPFILE` only if /proc is mounted, because naming such a file later requires
+        // /proc.
         var file =
             PosixDisk().exists("/proc/self/fd/\(directory)")
             ? unsafe openat(directory, ".", PosixDisk.nameless | flags, 0o666) : -1

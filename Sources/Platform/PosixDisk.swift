@@ -7,7 +7,7 @@ public struct PosixDisk: Disk {
     static let nameless: CInt = 0o20000000 | O_DIRECTORY
     static let pathOnly: CInt = 0o10000000
 
-    /// The file system of this process.
+    /// Creates a handle to the real file system.
     public init() {}
 
     /// Opens a file, close-on-exec, mode 0644 when created.

@@ -111,15 +111,15 @@ final class PosixFile: DiskFile {
         guard reopened >= 0 else { return try unsafe write(parts, at: offset) }
         let direct = PosixFile(descriptor: reopened, path: path)
         let total = unsafe parts.reduce(0) { $0 + $1.count }
-        // Reserve first, or delayed allocation would place the first and last pages elsewhere.
+        // Preallocate to keep the range contiguous on disk. Its first and last pages may be
+        // buffered, and would otherwise be allocated later and elsewhere.
         try reserve(at: offset, length: UInt64(total))
         let page = Int(getpagesize())
         var done = 0
         while done < total {
             let (position, left) = (offset + UInt64(done), total - done)
             let intoPage = Int(position % UInt64(page))
-            // Pages shared with other records use the cache, so no page mixes direct and buffered
-            // I/O.
+            // Partial pages use the cache, so that no page mixes direct and buffered I/O.
             let isWhole = intoPage == 0 && left >= page
             let count =
                 isWhole

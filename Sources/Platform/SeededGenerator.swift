@@ -5,7 +5,7 @@
 public struct SeededGenerator: RandomNumberGenerator, Sendable {
     private var state: UInt64
 
-    /// The same seed gives the same numbers.
+    /// Creates a generator whose sequence is determined by `seed`.
     public init(seed: UInt64) {
         state = seed
     }

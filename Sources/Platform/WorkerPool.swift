@@ -15,7 +15,7 @@ package struct PoolBusy: Error, Sendable, CustomStringConvertible {
 
 /// A thread pool that runs blocking jobs in FIFO order.
 ///
-/// The caller bounds the number of jobs: the engine queues at most one per volume.
+/// The queue is unbounded by default, so callers must limit the number of jobs that they submit.
 public final class WorkerPool: Sendable {
     private let shared: SharedQueue
     private let isInline: Bool
@@ -55,8 +55,8 @@ public final class WorkerPool: Sendable {
 
     /// Queues a job that may be refused.
     ///
-    /// It is called once: with `nil` on a thread of the pool, or on any thread with ``PoolStopped`` or
-    /// ``PoolBusy``, and then must not block.
+    /// `job` is called exactly once. If accepted, it gets `nil` on a thread of the pool. If
+    /// refused, it gets ``PoolStopped`` or ``PoolBusy`` on any thread, and must not block.
     package func schedule(_ job: @escaping @Sendable ((any Error)?) -> Void) {
         guard !isInline else { return job(nil) }
         if let refusal = shared.push(.refusable(job)) { job(refusal) }

@@ -17,14 +17,11 @@ package struct ChunkManifest: Sendable, Equatable {
     package let name: String
     /// The content type of the assembled file; may be empty.
     package let mime: String
-    /// The non-empty chunks, sorted by offset and without overlaps.
-    ///
-    /// Holes read as zeros.
+    /// The non-empty chunks, sorted by offset and without overlaps; holes read as zeros.
     package let chunks: [Chunk]
     /// The length of the assembled file, which is the end of the last chunk.
     package let length: UInt64
 
-    /// The maximum number of chunks.
     static let maxChunks = 1_000_000
     /// The maximum size of a decompressed manifest.
     static let maxBytes = 64 << 20
@@ -90,8 +87,7 @@ package struct ChunkManifest: Sendable, Equatable {
         return Chunk(fileID: id, offset: offset, size: size)
     }
 
-    /// Returns the index of the first chunk that ends after `offset`, or `chunks.count` if none
-    /// does.
+    /// Returns the index of the first chunk that ends after `offset`, or else `chunks.count`.
     package func index(endingAfter offset: UInt64) -> Int {
         var low = 0
         var high = chunks.count

@@ -23,9 +23,7 @@ struct JSONScanner {
         if bytes.readableBytesView.starts(with: [0xEF, 0xBB, 0xBF]) { position += 3 }
     }
 
-    /// Calls `member` with each name of an object; it must consume the value.
-    ///
-    /// `null` counts as empty.
+    /// Reads an object or `null`, calling `member` with each name to consume that name's value.
     mutating func object(_ member: (String, inout JSONScanner) throws -> Void) throws {
         if take(word: "null") { return }
         try expect("{")
@@ -38,9 +36,7 @@ struct JSONScanner {
         try expect("}")
     }
 
-    /// Calls `element` to consume each element of an array.
-    ///
-    /// `null` counts as empty.
+    /// Reads an array or `null`, calling `element` to consume each element.
     mutating func array(_ element: (inout JSONScanner) throws -> Void) throws {
         if take(word: "null") { return }
         try expect("[")

@@ -15,10 +15,9 @@ struct ManifestJSON {
     /// The declared size, or 0 if it is not an integer.
     private(set) var size: Int64 = 0
 
-    /// The maximum size of a manifest that is loaded without taking the lock.
+    /// The maximum size of a manifest that is loaded without taking the `turn` lock.
     private static let smallBytes = 4 << 20
-    /// Serializes larger manifests to bound memory, as a small gzip upload can expand to the
-    /// maximum.
+    /// Makes large manifests load one at a time, as even a tiny gzip upload can expand to 64 MiB.
     private static let turn = Mutex(())
 
     /// Reads a manifest and passes each chunk to `visit`, which may stop the reading by throwing.

@@ -2,7 +2,8 @@ internal import Bytes
 package import Model
 
 extension StoredNeedle {
-    /// Returns the chunks to delete with this file, or an empty array if it is not a manifest.
+    /// Returns the chunks to delete with this file, which are none unless it is a
+    /// ``ChunkManifest``.
     ///
     /// Blocks.
     package func chunks() throws -> [FileID] {
@@ -11,8 +12,8 @@ extension StoredNeedle {
 
     /// Returns the size and chunks that this manifest lists, or `nil` if it cannot be parsed.
     ///
-    /// Invalid data is not an error, because any upload can set `cm=true` and must stay deletable.
-    /// Blocks.
+    /// Blocks. Invalid data is not an error, because a client can flag any upload as a manifest
+    /// (`cm=true`), and that file must stay deletable.
     package func listedChunks() throws -> (size: UInt64, chunks: [FileID])? {
         do {
             return try ManifestJSON.withBytes(of: self) { json in

@@ -41,20 +41,18 @@ struct CompactionCopier {
     private var buffer = ByteBuffer()
     private var bufferStart: UInt64
     private var writebackStart: UInt64
-    /// The number of needles that failed verification.
-    ///
-    /// Their bytes are preserved.
+    /// The number of needles that failed verification but were copied anyway.
     private(set) var damagedNeedles = 0
-    /// The first ``Volume/listedDamagedFiles`` of them, at their new offsets.
+    /// The first ``Volume/listedDamagedFiles`` damaged needles, at their new offsets.
     private var damagedFiles: [NeedleKey: Recovery.DamagedFile] = [:]
     /// Whether the last record so far is damaged.
     private var endsDamaged = false
     private var pacer: Pacer
     private let isOver: @Sendable () -> Bool
-    /// Returns a key's current summary in the source, which is valid even if the record is damaged.
+    /// Returns a key's summary, its content hash and append time, from the source's index.
     ///
-    /// The summary may belong to a newer record than the one being copied. A catch-up round then
-    /// copies the newer record too.
+    /// The summary is valid even if the record is damaged. If the key was overwritten during the
+    /// compaction, it describes the newer record, which is copied later.
     private let summaries: @Sendable (NeedleKey) -> RecordSummary?
     /// Returns whether a source needle matches the summary stored for its index entry.
     var matchesIndex: @Sendable (StoredNeedle, IndexEntry) -> Bool = { _, _ in true }
@@ -84,7 +82,8 @@ struct CompactionCopier {
         var isDamaged = false
         do throws(NeedleError) {
             let needle = try source.read(key, entry)
-            // A corrupt append time could expire the needle, or push later times into the future.
+            // Verify the append time, by the record's metadata checksum (seal) or by the index. A
+            // corrupt time could expire the needle, or push later append times into the future.
             guard needle.isSealed || matchesIndex(needle, entry) else {
                 throw .damaged(
                     source.volume, offset: entry.offset, expected: "needle \(hex(key))",
@@ -129,12 +128,13 @@ struct CompactionCopier {
         try builder.current(damagedFiles)
     }
 
-    /// Fills in the target's summaries if the source gained them after the compaction began.
+    /// Adds summaries to the new index if the volume began to keep them during the compaction.
     mutating func catchUpSummaries() throws(NeedleError) {
         if builder.digest == nil { try builder.summarizeAll(from: summaries) }
     }
 
-    /// Copies the record at `offset` if it is a lost-file marker, which never passes verification.
+    /// Copies the record at `offset` if it is a stand-in for a file whose content was lost.
+    ///
     /// - Returns: `false` if it is another kind of record.
     mutating func copyLost(_ frame: RecordFrame, at offset: UInt64) throws(NeedleError) -> Bool {
         guard try source.lostFingerprint(in: frame) != nil else { return false }
@@ -155,7 +155,8 @@ struct CompactionCopier {
 
     /// Copies a record that was appended while the compaction ran.
     ///
-    /// This is not rate-limited. Falling behind the clients would lengthen the final write pause.
+    /// This is not rate-limited, because any backlog must finally be copied while writes are
+    /// paused.
     mutating func copyAppended(_ record: ScannedRecord) throws(NeedleError) {
         let isDelete = record.header.size == 0 && !record.isMarkedEmpty
         // Skip the delete of a needle that was not copied.
@@ -197,7 +198,7 @@ struct CompactionCopier {
         if buffer.readableBytes >= CompactionCopier.piece { try flush() }
     }
 
-    /// Seals an empty file written by SeaweedFS, to distinguish it from a delete.
+    /// Adds a seal to an empty file written by SeaweedFS, to distinguish it from a delete.
     private mutating func markEmpty(recordAt index: Int) {
         let start = buffer.readerIndex + index
         let length = RecordHeader.length + Record.footerLength(target.version)

@@ -11,7 +11,7 @@ internal import Synchronization
 struct Compactor: ~Copyable, Sendable {
     /// The backlog in bytes that is small enough to copy while writes are paused.
     private static let switchBytes: UInt64 = 256 << 10
-    /// The maximum number of catch-up rounds, in case writes outpace the copy.
+    /// The maximum number of passes over newly appended records, in case writes outpace the copy.
     private static let catchUpRounds = 8
 
     /// The compaction that waits to be committed or discarded.
@@ -79,7 +79,7 @@ struct Compactor: ~Copyable, Sendable {
         volume.state.withLock { $0.isCompacting = false }
     }
 
-    /// Copies the indexed live needles and, if `withUnindexed` is set, the unindexed ones too.
+    /// Copies the live needles in the index and, if `withUnindexed`, those above the watermark.
     private func copyLiveNeedles(withUnindexed: Bool, for volume: Volume) throws(NeedleError)
         -> CompactionProgress
     {
@@ -205,7 +205,7 @@ struct Compactor: ~Copyable, Sendable {
         try progress.copier.builder.flush(nil)
         let copied = progress.copier.end
         try disk { () throws(DiskError) in
-            // Release the unused part of the reservation.
+            // Release the preallocated space that the copy did not need.
             try target.data.file.truncate(to: copied)
             try target.data.file.sync()
         }
@@ -223,7 +223,7 @@ struct Compactor: ~Copyable, Sendable {
     private func switchOver(_ progress: CompactionProgress, for volume: Volume) throws(NeedleError)
     {
         let target = progress.target
-        // The index files written at shutdown describe the current data file, so keep it.
+        // Do not switch during shutdown, which writes index files for the current data file.
         if volume.committer.isClosed { throw .closed(volume.id) }
         let end = volume.state.withLock { $0.end }
         try catchUp(progress, to: end, for: volume)
@@ -231,10 +231,12 @@ struct Compactor: ~Copyable, Sendable {
         var counts = progress.copier.builder.counts
         counts.maxKey = max(counts.maxKey, volume.state.withLock { $0.counts.maxKey })
         counts.lastAppend = max(counts.lastAppend, volume.state.withLock { $0.counts.lastAppend })
-        // Dropping a gap does not recover its content, so the loss stays on record.
+        // Compaction drops gaps (unreadable ranges) without recovering the records in them, so the
+        // new index must still report the loss.
         counts.damagedBytes = volume.state.withLock { $0.counts.damagedBytes }
         counts.wasRebuiltOverGap = volume.isIncomplete
-        // Records are now in key order, so any of them may predate the gap.
+        // Records below `gapEnd` may have been superseded by one lost in a gap. Sorting by key has
+        // mixed them with the others, so that doubt now applies to the whole file.
         counts.gapEnd =
             volume.state.withLock { $0.counts.doubtfulEnd } > 0 ? progress.copier.end : 0
         if volume.digest != nil { try progress.copier.catchUpSummaries() }

@@ -10,7 +10,7 @@ public enum OfflineCompaction {
         public let bytesBefore, bytesAfter: UInt64
         /// The number of needles before and after, including replaced and deleted ones.
         public let needlesBefore, needlesAfter: UInt64
-        /// Compaction revision afterwards.
+        /// The number of times the volume has been compacted, including this time.
         public let revision: UInt16
         /// The messages from the volume's recovery.
         public let notes: [String]
@@ -19,7 +19,7 @@ public enum OfflineCompaction {
     /// Compacts a volume while holding the lock of its directory.
     ///
     /// Blocks. Crash-safe at every step. The volume's files keep their owner and mode.
-    /// - Parameter bytesPerSecond: pace of the copy; 0 is no limit.
+    /// - Parameter bytesPerSecond: The rate limit of the copy, or 0 for none.
     public static func run(
         directory: String, name: VolumeName, bytesPerSecond: Int = 0, logger: Logger
     ) throws(NeedleError) -> Report {
@@ -28,7 +28,7 @@ public enum OfflineCompaction {
             bytesPerSecond: bytesPerSecond, logger: logger)
     }
 
-    /// Compacts a volume of a locked directory; its index may be in another one.
+    /// Compacts a volume in a directory that is already locked.
     package static func run(
         in directory: OfflineDirectory, indexDirectory: String?, name: VolumeName,
         bytesPerSecond: Int, logger: Logger
@@ -78,10 +78,10 @@ public enum OfflineCompaction {
         }
     }
 
-    /// Throws if a server's index is missing from the directory and compaction would need it.
+    /// Throws if compaction needs the index, and the server may keep it in another directory.
     ///
-    /// Only the index can distinguish an unsealed empty file from a delete, or identify a damaged
-    /// record.
+    /// Only the index can tell an empty file written by SeaweedFS from a delete, or say which file
+    /// a damaged record belongs to.
     private static func checkIndexIsNotElsewhere(_ paths: VolumePaths) throws(NeedleError) {
         let real = PosixDisk()
         guard paths.indexGenerations().isEmpty, !real.exists(paths.legacyIndex),
@@ -111,7 +111,7 @@ public enum OfflineCompaction {
 }
 
 extension DirectoryLock {
-    /// Takes the engine's lock on a directory of volumes.
+    /// Locks a volume directory against other servers and offline commands.
     static func engine(_ directory: String) throws(NeedleError) -> DirectoryLock {
         do throws(Failure) {
             return try DirectoryLock(path: directory + "/volume.lock")

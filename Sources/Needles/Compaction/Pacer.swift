@@ -1,8 +1,7 @@
 internal import Glibc
 internal import Synchronization
 
-/// The I/O rate limit shared by a server's maintenance: compaction, volume transfers and
-/// verification.
+/// The I/O rate limit shared by a server's compactions, volume transfers and verification.
 ///
 /// Maintenance yields to clients. While requests arrive, it gets a quarter of the rate, or runs
 /// about half of the time if there is no limit.
@@ -15,7 +14,7 @@ public final class MaintenanceBudget: Sendable {
     static let longestBreak = Duration.milliseconds(50)
 
     private struct State {
-        /// The time at which all charged work is back within the rate limit.
+        /// The time until which maintenance must pause to stay within the rate limit.
         var settled: ContinuousClock.Instant?
         var requests: UInt64 = 0
         var looked: ContinuousClock.Instant?
@@ -27,9 +26,7 @@ public final class MaintenanceBudget: Sendable {
     private let state = Mutex(State())
     private let requests = Mutex<(@Sendable () -> UInt64)?>(nil)
 
-    /// Creates a budget.
-    ///
-    /// A rate of 0 means no limit.
+    /// Creates a budget; a rate of 0 means no limit.
     public init(bytesPerSecond: Int = 0) { self.bytesPerSecond = bytesPerSecond }
 
     /// Sets the source of the total client request count, which is used to detect activity.
@@ -37,7 +34,7 @@ public final class MaintenanceBudget: Sendable {
         self.requests.withLock { $0 = requests }
     }
 
-    /// Charges `bytes` of work that took `time`, and returns when the caller may continue.
+    /// Counts `bytes` of work that took `time` against the limit, and returns when to continue.
     func settle(
         _ bytes: Int, took time: Duration, now: ContinuousClock.Instant
     ) -> ContinuousClock.Instant {
@@ -64,14 +61,14 @@ public final class MaintenanceBudget: Sendable {
 ///
 /// Pauses are not capped, so a large record is followed by a proportionally long pause.
 public struct Pacer: Sendable {
-    /// The number of bytes that accumulate before they are charged.
+    /// The number of bytes that accumulate before they are charged to the rate limit.
     static let step = 256 << 10
     /// The maximum sleep between cancellation checks, which bounds the delay of a shutdown.
     static let longestSleep = Duration.milliseconds(100)
 
     private let bytesPerSecond: Int
     private let budget: MaintenanceBudget?
-    /// The time at which all charged work is back within this pacer's own limit.
+    /// The time until which the task must pause to stay within its own rate limit.
     private var settled: ContinuousClock.Instant?
     private var owed = 0
     private var began = ContinuousClock.now
@@ -114,14 +111,11 @@ public struct Pacer: Sendable {
 }
 
 extension Volume {
-    /// Returns a pacer for one maintenance task on this volume.
     func makePacer() -> Pacer {
         Pacer(environment.maintenance, bytesPerSecond: environment.compactionBytesPerSecond)
     }
 
-    /// Charges `bytes` to `pacer` and sleeps.
-    ///
-    /// Throws if the volume closes, so as not to delay shutdown.
+    /// Charges `bytes` to `pacer` and sleeps; throws as soon as the volume closes.
     func pace(_ pacer: inout Pacer, _ bytes: UInt64) throws(NeedleError) {
         let isClosed = { self.committer.isClosed }
         pacer.pay(Int(clamping: bytes), unless: isClosed)

@@ -3,7 +3,7 @@ internal import Model
 internal import Platform
 
 extension IndexInspector {
-    /// The SeaweedFS offset width that the directory's volumes use, or `nil` if unknown.
+    /// The size of offsets in the directory's SeaweedFS `.idx` files, or `nil` if unknown.
     public var offsetWidth: OffsetWidth? {
         if length > OffsetWidth.fourByteLimit { return .five }
         let known = OffsetWidthDetector()
@@ -17,10 +17,11 @@ extension IndexInspector {
 
     /// Writes a SeaweedFS index with offsets of `width`, one row for every record in file order.
     ///
-    /// Needed to hand a volume with empty files to SeaweedFS. A file that is replaced keeps its owner and
-    /// mode; a new one in the volume's directories gets those of the data file. Throws if a record is
-    /// damaged.
-    /// - Returns: rows written.
+    /// SeaweedFS needs the index to recognize empty files. An existing file at `path` keeps its
+    /// owner and mode. A new file in the volume's directories gets the data file's owner and mode.
+    /// Throws if a record is damaged.
+    ///
+    /// - Returns: The number of rows written.
     public func export(to path: String, _ width: OffsetWidth) throws(NeedleError) -> Int {
         let temporary = path + ".tmp"
         let file = try disk { () throws(DiskError) in

@@ -6,7 +6,7 @@ extension IndexInspector {
     package struct Row: Sendable, Equatable {
         package enum State: String, Sendable, CaseIterable {
             case live, deleted
-            /// The entry has a wrong checksum, or the record it points to has another header.
+            /// The index entry has a wrong checksum, or does not match the record's header.
             case damaged
         }
 
@@ -25,7 +25,7 @@ extension IndexInspector {
     /// Passes the files of a key range to `body`, in batches and ascending, until it returns false.
     ///
     /// Reads the header of each record, for its cookie, but not its data.
-    /// - Returns: the problems met.
+    /// - Returns: The problems found.
     package func list(
         keys: ClosedRange<NeedleKey>, _ body: ([Row]) -> Bool
     ) throws(NeedleError) -> Verification {

@@ -3,8 +3,9 @@ internal import Platform
 
 /// Merges the index with the records above its watermark, in key order and bounded memory.
 ///
-/// Each page of the index is read in its own transaction, so a slow consumer holds no snapshot. A page
-/// may therefore come from a later checkpoint than the scanned records; the higher offset is newer.
+/// Each batch of index entries is read in its own transaction, so a slow consumer pins no snapshot.
+/// A running server may checkpoint in between, so an entry can be newer than the scanned records.
+/// If both have a key, the higher offset wins.
 extension IndexInspector {
     /// The newest state of one key.
     struct Item {
@@ -18,7 +19,7 @@ extension IndexInspector {
     struct Walk {
         var unindexedRecords = 0
         var findings = Verification()
-        /// The last damage above the watermark that may hide a record of the keys.
+        /// The last damage above the watermark that may hide a record in the walked key range.
         var lastDamage: LiveScanner.Damage?
     }
 
@@ -42,7 +43,7 @@ extension IndexInspector {
         func item(_ key: NeedleKey) -> Item { Item(key: key, entry: entry, isAboveWatermark: true) }
     }
 
-    /// The changes of all keys in a range, ascending.
+    /// The changes above the watermark (the data file's tail) for a key range, in key order.
     private struct Tail {
         var changes: ArraySlice<(key: NeedleKey, value: Change)>
         let keys: ClosedRange<NeedleKey>

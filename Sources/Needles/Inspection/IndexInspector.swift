@@ -22,7 +22,7 @@ public struct IndexInspector {
         public let watermark: UInt64
         /// Length of the data file.
         public let dataLength: UInt64
-        /// Compaction revision that the index describes.
+        /// The compaction count of the data file that the index describes.
         public let revision: UInt16
         /// Largest key.
         public let maxKey: NeedleKey
@@ -36,13 +36,13 @@ public struct IndexInspector {
 
     /// The location of a needle in the data file.
     public struct Location: Sendable, Equatable {
-        /// Byte offset of its record.
+        /// The byte offset of the needle's record.
         public let offset: UInt64
         /// The size field of the record header.
         public let size: UInt32
-        /// Whether it was deleted.
+        /// Whether the needle was deleted.
         public let isDeleted: Bool
-        /// Whether it lies above the watermark and was found by scanning.
+        /// Whether the record lies above the watermark and was found by scanning.
         public let isAboveWatermark: Bool
         /// Cookie in the record.
         public let cookie: UInt32
@@ -50,7 +50,7 @@ public struct IndexInspector {
 
     /// The result of a verification.
     public struct Verification: Sendable, Equatable {
-        /// Records read, and entries compared.
+        /// The number of records read and of index entries compared.
         public var records = 0, entries = 0
         /// The total number of problems.
         public var problemCount = 0
@@ -73,9 +73,7 @@ public struct IndexInspector {
     let length: UInt64
     /// Why a server would rebuild this index instead of using it.
     let mismatch: String?
-    /// The maximum number of unindexed keys held in memory.
-    ///
-    /// More keys require additional scans.
+    /// The maximum number of unindexed keys held in memory; more keys require additional scans.
     var tailLimit = 1 << 18
 
     /// Opens data file and newest index of a volume for reading.
@@ -120,7 +118,7 @@ public struct IndexInspector {
         self.paths = paths
         data = try DataFile(volume: id, opening: file)
         (index, mark) = try IndexInspector.newestIndex(of: data, paths, generations)
-        // Read the length after the checkpoint, which a running server may advance at any time.
+        // Read the length last, or a running server could checkpoint beyond it in between.
         length = try disk { () throws(DiskError) in try file.length() }
         let fingerprint = try Volume.fingerprint(data, record: mark.lastRecord)
         mismatch =
@@ -128,7 +126,7 @@ public struct IndexInspector {
             ? nil : "the last record that \(index.path) covers is not the one in \(paths.data)"
     }
 
-    /// Opens the newest index of the data file's revision, skipping any that is still being built.
+    /// Opens the newest index that has a checkpoint with the data file's compaction count.
     private static func newestIndex(
         of data: DataFile, _ paths: VolumePaths, _ generations: [UInt64]
     ) throws(NeedleError) -> (NeedleIndex, Checkpoint) {
@@ -208,7 +206,8 @@ public struct IndexInspector {
 
     /// Reads from the index and retries once on failure.
     ///
-    /// Without access to the lock file, concurrent checkpoints can invalidate a read.
+    /// A process that cannot use LMDB's lock file reads without locks, and a concurrent checkpoint
+    /// can invalidate such a read.
     func readIndex<R>(_ read: () throws(NeedleError) -> R) throws(NeedleError) -> R {
         do {
             return try read()
@@ -218,7 +217,7 @@ public struct IndexInspector {
     }
 }
 
-/// Locks a directory of volumes for as long as it lives, so that no server starts on it.
+/// A lock that keeps servers out of a volume directory until this value is released.
 public struct OfflineDirectory: Sendable {
     private let lock: DirectoryLock
     let path: String

@@ -10,7 +10,6 @@ final class ReadOnlyOverlay: Sendable {
     let configuration: StoreConfiguration
     /// The directories whose data or indexes cannot be written.
     let directories: Set<Int>
-    /// The temporary directories.
     let temporary: [String]
 
     init(_ original: StoreConfiguration) {
@@ -33,7 +32,6 @@ final class ReadOnlyOverlay: Sendable {
 
     deinit { remove() }
 
-    /// Removes the temporary directories.
     func remove() {
         for path in temporary { try? PosixDisk().remove(path) }
     }
@@ -55,9 +53,7 @@ final class ReadOnlyOverlay: Sendable {
     }
 }
 
-/// Returns the absolute path without empty and `.` components.
-///
-/// Symlinks are not resolved.
+/// Returns the absolute path without empty and `.` components, leaving symlinks unresolved.
 func absolutePath(_ path: String) -> String {
     var parts = PathText.components(path)
     if path.utf8.first != UInt8(ascii: "/"), let current = unsafe getcwd(nil, 0) {
@@ -101,7 +97,8 @@ struct ReadOnlyDisk: Disk {
 
     /// Hides the files of an interrupted compaction, which recovery would fail to remove.
     ///
-    /// SeaweedFS's commit marker stays visible, so a volume with one opens only on a writable disk.
+    /// SeaweedFS's marker of a half-committed compaction (`.cpc`) stays visible, so such a volume
+    /// opens only on a writable disk.
     func exists(_ path: String) -> Bool {
         !path.hasSuffix(".cpd") && !path.hasSuffix(".cpx")
             && (openFiles[path] != nil || base.exists(path))

@@ -14,7 +14,7 @@ package struct ReadOnlyVolume {
         case file(StoredNeedle, Range<UInt64>)
         /// A tombstone, or the record of a deleted, overwritten or expired file.
         case obsolete(StoredNeedle, Range<UInt64>, isTombstone: Bool)
-        /// A file whose current version cannot be read; the cookie may be lost with it.
+        /// A file whose current version cannot be read; `cookie` is `nil` if it is unreadable too.
         case unreadable(NeedleKey, cookie: UInt32?, reason: String)
         /// A message that describes damage in the data file.
         case damage(String)
@@ -31,14 +31,12 @@ package struct ReadOnlyVolume {
     private let state: Volume.State
     private var data: DataFile { state.generation.data }
 
-    /// Opens a volume.
-    ///
-    /// Blocks, and reads the whole data file if there is no usable index.
+    /// Opens a volume, blocking for a full scan if there is no usable index.
     package init(directory: String, indexDirectory: String?, name: VolumeName) throws(NeedleError) {
         let source = VolumePaths(
             directory: directory, indexDirectory: indexDirectory ?? directory, name: name)
-        // The directory is removed on return, so a later kill leaks nothing. Open files stay
-        // readable.
+        // The scratch directory is removed on return, so killing the process later leaves nothing
+        // behind. The index stays readable because it is already open.
         let scratch = try ScratchDirectory()
         defer { withExtendedLifetime(scratch) {} }
         let paths = VolumePaths(directory: directory, indexDirectory: scratch.path, name: name)
@@ -66,7 +64,8 @@ package struct ReadOnlyVolume {
         var state = try recovery.open()
         let file = state.generation.data.file
         let length = try disk { () throws(DiskError) in try file.length() }
-        // Only an index could prove that an incomplete last record was never acknowledged.
+        // Without an index, an incomplete last record may be an acknowledged write that was
+        // truncated, so count it as damage.
         if !hasIndex { state.counts.damagedBytes += length - min(state.end, length) }
         self.length = length
         self.state = state
@@ -152,7 +151,8 @@ package struct ReadOnlyVolume {
         guard live != visited else { return }
         skipped.append(cursor.position..<UInt64.max)
         try forEachLiveEntry { key, entry in
-            // An unsealed record with a corrupt key was scanned as a different file.
+            // SeaweedFS has no checksum on keys, so the scan may have taken a record with a corrupt
+            // key for a different file.
             let wasVisited =
                 !skipped.containsOffset(entry.offset)
                 && (try? data.header(at: entry.offset))?.id == key

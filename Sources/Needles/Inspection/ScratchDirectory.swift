@@ -3,18 +3,16 @@ package import Platform
 
 /// A private temporary directory that is removed when this object is released.
 ///
-/// It is locked while it is in use, so the next process can remove one that a killed process has left.
+/// The directory is locked while in use, so an unlocked one was left by a killed process.
 package final class ScratchDirectory: Sendable {
     private static let prefix = "weed-scratch-"
-    /// Removes the directories that killed processes left behind.
-    ///
-    /// Runs once per process.
+    /// Removes the directories that killed processes left behind, once per process.
     private static let sweep: Void = {
         for base in bases {
             for name in (try? PosixDisk().list(base, prefix: prefix)) ?? [] {
                 var status = stat()
                 let path = "\(base)/\(name)"
-                // Another user could have put a link there.
+                // Accept only this user's real directories, as another user could plant a symlink.
                 guard unsafe lstat(path, &status) == 0, status.st_uid == geteuid(),
                     status.st_mode & S_IFMT == S_IFDIR,
                     let lock = try? DirectoryLock(existing: path)
@@ -31,7 +29,7 @@ package final class ScratchDirectory: Sendable {
     package init() throws(NeedleError) {
         ScratchDirectory.sweep
         var (path, lock) = ("", DirectoryLock?.none)
-        // The sweep of another process can take a directory before it is locked.
+        // Retry, because another process's `sweep` can remove the directory before it is locked.
         for _ in 0..<3 where lock == nil || !PosixDisk().exists(path) {
             try? PosixDisk().remove(path)
             path = try ScratchDirectory.make(prefix: ScratchDirectory.prefix)
@@ -46,24 +44,19 @@ package final class ScratchDirectory: Sendable {
         TemporaryFiles.forget(registration)
     }
 
-    /// A temporary file without a name.
     package static func namelessFile() throws -> any DiskFile {
         let scratch = try ScratchDirectory()
         defer { withExtendedLifetime(scratch) {} }
         return try PosixDisk().openNameless(in: scratch.path)
     }
 
-    /// The candidate parent directories in order.
-    ///
-    /// `/var/tmp` precedes `/tmp`, which is often in memory.
+    /// The candidate parent directories; `/var/tmp` precedes `/tmp`, which is often in memory.
     private static var bases: [String] {
         let chosen = unsafe getenv("TMPDIR").map { unsafe String(cString: $0) }
         return [chosen, "/var/tmp", "/tmp", "/dev/shm"].compactMap(\.self).filter { !$0.isEmpty }
     }
 
-    /// Creates a directory in the first writable candidate of `bases`.
-    ///
-    /// The caller must remove it.
+    /// Creates a directory, which the caller must remove, in the first writable one of `bases`.
     static func make(prefix: String = "weed-index-") throws(NeedleError) -> String {
         for base in bases {
             let path = "\(base)/\(prefix)\(hex(UInt64.random(in: .min ... .max)))"

@@ -17,9 +17,7 @@ extension Volume {
         public var lastModified: UInt64?
         /// How long after the write the value expires.
         public var timeToLive: TimeToLive
-        /// Whether the value is gzip.
-        ///
-        /// Setting it compresses nothing.
+        /// Whether the value is already gzip-compressed; setting this does not compress it.
         public var isCompressed: Bool
 
         /// Metadata with the given fields.
@@ -35,7 +33,7 @@ extension Volume {
             self.isCompressed = isCompressed
         }
 
-        /// Extracts a needle's metadata, ignoring pairs that are not a JSON object of strings.
+        /// Extracts a needle's metadata, ignoring attributes that are not a JSON object of strings.
         init(_ needle: StoredNeedle) {
             let attributes = needle.pairs.flatMap {
                 try? JSONDecoder().decode([String: String].self, from: Data($0.readableBytesView))
@@ -81,11 +79,11 @@ extension Volume {
     public struct Entry: Sendable, Equatable {
         /// The key.
         public let key: NeedleKey
-        /// The cookie that it was stored with.
+        /// The cookie that the value was stored with.
         public let cookie: UInt32
         /// The verified bytes.
         public let value: [UInt8]
-        /// Its metadata; `isCompressed` describes ``value``, so it is false after decompression.
+        /// The metadata; `isCompressed` describes ``value``, so it is false after decompression.
         public let metadata: Metadata
         /// Whether the value is the list of a large file's chunks, as `weed upload` stores one.
         public let isChunkManifest: Bool

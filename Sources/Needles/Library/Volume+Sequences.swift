@@ -1,7 +1,7 @@
 public import Model
 
 extension Volume {
-    /// The keys of a range that have a value, ascending; reads only the index.
+    /// Returns the live keys in a range in ascending order, reading only the index.
     ///
     /// The key of an expired value is included until ``vacuum()``.
     public func keys(in range: some RangeExpression<NeedleKey> = NeedleKey.min...) -> Keys {
@@ -94,7 +94,7 @@ extension Volume {
 }
 
 extension ClosedRange<NeedleKey> {
-    /// The keys in any kind of range; `nil` for an empty one.
+    /// Converts any kind of key range, or returns `nil` if it is empty.
     ///
     /// `relative(to:)` cannot express a range that includes the largest key.
     fileprivate init?(covering range: some RangeExpression<NeedleKey>) {

@@ -6,8 +6,8 @@ internal import Platform
 extension Volume {
     /// Stores bytes under a key, replacing any existing value.
     ///
-    /// With ``SyncMode/always`` they are on disk when it returns. Concurrent writes share a sync, and
-    /// wait while the volume's queue is full.
+    /// With ``SyncMode/always``, the bytes are durable on return. Concurrent writes share a sync,
+    /// and wait while the volume's queue is full.
     @discardableResult
     public func put(
         _ bytes: [UInt8], at key: NeedleKey, cookie: UInt32 = 0
@@ -38,8 +38,7 @@ extension Volume {
         return try await commit { write(key, cookie: cookie, content, completion: $0) }
     }
 
-    /// Returns the stored bytes of a key after verifying their checksum, or `nil` if there are
-    /// none.
+    /// Returns the value of a key after verifying its checksum, or `nil` if there is none.
     public func value(
         at key: NeedleKey, cookie: UInt32 = 0
     ) async throws(NeedleError) -> [UInt8]? {
@@ -114,7 +113,8 @@ extension Volume {
                 submit { waiter.resume(returning: $0) }
             }
             guard case .failure(.overloaded) = result else { return try result.get() }
-            // Either callback-based writers have filled the queue, or a checkpoint is overdue.
+            // Either writers that bypass `admission` have filled the queue, or too many needles are
+            // unindexed. Wait for the queue to drain, then checkpoint if still overloaded.
             await withCheckedContinuation { (waiter: CheckedContinuation<Void, Never>) in
                 enqueue(.exclusive { waiter.resume() })
             }
@@ -140,7 +140,7 @@ extension Volume {
         }
     }
 
-    /// Runs blocking work on a maintenance thread, or on one of `pool`.
+    /// Runs blocking work on `pool`, by default the volume's maintenance threads.
     func offloaded<Value: Sendable>(
         to pool: WorkerPool? = nil, _ work: @escaping @Sendable () throws(NeedleError) -> Value
     ) async throws(NeedleError) -> Value {

@@ -2,16 +2,14 @@ internal import Synchronization
 
 /// Admits as many async writes as a volume's queue holds; the others wait in order of arrival.
 ///
-/// A waiting write holds nothing but its caller's arguments.
+/// A write copies its value only after admission, so waiting writes use little memory.
 final class WriteAdmission: Sendable {
     private struct State {
         var count = 0
         var bytes = 0
         var waiting: ArraySlice<(bytes: Int, continuation: CheckedContinuation<Void, Never>)> = []
 
-        /// Reserves capacity for a write if it fits.
-        ///
-        /// A write of any size fits an empty queue.
+        /// Reserves capacity for a write if it fits; a write of any size fits an empty queue.
         mutating func admit(_ size: Int) -> Bool {
             let fits =
                 count < OperationQueue.maximumCount && bytes + size <= OperationQueue.maximumBytes
@@ -24,9 +22,7 @@ final class WriteAdmission: Sendable {
 
     private let state = Mutex(State())
 
-    /// Waits for capacity.
-    ///
-    /// The caller must later call ``leave(_:)`` with the same size.
+    /// Waits for queue capacity, which the caller must return with ``leave(_:)``.
     func enter(_ bytes: Int) async {
         await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
             let isAdmitted = state.withLock { state in

@@ -9,22 +9,19 @@ final class SpaceGate: Sendable {
     /// Bytes that may be written before the disk is measured again.
     private let allowance = Atomic(Int64.max)
     private let remeasure = Mutex<(@Sendable () -> Void)?>(nil)
-    /// The directory's reserve file, if the store keeps one.
     let reserve: ReserveFile?
 
     init(reserve: ReserveFile? = nil) { self.reserve = reserve }
 
-    /// The reason why writes are refused, or `nil` if the gate is open.
-    ///
-    /// Reading an open gate takes no lock.
+    /// The reason why writes are refused, or `nil` (read without a lock) if the gate is open.
     var reason: String? {
         isLow.load(ordering: .relaxed) ? text.withLock { $0 } : nil
     }
 
     /// Applies a measurement of free space, and returns whether the gate opened or closed.
     ///
-    /// `vacuumBytes` is added to the floor. To avoid flapping, a closed gate reopens only at 10%
-    /// above the floor.
+    /// The gate closes when free space falls below `floor` plus `vacuumBytes`. To avoid flapping,
+    /// it reopens only at 10% above that sum.
     func update(
         at path: String, total: UInt64, free: UInt64, floor: FreeSpaceFloor,
         vacuumBytes: UInt64? = nil, names: SettingNames = .properties
@@ -71,11 +68,11 @@ final class SpaceGate: Sendable {
         remeasure.withLock { $0 }?()
     }
 
-    /// Releases the reserve file if the disk lacks room for `bytes` of deletes or of a compaction.
+    /// Releases the ``ReserveFile`` if the disk lacks `bytes` for deletes or a compaction.
     ///
     /// Blocks.
     func makeRoom(for bytes: UInt64) {
-        // Measure again at once, so that uploads cannot use the released space.
+        // Measure again at once, so that the gate keeps uploads out of the released space.
         if reserve?.release(ifShortOf: bytes) == true { remeasure.withLock { $0 }?() }
     }
 
@@ -84,15 +81,15 @@ final class SpaceGate: Sendable {
     }
 }
 
-/// The space of every directory of a store, and the gates that close when it runs out.
+/// Measures the free space of a store's directories, and opens or closes their ``SpaceGate``s.
 struct DirectorySpace: Sendable {
     /// One measurement of a directory.
     struct Reading {
         var status: DirectoryStatus
-        /// Bytes that are to stay free.
+        /// The number of bytes that must stay free.
         var floor: UInt64 = 0
 
-        /// Bytes above the floor.
+        /// The free bytes above the floor.
         var usable: UInt64 { status.free - min(floor, status.free) }
 
         /// Returns the reading of a directory that could not be measured.
@@ -106,8 +103,7 @@ struct DirectorySpace: Sendable {
         var total: UInt64 = 0
         var available: UInt64 = 0
         var isReadOnly = false
-        /// The bytes needed to compact the largest volume, and those reserved by running
-        /// compactions.
+        /// The bytes needed to compact the largest volume, and reserved by running compactions.
         var vacuum: (largest: UInt64, reserved: UInt64) = (0, 0)
         /// The bytes needed to restore the reserve file.
         var missingReserve: UInt64 = 0
@@ -185,9 +181,7 @@ struct DirectorySpace: Sendable {
         }
     }
 
-    /// Measures every directory.
-    ///
-    /// Blocks.
+    /// Measures every directory, blocking on each disk.
     func measureAll() {
         for number in fileSystems.joined() { measure(number) }
     }
@@ -218,7 +212,8 @@ struct DirectorySpace: Sendable {
             for other in members {
                 guard let sample = state.samples[other] else { continue }
                 let (reading, flips) = updateGate(other, sample, vacuumBytes: vacuumBytes)
-                // Halve the allowance, because a write both uses space and may raise the floor.
+                // Allow only half of the usable space. A write can count twice, because it also
+                // raises the space kept free for compacting the largest volume.
                 gates[other].allow(
                     max(reading.usable / 2 / UInt64(members.count), Self.minimumAllowance))
                 state.readings[other] = reading
@@ -272,7 +267,9 @@ struct DirectorySpace: Sendable {
         return (Reading(status: status, floor: floor.bytes(of: sample.total) + (extra ?? 0)), flips)
     }
 
-    /// Returns whether periodic checkpoints may run; they must not consume a released reserve.
+    /// Returns whether periodic checkpoints may run in a directory.
+    ///
+    /// They pause on a full disk, so as not to use the space freed by releasing the reserve file.
     func takesCheckpoints(_ number: Int) -> Bool {
         !readOnly.contains(number)
             && (gates[number].reason == nil || gates[number].reserve?.isReleased != true)
@@ -293,7 +290,7 @@ extension Volume {
     static let recordOverhead: UInt64 = 128
     /// The index bytes per file, allowing for partly filled pages.
     private static let indexBytesPerFile: UInt64 = 48
-    /// The additional index bytes per file for its fingerprint.
+    /// The additional index bytes per file if the index stores content hashes (fingerprints).
     private static let fingerprintBytesPerFile: UInt64 = 56
 
     /// About how many bytes a compaction writes: the live records and their index.

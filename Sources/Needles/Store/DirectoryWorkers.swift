@@ -8,7 +8,7 @@ struct DirectoryWorkers: Sendable {
     let disk: any Disk
     let committers: WorkerPool
     let maintainers = WorkerPool(name: "maintain", upTo: 2)
-    /// Syncs at intervals, and measures the space.
+    /// The thread for periodic syncs, free-space measurements and scheduling checkpoints.
     let ticker = WorkerPool(name: "tick", count: 1)
 
     init(_ path: String, _ configuration: StoreConfiguration) {
@@ -31,14 +31,13 @@ extension VolumeStore {
     /// The disk monitors, indexed by directory.
     package var monitors: [DiskMonitor?] { workers.map(\.monitor) }
 
-    /// Runs `work` for each directory, and returns those where it finished without a stall.
+    /// Runs `work` for each directory, and returns the directories that finished without a stall.
     func finish(in numbers: [Int], _ work: @escaping @Sendable (Int) -> Void) -> [Int] {
         let results = numbers.map { number in begin { work(number) } }
         return zip(numbers, results).filter { wait(for: $1, in: [$0]) != nil }.map(\.0)
     }
 
-    /// Runs `work` and returns its result, or stops waiting and returns `nil` if a directory
-    /// stalls.
+    /// Runs `work` and returns its result, or `nil` as soon as one of the directories stalls.
     func finish<R: Sendable>(across numbers: [Int], _ work: @escaping @Sendable () -> R) -> R? {
         wait(for: begin(work), in: numbers)
     }

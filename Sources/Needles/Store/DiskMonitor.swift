@@ -1,12 +1,12 @@
 internal import Synchronization
 
-/// Detects when the disk of one directory stops responding.
+/// Detects when the disk of one directory stalls, meaning that a call exceeds its timeout.
 package final class DiskMonitor: Sendable {
     /// The call duration after which the disk counts as slow, and is avoided where possible.
     static let slowAfter = Duration.seconds(1)
     /// The timeout multiplier for calls whose duration grows with the file size.
     static let longCallFactor = 12
-    /// The number of cache misses without a completed read above which the disk is congested.
+    /// The disk counts as congested after this many page cache misses with no completed read.
     private static let missLimit = 192
 
     package let path: String
@@ -30,10 +30,10 @@ package final class DiskMonitor: Sendable {
             + "its volumes refuse requests until it responds; check the disk"
     }
 
-    /// Why the directory is stalled; `nil` while it responds.
+    /// The error message while the disk is stalled, and `nil` otherwise.
     package var stall: String? { stalled.load(ordering: .relaxed) ? reason : nil }
 
-    /// Whether a call has been under way for a second.
+    /// Whether the disk is stalled, or a normally quick call has been running for ``slowAfter``.
     package var isSlow: Bool { slow.load(ordering: .relaxed) }
 
     /// Returns the stall message if `error` was caused by a stall, even one that has ended.
@@ -60,9 +60,9 @@ package final class DiskMonitor: Sendable {
         try longCalls.measure(call)
     }
 
-    /// Whether an event loop must not start reads.
+    /// Whether the device's queue may be full, so that an event loop must not start reads.
     ///
-    /// A read with `RWF_NOWAIT` that misses the cache starts the I/O, and blocks if the device's queue is full.
+    /// Even a read with `RWF_NOWAIT` starts I/O on a cache miss, and blocks if that queue is full.
     var isCongested: Bool {
         isShared && (isSlow || misses.load(ordering: .relaxed) > DiskMonitor.missLimit)
     }
@@ -84,11 +84,12 @@ package final class DiskMonitor: Sendable {
 
 /// Detects hung calls at the cost of two atomic additions per call, without reading a clock.
 ///
-/// Calls are counted in one of two counters. ``check(after:)`` switches to the other counter only when that is
-/// zero, so a counter that stays above zero means a call that has not returned.
+/// Running calls are counted in two counters. New calls use the active counter, so the inactive one
+/// can only fall, and ``check(after:)`` swaps the two when it reaches zero. An inactive counter
+/// that stays above zero therefore means a hung call.
 private struct CallTimer: ~Copyable, Sendable {
     private struct State {
-        /// How long the counter that is not in use has been above zero.
+        /// How long the inactive counter has been above zero.
         var waited = Duration.zero
         /// The number of counters that must still drain to zero before a stall is over.
         var suspects = 0
@@ -131,9 +132,9 @@ private struct CallTimer: ~Copyable, Sendable {
 }
 
 extension Volume {
-    /// The index of its directory in the store's configuration.
+    /// The position of the volume's directory in the store's configuration.
     package var directory: Int { Int(diskID) }
 
-    /// Watches its directory; `nil` in a store without ``StoreConfiguration/stallTimeout``.
+    /// The monitor of the volume's directory; `nil` without ``StoreConfiguration/stallTimeout``.
     package var monitor: DiskMonitor? { environment.monitor }
 }

@@ -2,7 +2,7 @@ internal import Model
 internal import Platform
 internal import Synchronization
 
-/// The files of a volume that are not served, because the store serves another copy of that volume.
+/// A second set of files with the same volume id, which the store reports but does not serve.
 struct DuplicateCopy: Sendable, Equatable {
     let directory: Int
     let name: VolumeName

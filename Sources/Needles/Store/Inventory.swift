@@ -11,13 +11,15 @@ struct MissingVolume: Sendable {
     let since: UInt64
 }
 
-/// Records the volumes of all directories of a store in each of those directories.
+/// Detects volumes that disappeared because a disk was replaced or is not mounted.
 ///
-/// An unmounted or replaced disk is thus detected as long as one other disk remains.
+/// Every directory stores the id and volume list of all directories, so one surviving disk is
+/// enough. If the directory at a path has a new id, the volumes recorded for the old id are
+/// missing.
 final class Inventory: Sendable {
     /// The file with the records of all directories.
     static let name = "volume-inventory"
-    /// The file with the volumes that a directory lacks; removing it accepts their loss.
+    /// The file that lists a directory's missing volumes; operators remove it to accept the loss.
     static let missingName = DirectoryRecord.missingListName
     /// The maximum number of replaced directories that are remembered per path.
     private static let replacedLimit = 16
@@ -112,7 +114,7 @@ final class Inventory: Sendable {
         update(table, ids: ids)
     }
 
-    /// Notes the volumes of an earlier directory as missing, once.
+    /// Reports the volumes of `earlier` as missing if directory `number` has replaced it.
     private func compare(
         _ earlier: DirectoryRecord, with number: Int, ids: [String], _ table: VolumeStore.Table,
         _ state: inout State
@@ -121,7 +123,8 @@ final class Inventory: Sendable {
         guard !ids.contains(earlier.id), let replaced = state.records[number]?.replaced else {
             return
         }
-        // A newer record means that the disk was back in use since its loss was handled.
+        // Report each loss only once. If the record is newer than the last report, the disk came
+        // back and was lost again.
         let prefix = earlier.id + "@"
         let handled = replaced.last { $0.hasPrefix(prefix) }.flatMap {
             UInt64($0.dropFirst(prefix.count))
@@ -146,8 +149,7 @@ final class Inventory: Sendable {
         }
     }
 
-    /// Saves the inventory, dropping missing volumes that returned, expired or were accepted as
-    /// lost.
+    /// Saves the inventory, and forgets missing volumes that are back, expired or accepted as lost.
     ///
     /// Blocks. The next call retries failed writes.
     func update(_ table: VolumeStore.Table, ids: [String]) {
@@ -157,8 +159,8 @@ final class Inventory: Sendable {
             let (slots, missing) = table.state.withLock { store in
                 (store.slots.filter { !store.incoming.contains($0.key) }, store.missing)
             }
-            // Save the missing list first: once the records mark a loss as handled, it is not
-            // detected again.
+            // Save the missing lists first. The inventory notes a loss as already reported, so a
+            // crash after saving only the inventory would hide the loss.
             var failures = saveMissing(Array(missing.values), ids: ids, &state)
             if failures.isEmpty {
                 refresh(Array(slots.values), Array(missing.values), ids: ids, &state)
@@ -236,7 +238,7 @@ final class Inventory: Sendable {
         return failures
     }
 
-    /// Updates the records of the usable directories only.
+    /// Updates the record of each usable directory with its current and missing volumes.
     private func refresh(
         _ slots: [VolumeStore.Slot], _ missing: [MissingVolume], ids: [String], _ state: inout State
     ) {

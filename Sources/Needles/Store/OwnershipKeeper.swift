@@ -1,9 +1,10 @@
 internal import Model
 internal import Platform
 
-/// Remembers who owns the files in volume directories, and restores that after an offline command.
+/// Preserves file ownership in volume directories across an offline command, which root may run.
 ///
-/// A replaced file gets its predecessor's owner and mode, a new one those of its volume's data file.
+/// A replaced file gets the owner and mode of the old file. A new file gets the owner and mode of
+/// its volume's data file.
 package struct OwnershipKeeper {
     private let directories: [String]
     private let indexDirectory: String?
@@ -34,7 +35,7 @@ package struct OwnershipKeeper {
         }
     }
 
-    /// Applies the recorded ownership to files that were created or replaced since.
+    /// Applies the recorded ownership to the files that the command created or replaced.
     package func restore() {
         for path in missingDirectories {
             directories.first.flatMap { FileOwner(of: $0) }?.give(path)
@@ -49,7 +50,7 @@ package struct OwnershipKeeper {
         }
     }
 
-    /// Strips the generation number from the path of an index or its lock file.
+    /// Maps `3.2.lmdb` to `3.lmdb`, so that a rebuilt index or lock file matches its predecessor.
     private static func withoutGeneration(_ path: String) -> String {
         var parts = path.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         guard parts.count > 2, path.hasSuffix(".lmdb") || path.hasSuffix(".lmdb-lock") else {

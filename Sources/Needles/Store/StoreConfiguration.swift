@@ -11,16 +11,18 @@ public struct StoreConfiguration: Sendable {
         public var indexPath: String?
         /// The maximum number of volumes, or 0 or ``asNeeded`` for an automatic limit.
         ///
-        /// With 0, the limit is the number of full volumes that fit, but a few slots remain while
-        /// the disk has free space.
+        /// With 0, the limit is the number of full volumes that fit on the disk. A few more volumes
+        /// are always allowed while the disk has free space.
         public var maxVolumes: Int
-        /// A ``maxVolumes`` value that always leaves a few slots, for many small collections.
+        /// A ``maxVolumes`` value that always allows a few more volumes, for many small
+        /// collections.
         public static let asNeeded = -1
         /// Disk type; empty for `hdd`.
         public var diskType: String
         /// Overrides ``StoreConfiguration/freeSpaceFloor`` for this directory.
         package var freeSpaceFloor: FreeSpaceFloor?
-        /// Whether the floor includes the space needed to compact the disk's largest volume.
+        /// Whether the free-space floor is raised by the space needed to compact the largest
+        /// volume.
         package var keepsRoomToVacuum = false
 
         /// Creates the settings of a directory.
@@ -40,7 +42,7 @@ public struct StoreConfiguration: Sendable {
     public var sync: SyncMode = .always
     /// The rate limit of a compaction; 0 means no limit.
     public var compactionBytesPerSecond = 0
-    /// The combined rate limit of all maintenance; 0 means no limit.
+    /// The combined rate limit of compactions, volume copies and verification; 0 means no limit.
     public var maintenanceBytesPerSecond = 0
     /// The write rate above which large files bypass the page cache; 0 means never.
     public var cachedBytesPerSecond = 200 << 20
@@ -58,13 +60,14 @@ public struct StoreConfiguration: Sendable {
     public var checkpointSeconds = 30
     /// The time limit for writing SeaweedFS index files at shutdown.
     ///
-    /// SeaweedFS can read a volume without one, except for empty files and in some of its tools.
+    /// Without an index file, SeaweedFS still reads a volume, but loses its empty files, and some
+    /// of its tools do not work.
     public var legacyIndexSeconds = 5.0
     /// The file system, which simulations replace.
     public var disk: any Disk = PosixDisk()
     /// Whether each directory sets space aside, so that deletes and compactions work on a full disk.
     package var keepsReserveFile = false
-    /// Whether the directories record each other's volumes, so that a lost one is noticed.
+    /// Whether the store keeps an ``Inventory``, which detects a lost or replaced directory.
     package var keepsInventory = false
     /// How long a call may wait for a disk before its directory counts as stalled.
     ///
@@ -72,7 +75,7 @@ public struct StoreConfiguration: Sendable {
     /// them.
     package var stallTimeout: Duration?
     package var settingNames = SettingNames.properties
-    /// The masters' records of this server's directories.
+    /// The directory contents that the masters remember for this server; see ``Inventory``.
     package var recalledDirectories: [DirectoryRecord] = []
 
     /// Creates a configuration with default settings.
@@ -80,7 +83,6 @@ public struct StoreConfiguration: Sendable {
         self.directories = directories
     }
 
-    /// The files of a volume in one of the directories.
     func paths(_ directory: Int, _ name: VolumeName) -> VolumePaths {
         let directory = directories[directory]
         return VolumePaths(
@@ -96,7 +98,7 @@ public enum FreeSpaceFloor: Sendable, Equatable, CustomStringConvertible {
     /// A number of bytes.
     case bytes(UInt64)
 
-    /// As the flag is written: `1%` or `10MiB`.
+    /// The floor in the syntax of the command-line flag, such as `1%` or `10MiB`.
     public var description: String {
         switch self {
         case .percent(let percent):
@@ -145,7 +147,7 @@ public enum VolumeLookup: Sendable {
     case opening
     /// The volume's files cannot be used, for the given reason.
     case failed(String)
-    /// The volume may be in an unusable directory, or has an unsupported form; the text has advice.
+    /// The volume may be on a missing or unusable disk, or only SeaweedFS can serve it.
     case outOfReach(String)
     /// The store does not have the volume.
     case absent

@@ -20,14 +20,14 @@ public struct UnservedVolume: Sendable, Equatable {
 
     /// The volume id.
     public let id: VolumeID
-    /// The collection it belongs to; empty for the default one.
+    /// The volume's collection; empty for the default one.
     public let collection: String
     /// The directory that contains the volume's files.
     public let directory: String
     /// How the volume is stored.
     public let form: Form
 
-    /// Why it is not served, and how to bring it back.
+    /// A message that says why the volume is not served, and how to convert it back.
     public var reason: String {
         let what =
             switch form {
@@ -68,7 +68,9 @@ extension VolumeStore {
         table.state.withLock { $0.unserved.values.sorted { $0.id < $1.id } }
     }
 
-    /// Messages about unsupported volumes, by directory, and failed ones, by `ProblemPlace`.
+    /// The messages that report unsupported volumes and volumes that failed to open.
+    ///
+    /// The former are keyed by directory path, the latter by `ProblemPlace.volumes(in:)`.
     public var unservedProblems: [String: String] {
         let unserved = Dictionary(grouping: unservedVolumes, by: \.directory).mapValues {
             DirectoryProblem.unsupported(
@@ -119,7 +121,7 @@ extension VolumeStore {
                     let info = VolumeInfoFile(
                         reading: "\(directory)/\(file)", on: configuration.disk)
                 {
-                    // Even an unserved volume reveals the offset width that SeaweedFS used.
+                    // Even an unserved volume shows whether SeaweedFS used 4- or 5-byte offsets.
                     offsets.find(info.offsetWidth)
                     if info.files?.isEmpty == false { note(base, directory, .remote) }
                 }

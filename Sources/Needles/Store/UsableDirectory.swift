@@ -7,7 +7,7 @@ struct UsableDirectory {
     let id: String
     let files: [String]
 
-    /// Opens a directory, and creates it unless the inventory says that it held volumes.
+    /// Opens a directory, and creates a missing one unless `inventory` says that it held volumes.
     init(
         _ directory: StoreConfiguration.Directory, _ disk: any Disk, inventory: Inventory?
     ) throws(NeedleError) {
@@ -42,7 +42,7 @@ struct UsableDirectory {
 
     /// Reads or creates `vol_dir.uuid`, in SeaweedFS's format: 36 characters without a newline.
     ///
-    /// A read-only directory without one has a new id at every start.
+    /// A read-only directory without this file gets a new id at every start.
     private static func identity(
         in directory: String, isReadOnly: Bool
     ) throws(NeedleError) -> String {

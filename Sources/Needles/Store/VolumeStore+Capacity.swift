@@ -1,9 +1,8 @@
 internal import Model
 internal import Synchronization
 
-/// Counting free volume slots, and choosing the directory for a new volume.
+/// Counts how many more volumes each directory accepts (its free slots), and places new volumes.
 extension VolumeStore {
-    /// The state of one directory.
     private struct Capacity {
         let reading: DirectorySpace.Reading
         /// The number of volumes, in any state.
@@ -17,20 +16,21 @@ extension VolumeStore {
         /// The number of directories on the same file system.
         var sharers = 1
 
-        /// A sort key led by growing volumes per usable byte; the lowest gets the next volume.
+        /// A sort key, mainly growing volumes per usable byte; the lowest gets the next volume.
         var load: (Double, Double, Int) {
-            // Round to 16 MiB, so that writes between two readings of one disk do not break ties.
+            // Round to 16 MiB, so that directories on one disk tie even if it was written to
+            // between their measurements.
             let bytes = Double(max(1, reading.usable >> 24)) / Double(sharers)
             return (Double(growing) / bytes, -bytes, taken)
         }
     }
 
-    /// The free slots offered without a fixed limit: enough for one growth request of the master.
+    /// The free slots of a directory without a fixed limit: enough for one batch of new volumes.
     private static let spareSlots = 8
     /// The usable bytes required per spare slot.
     private static let bytesPerSpareSlot: UInt64 = 16 << 20
 
-    /// The volume limit of each directory less its failed and unmounted volumes, by disk id.
+    /// The volume limit of each directory, minus its failed and unmounted volumes.
     public var maxVolumesByDirectory: [Int] {
         let unusable = table.state.withLock { state in
             state.slots.values.reduce(into: [Int: Int]()) { counts, slot in
@@ -48,14 +48,14 @@ extension VolumeStore {
 
     /// The space and state of every directory.
     ///
-    /// Unless the disks are monitored, this measures them, which may stop or resume writes.
+    /// Without a stall timeout, this measures the disks first, which may stop or resume writes.
     public var directoryStatuses: [DirectoryStatus] { readings().map(\.status) }
 
     /// The indexes of the usable directories, grouped by file system.
     package var fileSystems: [[Int]] { space.fileSystems }
 
     private func readings() -> [DirectorySpace.Reading] {
-        // A server does not wait for a disk here: each directory is measured every second.
+        // With a stall timeout this must not block, so use the readings taken every second.
         if configuration.stallTimeout == nil { space.measureAll() }
         return space.readings
     }
@@ -80,7 +80,8 @@ extension VolumeStore {
             var automatic: [Int] = []
             for number in members {
                 capacities[number].sharers = members.count
-                // Report no free slots, because each failed creation costs the master a volume id.
+                // A directory that would refuse a volume reports no free slots, because each failed
+                // creation costs the master a volume id.
                 guard capacities[number].reading.status.problem == nil,
                     !closed.contains(directoryIDs[number])
                 else { continue }
@@ -98,7 +99,9 @@ extension VolumeStore {
         return capacities
     }
 
-    /// 8 to 15 slots, so that the total changes in steps: each change costs a full heartbeat.
+    /// Returns 8 to 15 free slots, such that `taken` plus the result changes only every 8 volumes.
+    ///
+    /// That sum is the reported volume limit, and each change of the limit costs a full heartbeat.
     private static func spare(_ taken: Int) -> Int { 2 * spareSlots - 1 - (taken + 7) % spareSlots }
 
     /// Divides the slots of a file system among its directories with an automatic limit.

@@ -13,7 +13,7 @@ package struct VolumeCensus: Sendable {
 }
 
 extension VolumeStore {
-    /// Every volume that has files here, except those that are being deleted.
+    /// A snapshot of all volumes with files in this store, except those being deleted.
     package var census: VolumeCensus {
         let (slots, unserved) = table.state.withLock { ($0.slots, $0.unserved) }
         var census = VolumeCensus()
@@ -38,7 +38,7 @@ extension VolumeStore {
 }
 
 extension Volume {
-    /// Whether an explicit mark is the only reason why the volume is read-only.
+    /// Whether the volume is read-only solely because an operator or its `.vif` file says so.
     package var isMarkedReadOnly: Bool {
         state.withLock { state in
             guard state.restrictions.effective != nil, !state.isDamaged else { return false }

@@ -13,7 +13,7 @@ extension VolumeStore {
                 guard !volume.isCompactingNow else {
                     throw .invalid("volume \(id) is being compacted: unmount it when that is done")
                 }
-                // Reserve the slot, so that the files cannot be reopened before they are closed.
+                // Use the `opening` state to keep a mount out until the files are closed.
                 state.slots[id] = .opening(directory: Int(volume.diskID), volume.paths.name)
                 return volume
             case .failed(let directory, let name, _)?:
@@ -43,7 +43,7 @@ extension VolumeStore {
             case .opening?, .deleting?:
                 throw .invalid("volume \(id) is loading or being deleted: retry the mount shortly")
             case .failed?, .unmounted?, nil:
-                // A skipped directory may hold the volume, or a newer duplicate of it.
+                // A stalled directory was not searched, and may hold the volume or a newer copy.
                 let isKnown = state.slots[id].map { found.places == [$0.directory] } ?? false
                 if let stall = skipped.compactMap(\.self).first,
                     !isKnown || state.duplicates[id] != nil

@@ -5,12 +5,12 @@ internal import Platform
 internal import Synchronization
 
 extension VolumeStore {
-    /// The findings of startup, one per line.
+    /// The messages about what the store found at startup.
     public var startReport: [String] { table.state.withLock { $0.report } }
 
-    /// Opens the volumes that directories hold, two at a time.
+    /// Opens the volumes of all directories, two at a time.
     ///
-    /// `files` has the names in each directory; `nil` for one that cannot be used.
+    /// `files` lists the file names of each directory, or is `nil` for an unusable directory.
     func openAll(_ files: [[String]?]) {
         var found: [(Int, VolumeName)] = []
         for (number, names) in files.enumerated() {
@@ -63,7 +63,9 @@ extension VolumeStore {
         waitForOpening(since: began)
     }
 
-    /// Returns the index generations by directory and volume, and removes partial files.
+    /// Removes partial files, and returns the index generations by directory and volume.
+    ///
+    /// An index generation is the `n` in the file name `<volume>.<n>.lmdb`.
     private func findIndexes() -> [String: [String: [UInt64]]] {
         // List each directory only once, because it may hold thousands of volumes.
         var indexes: [String: [String: [UInt64]]] = [:]
@@ -110,7 +112,7 @@ extension VolumeStore {
             let (volume, found) = try Volume.open(
                 paths: configuration.paths(number, name), environment: environment(number),
                 diskID: UInt32(number), diskType: directory.diskType,
-                // Comparing duplicates opens them, which may create new index generations.
+                // Comparing duplicates may have rebuilt an index, which makes `indexes` stale.
                 indexes: places.count > 1 ? nil : indexes)
             slot = .open(volume)
             report = (found.notes + found.damages).map { "volume \(name.id): \($0)" }
@@ -143,7 +145,7 @@ extension VolumeStore {
         changed()
     }
 
-    /// Moves a volume's replica file from its old directory, after the volume was moved by hand.
+    /// Fetches the ``ReplicaFile`` left in another directory when a volume was moved by hand.
     private func fetchReplicaFile(of name: VolumeName, into number: Int) {
         let (disk, paths) = (configuration.disk, configuration.paths(number, name))
         guard configuration.directories.count > 1, !disk.exists(paths.replica) else { return }
@@ -226,7 +228,8 @@ extension Volume {
         var recovery = Recovery(
             paths: paths, disk: environment.disk, logger: environment.logger, indexes: indexes)
         var state = try recovery.open()
-        // A rebuild learns no time from damaged records, and without one the volume would never expire.
+        // If all records are damaged, an index rebuild finds no last write time. Use the current
+        // time, or the volume would never expire.
         if state.counts.files > 0, state.counts.lastWrite == 0,
             !state.generation.data.superBlock.ttl.isNone
         {

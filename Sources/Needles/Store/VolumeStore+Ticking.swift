@@ -7,7 +7,7 @@ internal import Synchronization
 ///
 /// The threads do not retain the store, so that releasing the store can stop them.
 extension VolumeStore {
-    /// Milliseconds between two rounds, unless syncs are due more often.
+    /// The interval of the periodic threads, unless the sync interval is shorter.
     private static let tickMilliseconds = 200
     /// Milliseconds between two measurements of free space.
     private static let spaceMilliseconds = 1000
@@ -35,8 +35,7 @@ extension VolumeStore {
         }
     }
 
-    /// Runs one directory's interval syncs, space measurements and checkpoints until the store
-    /// closes.
+    /// Runs one directory's periodic syncs, space checks and checkpoints until the store closes.
     private static func tick(
         _ number: Int, _ table: Table, _ space: DirectorySpace, _ configuration: StoreConfiguration
     ) {

@@ -31,7 +31,7 @@ extension VolumeStore {
             + "the disk is mounted"
     }
 
-    /// The index of the directory that a volume is in, in whatever state.
+    /// Returns the number of the directory that holds a volume, whether or not the volume is open.
     package func directory(of id: VolumeID) -> Int? {
         table.state.withLock { $0.slots[id]?.directory }
     }
@@ -39,7 +39,7 @@ extension VolumeStore {
     /// The open volumes, sorted by id.
     public var volumes: [Volume] { table.volumes }
 
-    /// Creates an empty volume in the directory with most room for it; durable when it returns.
+    /// Durably creates an empty volume in the directory with the most room.
     ///
     /// Blocks.
     public func create(
@@ -61,7 +61,7 @@ extension VolumeStore {
         }
     }
 
-    /// Reserves the slot of a new volume, in a directory with room for `bytes`.
+    /// Reserves the id of a new volume, and chooses a directory with room for `bytes`.
     func take(
         _ id: VolumeID, collection: String, diskType: String, bytes: UInt64 = 0
     ) throws(NeedleError) -> (directory: Int, VolumeName) {
@@ -119,7 +119,8 @@ extension VolumeStore {
         }
         if case .open(let volume) = slot { volume.close() }
         do throws(NeedleError) {
-            // Remove stale duplicates first, or one could be served after a crash.
+            // Remove the volume's duplicates in other directories first. Otherwise a crash could
+            // leave only a stale duplicate, which the next start would serve.
             let isDuplicate = table.state.withLock { $0.duplicates[id] != nil }
             for number in configuration.directories.indices
             where !keepsDuplicates && number != slot.directory && space.failures[number] == nil
@@ -147,7 +148,7 @@ extension VolumeStore {
             (state.slots[id], state.duplicates[id]) = (nil, others.isEmpty ? nil : others)
             return !others.isEmpty
         }
-        // A copy that cannot be opened stays reported, as a duplicate or as unavailable.
+        // If the duplicate cannot be mounted, it is still reported as a problem.
         if hasOther { try? mount(id) }
         changed()
     }
@@ -178,7 +179,7 @@ extension VolumeStore {
         return ids
     }
 
-    /// Volumes found whose files cannot be used, and why.
+    /// The volumes whose files cannot be used, each with the reason.
     public var failedVolumes: [VolumeID: String] {
         table.state.withLock { state in
             state.slots.compactMapValues {
@@ -189,7 +190,7 @@ extension VolumeStore {
 }
 
 extension VolumeStore.Slot {
-    /// The index of the volume's directory.
+    /// The position of the volume's directory in the store's configuration.
     var directory: Int {
         switch self {
         case .open(let volume): Int(volume.diskID)
@@ -199,7 +200,6 @@ extension VolumeStore.Slot {
         }
     }
 
-    /// The base name of the volume's files.
     var name: VolumeName {
         switch self {
         case .open(let volume): volume.paths.name

@@ -18,15 +18,15 @@ public final class VolumeStore: Sendable {
 
     struct State {
         var slots: [VolumeID: Slot] = [:]
-        /// Volumes found at the start that are not open yet.
+        /// Volumes found at startup that are not open yet.
         var unopened: Set<VolumeID> = []
         /// New volumes that are being received; lookups report them as absent.
         var incoming: Set<VolumeID> = []
-        /// Open volumes whose replacement is being received.
+        /// Open volumes that will be replaced by a copy that is being received.
         var replaced: Set<VolumeID> = []
         /// Volumes found at startup in a form that only SeaweedFS can serve.
         var unserved: [VolumeID: UnservedVolume] = [:]
-        /// Volumes of directories that were replaced by empty ones.
+        /// Volumes that disappeared because their disk was replaced or is not mounted.
         var missing: [VolumeID: MissingVolume] = [:]
         /// The ignored duplicates of volumes that were found more than once.
         var duplicates: [VolumeID: [DuplicateCopy]] = [:]
@@ -39,11 +39,11 @@ public final class VolumeStore: Sendable {
 
     /// The state that the store shares with its background threads.
     ///
-    /// They retain this object because a weak reference to the store would slow down its reference
-    /// counting on every request.
+    /// The threads must not keep the store alive. They retain this object instead, because a weak
+    /// reference to the store would slow down its reference counting on every request.
     final class Table: Sendable {
         let state = Mutex(State())
-        /// Set when closing is over; disks are monitored until then.
+        /// Whether the store has finished closing, which stops the disk monitoring thread.
         let hasEnded = Atomic(false)
         let changeHandlers = Mutex<[@Sendable () -> Void]>([])
 
@@ -91,11 +91,11 @@ public final class VolumeStore: Sendable {
     let workers: [DirectoryWorkers]
     private let syncs = SharedDurations()
     let bypass: CacheBypass?
-    /// Writes the inventory.
+    /// The thread that saves the ``Inventory``.
     let recorder: WorkerPool
     private let opener: WorkerPool
     private let locks: Mutex<[DirectoryLock]>
-    /// The server's identity, made on the first start and kept in the first directory that can be used.
+    /// The server's persistent id, which is the id of its first usable directory.
     public let serverID: String
     /// The persistent id of each directory; empty for an unusable one.
     public let directoryIDs: [String]
@@ -199,8 +199,7 @@ public final class VolumeStore: Sendable {
         }
     }
 
-    /// Where the server's own files can be written: the usable directories that are writable, else a
-    /// temporary one.
+    /// The directories for the server's own files: the writable ones, or else a temporary one.
     package var writableDirectories: [String] {
         let own = usableDirectories.filter { !configuration.disk.isReadOnly(at: $0) }
         if !own.isEmpty { return own }
@@ -213,7 +212,6 @@ public final class VolumeStore: Sendable {
         table.hasEnded.store(true, ordering: .relaxed)
     }
 
-    /// Logs a warning for each directory on a network file system.
     private func warnAboutNetworkFileSystems() {
         var seen: Set<String> = []
         for path in configuration.directories.flatMap({ [$0.path, $0.indexPath ?? $0.path] })
@@ -228,7 +226,6 @@ public final class VolumeStore: Sendable {
         return DirectoryProblem.unusable("\(error)")
     }
 
-    /// Creates a directory and its missing parents.
     static func makeDirectories(_ path: String) throws(NeedleError) {
         try Needles.disk { () throws(DiskError) in try PosixDisk().makeDirectories(path) }
     }
@@ -287,12 +284,12 @@ public final class VolumeStore: Sendable {
         let abandoned = all.filter { !released.contains($0) }
         table.state.withLock { $0.abandoned = abandoned.map { configuration.directories[$0].path } }
         overlay.remove()
-        // Threads that wait for a stalled disk may still write there.
+        // Keep the locks if a disk has stalled, because blocked threads may still write to it.
         if abandoned.isEmpty { locks.withLock { $0 = [] } }
         return missing ?? []
     }
 
-    /// The directories whose volumes ``close()`` left open, because they had stalled.
+    /// The directories whose volumes ``close()`` left open because the disk had stalled.
     package var abandonedDirectories: [String] { table.state.withLock { $0.abandoned } }
 
     /// Adds a handler for changes that the master must learn of promptly.

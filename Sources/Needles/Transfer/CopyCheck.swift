@@ -11,7 +11,7 @@ package struct CopyOrigin: Sendable {
         package let bytes: UInt64
         /// Whether the gaps have made the volume read-only.
         package let isReadOnly: Bool
-        /// Records below this offset may be outdated; see ``Volume/mayBeOutdated(_:)``.
+        /// A record below this offset may have been superseded by one that was lost in a gap.
         package let end: UInt64
 
         package init(bytes: UInt64, isReadOnly: Bool, end: UInt64 = 0) {
@@ -21,20 +21,17 @@ package struct CopyOrigin: Sendable {
         }
     }
 
-    /// The length of the data file before the index was read.
+    /// The length of the source's data file just before the source read its index.
     ///
-    /// `nil` if the index is a log that ends with the copied data, as SeaweedFS's does.
+    /// It is `nil` for a source such as SeaweedFS, whose index log ends with the copied data.
     package var indexedLength: UInt64?
-    /// The source's gaps.
+    /// The source's gaps, or `nil` if it does not report them.
     ///
-    /// If `nil`, the source does not report gaps, and all damage outside the records in its index
-    /// counts as one.
+    /// With `nil`, all damage outside the records in the source's index counts as a gap.
     package var gaps: Gaps?
     /// The format version of the volume, or 0 if the source does not report it.
     package var version: UInt32 = 0
-    /// Whether the received `.idx` is kept.
-    ///
-    /// If not, the data file must be self-contained.
+    /// Whether the received `.idx` is kept; if not, a scan of the data must give the same index.
     var keepsIndex = true
 
     package init() {}
@@ -54,7 +51,8 @@ struct CopyCheck {
     private var end: UInt64
     /// The append time of correction records.
     ///
-    /// It must not be later than the source's last record, because tailing resumes from that time.
+    /// It must not be later than the source's last record. A catch-up requests the records after
+    /// the copy's last append time, and would otherwise miss some.
     private let time: UInt64
     private let isReadOnly: Bool
     private var endsDamaged: Bool
@@ -108,9 +106,7 @@ struct CopyCheck {
         try reconcile(rows, scan, isAuthoritative: origin.gaps != nil)
     }
 
-    /// Returns the temporary directory for the new index.
-    ///
-    /// The next startup removes it.
+    /// Returns the temporary directory for the new index, which the next startup removes.
     private static func folder(_ paths: VolumePaths) -> String {
         "\(paths.indexDirectory)/\(paths.name).lmdb\(VolumePaths.incomingSuffix)"
     }
@@ -125,7 +121,8 @@ struct CopyCheck {
         var differing: [NeedleKey: LegacyIndex.Row] = [:]
         try rows.forEachRow { [builder] (row) throws(NeedleError) in
             let live = try builder.entry(row.key).flatMap { $0.isDeleted ? nil : $0.offset }
-            // An earlier release may have skipped the damaged record when it rebuilt its index.
+            // The scan found a damaged record that is newer than the row. Trust the scan if the
+            // source may be an earlier release, whose index rebuilds skipped such records.
             let wasSkipped =
                 !isAuthoritative && live == scan.sealed[row.key] && live ?? 0 > row.offset
             let agrees = live == (row.isDelete ? nil : row.offset)
@@ -165,7 +162,8 @@ struct CopyCheck {
             offset: entry.offset, header: RecordHeader(buffer: key, size: entry.size),
             length: data.length(size: entry.size), appendedAt: 0, isMarkedEmpty: false)
         if entry.size > 0, known.map({ !$0.isDeleted && $0.offset < entry.offset }) ?? true {
-            // The record is intact. The scan skipped it because its padding is not a valid seal.
+            // The data is intact. The scan skipped the record only because its padding does not
+            // hold a valid metadata checksum (seal).
             let last = max(builder.lastRecord, entry.offset)
             try builder.apply(record, isDelete: false)
             return builder.noteLastRecord(last)
@@ -245,8 +243,7 @@ struct CopyCheck {
         builder.index.close()
     }
 
-    /// Adds the unrepaired files to the damage list of `volume`, so that this server reports them
-    /// too.
+    /// Adds the unrepaired files to the damage list of `volume`, so that this server reports them.
     func report(in volume: Volume) throws(NeedleError) {
         for key in damaged.keys.sorted().prefix(Volume.listedDamagedFiles) {
             guard let (generation, entry) = try volume.locateRepairing(key) else { continue }
@@ -257,9 +254,7 @@ struct CopyCheck {
         }
     }
 
-    /// Moves the new index to its final path.
-    ///
-    /// Call ``complete()`` first.
+    /// Moves the new index to its final path, after ``complete()``.
     func installIndex() throws(DiskError) {
         try PosixDisk().rename(builder.index.path, to: paths.index(1))
         try PosixDisk().syncDirectory(paths.indexDirectory)

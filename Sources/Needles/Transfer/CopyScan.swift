@@ -23,9 +23,7 @@ struct CopyScan {
     /// Whether the scan has skipped damage of uncertain length since the last intact record.
     private var isAfterUnknownDamage = false
 
-    /// The end offset of the records.
-    ///
-    /// Any bytes after it are an unfinished write.
+    /// The end offset of the records; any bytes after it are an unfinished write.
     private(set) var end: UInt64
     /// The number of skipped bytes: in total, and outside any known record.
     private(set) var skipped: (all: UInt64, unexplained: UInt64) = (0, 0)
@@ -33,9 +31,10 @@ struct CopyScan {
     private(set) var damageEnd: UInt64 = 0
     /// Keys with records that are newer than the source's index.
     private(set) var newer: Set<NeedleKey> = []
-    /// For each key, the offset of its last record with a valid seal but corrupt data.
+    /// For each key, the offset of its last record with corrupt data but a valid seal.
     ///
-    /// These records are indexed.
+    /// The seal is a checksum of the metadata. It proves key and size, so these records are
+    /// indexed.
     private(set) var sealed: [NeedleKey: UInt64] = [:]
 
     init(_ data: DataFile, length: UInt64, rows: LegacyIndex, indexed: UInt64?) throws(NeedleError)
@@ -54,8 +53,7 @@ struct CopyScan {
         self.indexed = min(indexed ?? furthest, length)
     }
 
-    /// Returns the byte range of the record that `row` points to, or an empty range if there is
-    /// none.
+    /// Returns the byte range of the record that `row` points to, which is empty if there is none.
     static func place(of row: LegacyIndex.Row, in data: DataFile) -> Range<UInt64> {
         guard row.offset > 0 else { return 0..<0 }
         return row.offset..<row.offset + data.length(size: UInt32(max(row.size, 0)))
@@ -83,9 +81,8 @@ struct CopyScan {
         }
     }
 
-    /// Advances past damage.
-    ///
-    /// Returns `false` if the damage is an unfinished write at the end of the file.
+    /// Advances past damage, or returns `false` if it is an unfinished write at the end of the
+    /// file.
     private mutating func skipDamage(
         _ scanner: inout RecordScanner, _ builder: inout IndexBuilder
     ) throws(NeedleError) -> Bool {
@@ -103,8 +100,9 @@ struct CopyScan {
             return true
         }
         let (named, next) = try bounds(at: start)
-        // After damage of uncertain length, a rebuild would skip to the next intact record. Sealed
-        // records before that one are left unindexed, so that `CopyCheck` appends them again.
+        // After damage of uncertain length, a future index rebuild would skip to the next intact
+        // record, and miss the sealed but corrupt records in between. Leave those unindexed, so
+        // that `CopyCheck` appends them again where a rebuild finds them.
         if !isAfterUnknownDamage, let frame = try data.frame(at: start), frame.isSealed,
             start + data.length(size: frame.header.size) <= next
         {
@@ -129,8 +127,7 @@ struct CopyScan {
         return true
     }
 
-    /// Returns the end of the record at `offset` and the start of the next, from the source's
-    /// index.
+    /// Looks up the end of the record at `offset` and the start of the next in the source's index.
     private mutating func bounds(
         at offset: UInt64
     ) throws(NeedleError) -> (end: UInt64?, next: UInt64) {

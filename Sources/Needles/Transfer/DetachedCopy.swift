@@ -10,9 +10,7 @@ internal import Synchronization
 package final class DetachedCopy: Sendable {
     /// The data that could not be copied intact.
     package struct Loss: Sendable {
-        /// The unreadable files, sorted by key.
-        ///
-        /// Their cookies may be corrupt too.
+        /// The unreadable files, sorted by key; their cookies may be corrupt too.
         package var damaged: [FileID] = []
         /// Bytes of damage whose content is unknown.
         package var gapBytes: UInt64 = 0
@@ -78,9 +76,10 @@ package final class DetachedCopy: Sendable {
         return try DataSnapshot(file, length: length).read(at: length - count, count: Int(count))
     }
 
-    /// Returns whether all records are intact and sealed, so that the source's index is not needed.
+    /// Returns whether the data can be indexed without the source's index.
     ///
-    /// Calls `each` with the key of every record read.
+    /// Every record must be intact and have a seal, the metadata checksum that weed adds. Calls
+    /// `each` with the key of every record read.
     package func isSelfContained(
         version: UInt32, each: (NeedleKey) -> Void = { _ in }
     ) throws(NeedleError) -> Bool {
@@ -102,8 +101,7 @@ package final class DetachedCopy: Sendable {
         return scanner.position == length
     }
 
-    /// Verifies a complete data file against the received index, and appends corrections where they
-    /// differ.
+    /// Verifies a complete data file against the received index, and appends correction records.
     ///
     /// - Returns: The keys of the damaged files.
     package func check(_ origin: CopyOrigin) throws(NeedleError) -> Set<NeedleKey> {
@@ -121,7 +119,7 @@ package final class DetachedCopy: Sendable {
         }
     }
 
-    /// See ``IncomingVolume/replace(_:with:)``.
+    /// Replaces a damaged file with `record`, unless that is damaged too or is another version.
     package func replace(_ key: NeedleKey, with record: [UInt8]) throws(NeedleError) -> Bool {
         try checked.withLock { (checked) throws(NeedleError) -> Bool in
             try checked?.replace(key, with: record) ?? false
@@ -130,7 +128,8 @@ package final class DetachedCopy: Sendable {
 
     /// Returns whether the damaged record of `key` proves that its data had `checksum`.
     ///
-    /// Equal length identifies the version on an in-sync replica, but not in an older backup.
+    /// A repair from an older backup needs this proof, because the backup may hold an earlier
+    /// version of the file with the same length.
     package func hadChecksum(_ checksum: UInt32, _ key: NeedleKey) throws(NeedleError) -> Bool {
         guard let entry = checked.withLock({ $0?.damaged[key] }) else { return false }
         let footer = entry.offset + UInt64(RecordHeader.length) + UInt64(entry.size)
@@ -141,8 +140,7 @@ package final class DetachedCopy: Sendable {
         }
     }
 
-    /// Writes the settings to the superblock of a complete data file, syncs it and moves it to
-    /// `path`.
+    /// Stores the settings in the superblock, syncs the complete data file and moves it to `path`.
     package func finish(
         at path: String, replication: ReplicaPlacement, ttl: TimeToLive
     ) throws(NeedleError) -> Loss {
@@ -185,8 +183,7 @@ package final class DetachedCopy: Sendable {
 }
 
 extension DetachedCopy {
-    /// Removes a volume from `directory`, writes a new `.vif` and returns the path for the data
-    /// file.
+    /// Removes a volume from `directory`, writes a new `.vif` and returns the data file's path.
     package static func makeRoom(
         for name: VolumeName, in directory: String, replication: ReplicaPlacement, on disk: any Disk
     ) throws(NeedleError) -> String {

@@ -3,17 +3,15 @@ internal import Log
 internal import Platform
 internal import Synchronization
 
-/// Saves the records that a reconciliation replaces or deletes to a file next to the volume.
+/// Backs up records before they are overwritten or deleted to make a replica match the others.
 ///
-/// The file is a valid data file, so an operator can recover the content by serving it as a volume.
-/// It is never removed automatically, not even when the volume is deleted.
+/// The backup is a valid data file next to the volume, so an operator can recover the content by
+/// serving it. It is never removed automatically, not even when the volume is deleted.
 package final class DisplacedRecords: Sendable {
     private let volume: Volume
     private let saved = Mutex<(file: (any DiskFile)?, end: UInt64)>((nil, 0))
 
-    /// Prepares to save records of `volume`.
-    ///
-    /// The file is created by the first save.
+    /// Prepares to save records of `volume`; the first save creates the file.
     package init(_ volume: Volume) { self.volume = volume }
 
     /// Durably saves the live records of `keys`, except records with a corrupt header.

@@ -10,7 +10,7 @@ internal import Synchronization
 /// ``abandon()``. Files left by a crash are removed at the next startup.
 public final class IncomingVolume: Sendable {
     private let store: VolumeStore
-    /// The index of the destination directory.
+    /// The position of the destination directory in the store's configuration.
     package let directory: Int
     private let paths: VolumePaths
     /// The local replica that the copy will replace.
@@ -21,13 +21,10 @@ public final class IncomingVolume: Sendable {
     private var length: UInt64 { expected.load(ordering: .acquiring) }
     /// Whether the copy is complete and mounted, so that its files must not be removed.
     private let isServed = Atomic(false)
-    /// The result of ``check(_:)``.
-    ///
-    /// `check` stays `nil` if ordinary recovery can index the copy.
+    /// The result of ``check(_:)``; `check` stays `nil` if opening the volume can build the index.
     private let checked = Mutex<(isDone: Bool, check: CopyCheck?)>((false, nil))
 
-    /// The number of bytes by which the index may exceed the data, as the source still accepts
-    /// writes.
+    /// Extra bytes allowed in the `.idx`, for files written on the source during the copy.
     private static let indexSlack: UInt64 = 64 << 20
 
     init(
@@ -77,8 +74,8 @@ public final class IncomingVolume: Sendable {
 
     /// Writes a piece of the source's `.idx`.
     ///
-    /// Blocks. Without the index, damage could resurrect older versions and deleted files. Its size
-    /// is limited by that of the data, because a row is smaller than a record.
+    /// Blocks. Without the index, a damaged record could resurrect an older version or a deleted
+    /// file. An index far larger than the data is refused, because a row is smaller than a record.
     public func writeIndex(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
         try write(bytes, at: offset, to: index, limit: length + IncomingVolume.indexSlack)
     }
@@ -126,16 +123,16 @@ public final class IncomingVolume: Sendable {
 
     /// Syncs the files, builds the index and mounts the volume.
     ///
-    /// Blocks while the whole file is read. `info` is the content of the `.vif`. If `isHeld` is
-    /// true, the volume starts with its changes on hold; see ``Volume/holdChanges()``.
+    /// Blocks while the whole file is read. `info` is the content of the `.vif`. With `isHeld`,
+    /// client writes and deletes are to be delayed, as after ``Volume/holdChanges()``.
     public func finish(info: [UInt8]?, isHeld: Bool = false) throws(NeedleError) -> Volume {
         try finish(info: info, hold: isHeld ? .waiting : .none) { _, _ in }
     }
 
-    /// Finishes the copy and mounts it with the given hold.
+    /// Finishes the copy and mounts it, with writes and deletes blocked as `hold` specifies.
     ///
-    /// Before a local replica is replaced, `approve` is called with that replica, which no longer
-    /// accepts changes, and the copy. If `approve` throws, the replica is kept.
+    /// If a local replica exists, its writes are stopped and `approve(replica, copy)` is called. If
+    /// `approve` throws, the replica is kept.
     package func finish(
         info: [UInt8]?, hold: VolumeHold, approve: (Volume, Volume) throws(NeedleError) -> Void
     ) throws(NeedleError) -> Volume {
@@ -246,7 +243,7 @@ extension IncomingVolume {
 extension VolumeStore {
     /// Starts to receive a volume of `length` bytes.
     ///
-    /// Blocks. Of the directories with enough space, the one with the most free slots is used. A
+    /// Blocks. The directory is chosen as for a new volume, among those with enough space. A
     /// mounted replica of the volume keeps serving until the complete copy replaces it.
     ///
     /// - Throws: If the volume exists but is not served, or may exist in an unavailable directory.

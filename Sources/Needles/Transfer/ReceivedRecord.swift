@@ -49,7 +49,7 @@ public struct RecordReceiver: Sendable {
     private var dataLength: UInt64?
     private var data = ByteBuffer()
     private var spool: Spool?
-    /// Fields, checksum, time and padding.
+    /// The bytes after the data: metadata fields, checksum, append time and padding.
     private var rest = ByteBuffer()
 
     /// Starts a record from its 16-byte header and the format `version` of the source volume.
@@ -142,9 +142,9 @@ public struct RecordReceiver: Sendable {
         return ReceivedRecord(key: header.id, cookie: header.cookie, change: .write(content))
     }
 
-    /// The meaning of a record without data.
+    /// Whether a record without data is a delete or an empty file.
     ///
-    /// Only the seal distinguishes a delete from an empty file.
+    /// Only the seal, a metadata checksum that weed stores in the padding, tells the two apart.
     private var emptiness: ReceivedRecord.Change {
         let length = Record.footerLength(version)
         var covered = ByteBuffer()

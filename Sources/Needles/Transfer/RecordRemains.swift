@@ -2,9 +2,9 @@ internal import Model
 
 /// The evidence from a damaged record that identifies which version of the file it held.
 package struct RecordRemains: Sendable, Equatable {
-    /// The candidates for the checksum of the undamaged data.
+    /// Candidates for the original data checksum: one computed from the data, and the stored one.
     package var checksums: [UInt32]
-    /// The length of the record, or 0 if the checksums are reliable.
+    /// The record length, which is weaker evidence, or 0 if one of the checksums is reliable.
     package var length: UInt64
 
     package init(checksums: [UInt32], length: UInt64) {
@@ -12,12 +12,12 @@ package struct RecordRemains: Sendable, Equatable {
         self.length = length
     }
 
-    /// Returns whether an intact record of the file with `checksum` is the same version.
+    /// Returns whether the damaged record held the version of the file whose data has `checksum`.
     package func prove(checksum: UInt32) -> Bool {
         checksums.contains { VolumeContents.isSame($0, checksum) }
     }
 
-    /// Returns whether an intact record on an in-sync replica is the same version.
+    /// Like ``prove(checksum:)``, but also accepts a record of equal length as the same version.
     ///
     /// Do not use this for a stale replica, where an older version may have the same length.
     func fit(length: UInt64, checksum: UInt32) -> Bool {

@@ -4,12 +4,12 @@ internal import Synchronization
 
 /// A handle to the newest record of a file, for sending to another replica.
 ///
-/// Later changes and compactions do not affect it.
+/// The handle stays valid if the file is changed or the volume is compacted.
 package struct StoredRecord: Sendable {
     /// The result of looking up and verifying a record.
     package enum Lookup: Sendable {
         case intact(StoredRecord)
-        /// Unknown, deleted or expired.
+        /// The file is unknown, deleted or expired.
         case absent
         case damaged(RecordRemains)
 
@@ -23,7 +23,7 @@ package struct StoredRecord: Sendable {
     /// The append time in Unix nanoseconds and the CRC-32C of the data, both 0 if unverified.
     package fileprivate(set) var stamp: UInt64 = 0, checksum: UInt32 = 0
 
-    /// The format version of its data file.
+    /// The format version of the record's data file.
     package var version: UInt8 { data.version }
     /// The length of the whole record in bytes.
     package var length: UInt64 { data.length(size: entry.size) }
@@ -51,9 +51,9 @@ extension Volume {
         return StoredRecord(data: generation.data, entry: entry)
     }
 
-    /// Reads all of the newest record of a file, and checks it against its fingerprint if it has one.
+    /// Reads and verifies the newest record of a file, also against any content hash in the index.
     ///
-    /// Blocks. Damage is added to ``damagedKeys``; a record that the disk cannot read is damaged.
+    /// Blocks. A corrupt or unreadable record is added to ``damagedKeys``.
     package func storedRecord(_ key: NeedleKey) throws(NeedleError) -> StoredRecord.Lookup {
         guard var record = try unverifiedRecord(key) else { return .absent }
         let (data, entry) = (record.data, record.entry)
@@ -81,8 +81,7 @@ extension Volume {
         return !needle.isExpired(at: then)
     }
 
-    /// Returns whether the volume's TTL, counted from `stamp`, has elapsed at `time` (Unix
-    /// seconds).
+    /// Returns whether the volume's TTL has elapsed between `stamp` (ns) and `time` (Unix seconds).
     func isPastVolumeTTL(stamp: UInt64, at time: UInt64) -> Bool {
         let ttl = state.withLock { $0.generation.data.superBlock.ttl }
         return !ttl.isNone && stamp > 0 && time > stamp / 1_000_000_000 + ttl.seconds

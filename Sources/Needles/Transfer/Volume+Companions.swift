@@ -1,7 +1,7 @@
 internal import Platform
 internal import Synchronization
 
-/// A file being received that shares a volume's base name, such as `3.notes`.
+/// Receives a companion file: a file with a volume's base name, such as `3.notes`.
 ///
 /// The caller must call ``finish()`` or ``abandon()``. After a crash, the partial file is removed
 /// at the next start.
@@ -11,7 +11,7 @@ public final class IncomingCompanion: Sendable {
     private let path: String
     private let file: any DiskFile
     private let length = Atomic<UInt64>(0)
-    /// The announced length; 0 if unknown.
+    /// The length that the sender announced, or 0 if unknown.
     private let expected: UInt64
 
     init(

@@ -4,13 +4,13 @@ internal import Synchronization
 
 /// A point-in-time view of a data file, for copying a volume.
 ///
-/// It covers exactly the published records. Later writes and compactions do not affect it.
+/// It covers the records that readers could see, regardless of later writes and compactions.
 public struct DataSnapshot: Sendable {
     /// Bytes of the header that every record begins with.
     public static let headerBytes = RecordHeader.length
 
     private let file: any DiskFile
-    /// How often the volume was compacted.
+    /// The number of times the volume has been compacted.
     public let revision: UInt16
     /// Bytes up to the end of the last record.
     public let length: UInt64
@@ -42,7 +42,7 @@ public struct DataSnapshot: Sendable {
 }
 
 extension Volume {
-    /// The data file as it is now.
+    /// A snapshot of the current data file.
     public var snapshot: DataSnapshot {
         state.withLock { DataSnapshot($0.generation.data, length: $0.end) }
     }
@@ -50,7 +50,7 @@ extension Volume {
     /// When the last record was appended, in Unix nanoseconds; 0 without any.
     public var lastAppend: UInt64 { state.withLock { $0.counts.lastAppend } }
 
-    /// The record of lost data that a replica copied from this volume inherits.
+    /// The corrupt ranges that an index rebuild skipped, which a copy of this volume inherits.
     package var inheritedGaps: CopyOrigin.Gaps {
         state.withLock {
             CopyOrigin.Gaps(

@@ -14,8 +14,8 @@ extension VolumeStore {
 
     /// Starts to receive a volume's `.dat`, `.idx` or `.vif` file.
     ///
-    /// Blocks. The sender mounts the volume after the last file. Until then it is not loaded at
-    /// startup, but can be deleted.
+    /// Blocks. The sending server requests a mount after the last file. Until then the volume is
+    /// not served, even after a restart, but can be deleted.
     ///
     /// - Throws: If the volume already exists, unless it is empty or still being received.
     public func receive(
@@ -31,8 +31,8 @@ extension VolumeStore {
             default: (paths.data, paths.directory)
             }
         let file = try IncomingCompanion(path, in: parent, on: configuration.disk, length: length)
-        // A mount checks the slot first and incoming files second. Creating the file before
-        // checking the slot ensures that a concurrent mount and transfer cannot both proceed.
+        // A mount changes the volume's state and then looks for incoming files. This method uses
+        // the opposite order, so a concurrent mount and transfer cannot both proceed.
         if case .failed? = table.state.withLock({ $0.slots[id] }) { return file }
         file.abandon()
         throw alreadyExistsError(id)
@@ -128,9 +128,7 @@ extension VolumeStore {
         (try? configuration.disk.readFile(paths.unfinishedCopyNote)) == VolumeStore.receivingNote
     }
 
-    /// Checks the received files and removes the `.note` marker.
-    ///
-    /// Throws if a file is still in transit.
+    /// Checks the received files and removes the `.note` marker; throws if a file is in transit.
     func endReceiving(_ places: [Int], _ name: VolumeName) throws(NeedleError) {
         for paths in places.map({ configuration.paths($0, name) }) where isReceiving(paths) {
             for path in [paths.data, paths.info, paths.legacyIndex]

@@ -34,11 +34,10 @@ extension VolumeStore {
         }
     }
 
-    /// Replaces `older` with `newer`, unless a file readable in `older` is missing or damaged in
-    /// `newer`.
+    /// Replaces `older` with `newer`, unless that would lose a file that is readable in `older`.
     ///
-    /// Blocks. The rename of the data file is the commit point. Both data files are self-contained
-    /// by then, so a crash may safely lose either index.
+    /// Blocks. The rename of the data file is the commit point. By then each index can be rebuilt
+    /// from its data file alone, so a crash may safely lose either index.
     func exchange(
         _ older: Volume, for newer: Volume, damaged: Set<NeedleKey>,
         approve: () throws(NeedleError) -> Void
@@ -134,7 +133,7 @@ extension Volume {
 }
 
 extension VolumePaths {
-    /// The paths in the staging directories for a replacement copy, which the next startup removes.
+    /// The staging paths for a copy that will replace this volume; the next startup removes them.
     var aside: VolumePaths {
         VolumePaths(
             directory: incoming, indexDirectory: "\(indexDirectory)/\(name)\(Self.incomingSuffix)",
@@ -156,12 +155,12 @@ extension VolumePaths {
 
     /// Renames this volume's files over those of `other`.
     ///
-    /// The volume must be closed and its data file self-contained.
+    /// The volume must be closed, and its index must be rebuildable from the data file alone.
     fileprivate func replace(_ other: VolumePaths, on disk: any Disk) throws(NeedleError) {
         let number = (other.indexGenerations().first ?? 0) + 1
         try Needles.disk { () throws(DiskError) in
             // Moving the index first is crash-safe: its checkpoint does not match the old data
-            // file.
+            // file, so recovery would reject it.
             if let own = indexGenerations().first {
                 try FileOwner.copy(from: other.index(number - 1), to: index(own))
                 try disk.rename(index(own), to: other.index(number))
