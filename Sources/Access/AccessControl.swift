@@ -1,8 +1,9 @@
 internal import Synchronization
 
-/// The access policy of a running server, which a reload replaces as a whole.
+/// Holds a running server's access policy, which is replaced when security settings are reloaded.
 public final class AccessControl: Sendable {
-    /// The header that explains a refusal whose body must stay empty, as SeaweedFS's is.
+    /// The header that says why a request was refused, where the body must be empty to match
+    /// SeaweedFS.
     public static let refusalHeader: StaticString = "x-weed-refusal"
 
     private let current: Mutex<AccessPolicy>

@@ -2,17 +2,17 @@ public import Sockets
 
 /// The authorization rules of a master or volume server.
 public struct AccessPolicy: Sendable {
-    /// Whether every address is admitted when there is no white list.
+    /// Whether every address is trusted when there is no white list (`-insecure`).
     public var isInsecure = false
     /// The address that this server advertises, which counts as this machine.
     public var ownAddress = ""
-    /// `guard.enforce`; `nil` leaves it to ``isEnforced(inNewCluster:)``.
+    /// The `guard.enforce` setting; if it is `nil`, ``isEnforced(inNewCluster:)`` picks a default.
     public var enforces: Bool?
     /// Keys of the tokens for writes and deletes.
     public var writeTokens = TokenKeys()
     /// Keys of the tokens for reads.
     public var readTokens = TokenKeys()
-    /// Whether a volume server shows its page although writes need tokens.
+    /// Whether a volume server shows its status page even when writes need tokens.
     public var showsPage = false
     private let whiteList: NetworkList
 
@@ -22,12 +22,13 @@ public struct AccessPolicy: Sendable {
     /// Whether there is a white list.
     public var hasWhiteList: Bool { !whiteList.isEmpty }
 
-    /// Whether there is a key for writes or reads.
+    /// Whether a key for write tokens or read tokens is configured.
     public var hasKeys: Bool { writeTokens.hasKey || readTokens.hasKey }
 
-    /// Whether a caller is trusted with the cluster; only such callers are issued tokens.
+    /// Returns whether a caller is admitted, that is, trusted with the cluster and issued tokens.
     ///
-    /// A white list decides alone. Without one, this machine and callers with a certificate are admitted.
+    /// If there is a white list, only its addresses are admitted. Otherwise this machine and
+    /// callers with a certificate are admitted, or all callers with ``isInsecure``.
     public func admits(_ caller: Caller) -> Bool {
         whiteList.admits(caller.address)
             ?? (isInsecure || caller.hasCertificate
@@ -48,14 +49,15 @@ public struct AccessPolicy: Sendable {
         }
     }
 
-    /// Returns whether the permissions marked ``Permission/needsEnforcement`` are enforced.
+    /// Returns whether the `assign` and `join` permissions are enforced.
     ///
-    /// A cluster that existed before these permissions may depend on unlisted callers.
+    /// By default they are enforced only in a new cluster with a white list or keys. A cluster that
+    /// predates these permissions may depend on callers that are not on the white list.
     public func isEnforced(inNewCluster: Bool) -> Bool {
         enforces ?? (inNewCluster && (hasWhiteList || hasKeys))
     }
 
-    /// The settings that would admit a caller; `server` is `master` or `volume server`.
+    /// Returns advice on how to admit a refused caller; `server` is `master` or `volume server`.
     public func remedy(on server: String) -> String {
         hasWhiteList
             ? "add it to the \(server)'s -whiteList or guard.white_list"
@@ -69,7 +71,7 @@ public struct AccessPolicy: Sendable {
         "access denied for \(caller.address): \(remedy(on: server))"
     }
 
-    /// Whether an address is one that this machine connects to itself from.
+    /// Returns whether `address` belongs to this machine.
     public func isOwn(_ address: String) -> Bool {
         address == "127.0.0.1" || address == "::1" || address == ownAddress && !address.isEmpty
             || InterfaceAddresses.contains(address)

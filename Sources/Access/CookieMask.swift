@@ -1,11 +1,12 @@
-/// Hides the cookies of file ids in text for callers that are not admitted.
+/// Hides the cookies of file ids from untrusted callers: `3,01637037d6` becomes `3,01xxxxxxxx`.
 ///
-/// Without a read key, a file id is enough to read the file. Ids reach status pages inside log lines
-/// and the reports of other servers, also of earlier releases, so the finished response is masked.
-/// `3,01637037d6` becomes `3,01xxxxxxxx`.
+/// Unless reads require tokens, a file id is enough to read the file. Ids reach status pages inside
+/// log lines and reports from other servers, which may run earlier releases. They cannot all be
+/// masked where they originate, so the finished response is masked.
 package enum CookieMask {
     private static let cookieDigits = 8
-    /// Engine errors print a cookie by itself after this word, without leading zeros.
+    /// The text that precedes a bare cookie, printed without leading zeros, in storage engine
+    /// errors.
     private static let label = Array("cookie ".utf8)
 
     /// Returns plain text or HTML with all cookies hidden.
@@ -15,7 +16,8 @@ package enum CookieMask {
         return String(decoding: bytes, as: UTF8.self)
     }
 
-    /// Returns JSON with the cookies in its strings hidden; a list of numbers can resemble a file id.
+    /// Hides cookies in JSON, but only within strings, since a list of numbers can resemble a file
+    /// id.
     package static func json(_ json: some Sequence<UInt8>) -> [UInt8] {
         var bytes = Array(json)
         var stringStart: Int?
@@ -54,7 +56,8 @@ package enum CookieMask {
         guard run.count >= cookieDigits, let separator = text.last,
             let last = text.dropLast().last, isDigit(last)
         else { return false }
-        // A path spells an id as `/3/01637037d6`; the `2C` of `3%2C01637037d6` is part of the run.
+        // An id can be spelled `3,01637037d6`, `/3/01637037d6` or `3%2C01637037d6`. In the last
+        // form the separator is `%`, because `2C` is part of the hexadecimal run.
         guard separator == UInt8(ascii: "/") else { return ",%".utf8.contains(separator) }
         return run.count > cookieDigits && text.dropLast().last { !isDigit($0) } == separator
     }

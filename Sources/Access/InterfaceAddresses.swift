@@ -1,7 +1,7 @@
 internal import Platform
 internal import Synchronization
 
-/// The addresses of this machine's interfaces; listing them takes too long to do for every request.
+/// A cache of this machine's IP addresses, which are too slow to list for every request.
 enum InterfaceAddresses {
     private static let lifetime = Duration.seconds(1)
     private static let cache = Mutex<(addresses: Set<String>, expiry: ContinuousClock.Instant)>(

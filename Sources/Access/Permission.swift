@@ -5,7 +5,7 @@
 public enum Permission: Sendable, Hashable {
     /// Open to all callers; used for health checks and status pages.
     case anyone
-    /// Requires a read token if a read key is configured.
+    /// Requires a read token (JWT) if a signing key for reads is configured.
     case read
     /// Requires an admitted caller, and a write token if a write key is configured.
     ///
@@ -15,15 +15,17 @@ public enum Permission: Sendable, Hashable {
     case admin
     /// Requires an admitted caller or a master.
     case peer
-    /// Requires a caller admitted here or by the forwarding master; guards file ids and the admin
+    /// Requires an admitted caller or a forwarding master; guards assigning file ids and the admin
     /// lock.
     case assign
-    /// Requires an admitted caller, a master or this machine; guards joining and reading the
-    /// topology.
+    /// Requires an admitted caller, a master or this machine; guards joining the cluster and
+    /// reading its topology.
     case join
 
-    /// Whether the permission applies only if enforcement is on, because earlier releases lacked
-    /// it.
+    /// Whether the permission applies only if ``AccessPolicy/isEnforced(inNewCluster:)`` is true.
+    ///
+    /// Earlier releases did not check these permissions, so an upgrade could otherwise lock callers
+    /// out.
     public var needsEnforcement: Bool { self == .assign || self == .join }
 }
 

@@ -1,6 +1,6 @@
 internal import Synchronization
 
-/// Tracks callers to report to the operator, and rate-limits the log lines about each.
+/// Tracks callers that failed an access check, for status reports and to rate-limit logging.
 public final class RecentCallers: Sendable {
     /// The maximum number of tracked callers; new callers are ignored until others expire.
     static let limit = 256

@@ -1,7 +1,7 @@
 internal import Digests
 internal import FoundationEssentials
 
-/// Signs and verifies the JSON Web Tokens of one purpose, writing or reading; each names one file.
+/// The keys that sign and verify either write or read tokens: JSON Web Tokens, each for one file.
 public struct TokenKeys: Sendable {
     /// The kind of caller that presented a valid token.
     public enum Bearer: Sendable {
@@ -45,7 +45,8 @@ public struct TokenKeys: Sendable {
     /// Whether tokens are issued.
     public var hasKey: Bool { !keys.isEmpty }
 
-    /// Short hashes that let the leader compare the servers' keys without seeing them.
+    /// Short hashes (marks) of the keys, by which the leader compares servers' keys without seeing
+    /// them.
     ///
     /// The first is the hash of the signing key, or 0 without a key. If tokens are required, the
     /// hashes of all accepted keys follow.
@@ -82,7 +83,7 @@ public struct TokenKeys: Sendable {
         return "\(signed).\(Base64.encodeURL(signature))"
     }
 
-    /// Checks that a token is valid for the file that `fileID` names, in any form of a URL's path.
+    /// Checks that a token is valid for `fileID`, which may have any form that a URL path allows.
     public func verify(
         _ token: String?, for fileID: String, now: Double = now
     ) throws(TokenError) -> Bearer {
@@ -116,7 +117,7 @@ public struct TokenKeys: Sendable {
         return claims
     }
 
-    /// Returns the `fid` claim for a path or file id: the comma form, without extension and `_N`.
+    /// Returns a token's subject, the `fid` claim: `/3/01637037d6_1.jpg` becomes `3,01637037d6`.
     static func subject(of path: String) -> String {
         let elements = path.utf8.split(separator: UInt8(ascii: "/")).map { Array($0)[...] }
         guard let first = elements.first else { return "" }

@@ -90,9 +90,7 @@ extension ByteBuffer {
         return endianness.arranged(value)
     }
 
-    /// Writes an integer without a bounds check.
-    ///
-    /// The caller must have called `makeRoom`.
+    /// Writes an integer without a bounds check, so the caller must have called `makeRoom`.
     @inlinable @inline(__always)
     mutating func put<T: FixedWidthInteger>(_ integer: T, _ endianness: Endianness) {
         unsafe (base + writerIndex).storeBytes(of: endianness.arranged(integer), as: T.self)

@@ -26,9 +26,7 @@ public struct ByteBuffer: Sendable {
         writer = 0
     }
 
-    /// Creates an empty buffer with space for `capacity` bytes.
-    ///
-    /// Its first byte is aligned to 64 bytes.
+    /// Creates an empty buffer with space for `capacity` bytes, aligned to 64 bytes.
     @inlinable
     public init(capacity: Int) {
         self.init()
@@ -131,9 +129,8 @@ public struct ByteBuffer: Sendable {
     @inlinable
     public mutating func reserveCapacity(minimumWritableBytes count: Int) { makeRoom(count) }
 
-    /// The address of index 0.
-    ///
-    /// It requires storage, which exists if any byte is readable or writable.
+    /// The address of index 0; `storage` must exist, as it does if any byte is readable or
+    /// writable.
     @inlinable var base: UnsafeMutableRawPointer {
         unsafe storage.unsafelyUnwrapped.bytes + Int(start)
     }
@@ -170,9 +167,7 @@ public struct ByteBuffer: Sendable {
         }
     }
 
-    /// Returns a capacity of at least `needed`.
-    ///
-    /// Growth doubles the capacity to amortize small writes.
+    /// Returns a capacity of at least `needed`, growing by doubling to amortize small writes.
     private func enlarged(_ capacity: Int, to needed: Int) -> Int {
         ByteBuffer.check(needed)
         return needed <= capacity ? capacity : max(needed, min(2 * capacity, Int(UInt32.max)))

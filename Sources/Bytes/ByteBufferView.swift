@@ -30,7 +30,8 @@ public struct ByteBufferView: Sendable {
 
     /// Whether every byte is 0.
     ///
-    /// `allSatisfy` is far slower, and a recovery looks at megabytes of zeros in each volume.
+    /// This is far faster than `allSatisfy`, which matters when crash recovery scans megabytes of
+    /// zeros.
     package var isAllZero: Bool {
         unsafe withUnsafeBytes { bytes in
             guard let first = bytes.baseAddress, bytes.count > 0 else { return true }
@@ -87,9 +88,7 @@ extension ByteBufferView: RandomAccessCollection {
         }
     }
 
-    /// Copies the bytes in bulk.
-    ///
-    /// Without this hook, `Array.init` would copy them one by one.
+    /// Copies the bytes in bulk for `Array.init`, which would otherwise copy them one by one.
     @inlinable
     public func _copyContents(
         initializing target: UnsafeMutableBufferPointer<UInt8>

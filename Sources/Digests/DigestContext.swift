@@ -5,11 +5,9 @@ internal import Synchronization
 ///
 /// Creating a context requires looking up the algorithm by name, so contexts are reused.
 @safe final class DigestContext: @unchecked Sendable {
-    // `@unchecked`: used by the one owner that took it out of `idle`.
+    // `@unchecked`: only the caller that took the context from the pool (`idle`) uses it.
 
-    /// The maximum number of idle contexts per hash function.
-    ///
-    /// Each takes a few hundred bytes.
+    /// The maximum number of idle contexts, of a few hundred bytes each, per hash function.
     private static let idleLimit = 64
     private static let idle = Mutex(
         [[DigestContext]](repeating: [], count: HashFunction.allCases.count))
@@ -64,9 +62,7 @@ internal import Synchronization
         precondition(status == 1, "a digest takes any bytes")
     }
 
-    /// Returns the digest.
-    ///
-    /// Only `giveBack()` may be called afterwards.
+    /// Returns the digest, after which only `giveBack()` may be called.
     func finish() -> [UInt8] {
         unsafe [UInt8](unsafeUninitializedCapacity: function.digestBytes) { buffer, count in
             let status = unsafe EVP_DigestFinal_ex(state, buffer.baseAddress, nil)
@@ -76,9 +72,7 @@ internal import Synchronization
     }
 }
 
-/// Compares two secrets in constant time.
-///
-/// Only their lengths can leak through timing.
+/// Compares two secrets in constant time, so that timing can reveal only their lengths.
 public func areEqual(_ one: [UInt8], _ other: [UInt8]) -> Bool {
     guard one.count == other.count else { return false }
     return unsafe CRYPTO_memcmp(one, other, one.count) == 0

@@ -22,7 +22,7 @@ public enum HashFunction: Int, CaseIterable, Sendable {
         return context.finish()
     }
 
-    /// Returns the HMAC (RFC 2104) of `bytes` under `key`.
+    /// Returns the message authentication code (HMAC, RFC 2104) of `bytes` under `key`.
     public func code(for bytes: [UInt8], key: [UInt8]) -> [UInt8] {
         let key = key.count > blockBytes ? digest(key) : key
         let inner = digest(pad(key, with: 0x36) + bytes)
@@ -38,7 +38,6 @@ public enum HashFunction: Int, CaseIterable, Sendable {
         key.map { $0 ^ value } + [UInt8](repeating: value, count: blockBytes - key.count)
     }
 
-    /// The block size of the algorithm.
     private var blockBytes: Int {
         switch self {
         case .md5, .sha1, .sha256: 64

@@ -2,9 +2,7 @@ public import Bytes
 public import HTTPServer
 internal import Sockets
 
-/// An HTTP request in flight, including its retry and redirects.
-///
-/// Confined to its event loop.
+/// An HTTP request in flight, including its retry and redirects; confined to its event loop.
 public final class ClientCall: BodySink {
     /// `host:port` of the server.
     public var address: String { request.address }
@@ -30,12 +28,12 @@ public final class ClientCall: BodySink {
         deadline = loop.now + request.timeout
     }
 
-    /// Whether the call has ended, so that its receiver gets no more callbacks.
+    /// Whether the call has ended, so that its ``ResponseReceiver`` gets no more callbacks.
     public var isOver: Bool { receiver == nil }
 
-    /// Whether any idle connection may be used.
+    /// Whether the call may reuse a connection regardless of how long that has been idle.
     ///
-    /// The server may be closing such a connection, so the call must be able to retry.
+    /// The server may be about to close such a connection, so the call must be able to retry.
     var mayReuse: Bool { request.isRepeatable && !isSecondTry }
 
     /// Cancels the call and closes its connection, without notifying the receiver.

@@ -2,9 +2,7 @@ internal import Bytes
 internal import HTTPServer
 internal import Sockets
 
-/// An HTTP/1.1 connection with at most one request in flight.
-///
-/// Confined to its event loop.
+/// An HTTP/1.1 connection with at most one request in flight, confined to its event loop.
 final class ClientConnection: ConnectionEvents {
     let address: String
     /// The time at which the last request completed.
@@ -29,8 +27,8 @@ final class ClientConnection: ConnectionEvents {
         self.address = address
         idleSince = pool.loop.now
         connection.events = self
-        // An abandoned request must not be delivered later, when it could undo a newer change. Set
-        // once here, this covers every way of abandoning it, including the death of the process.
+        // After a normal close the kernel keeps sending, so an abandoned write could arrive late
+        // and undo a newer one. A reset discards the unsent bytes, even if this process is killed.
         connection.setResetsOnClose(true)
     }
 
@@ -58,7 +56,7 @@ final class ClientConnection: ConnectionEvents {
         if isOn { pool.loop.later { self.advance() } }
     }
 
-    /// Closes the connection; with a reset if a request is in flight.
+    /// Closes the connection, with a TCP reset if a request is in flight.
     func close() {
         isOpen = false
         if !isInFlight { connection.setResetsOnClose(false) }

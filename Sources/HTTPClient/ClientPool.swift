@@ -20,7 +20,7 @@ final class ClientPool {
     private var sweeper: LoopTimer?
     private var isShutDown = false
 
-    /// The maximum idle time of a connection that is used for a request that cannot be retried.
+    /// How long an idle connection counts as fresh enough for a request that cannot be retried.
     private static let fresh = Duration.seconds(1)
     /// The interval between timeout checks.
     private static let sweepInterval = Duration.milliseconds(500)
@@ -38,7 +38,8 @@ final class ClientPool {
         let address = call.address
         if let idle = takeIdle(for: call) {
             if call.mayReuse { return start(call, on: idle) }
-            // Starting may request the body, so wait until the caller has the call object.
+            // Starting may ask the caller for the body, so wait until `HTTPClient.open` has
+            // returned the call.
             loop.later { [self] in
                 if call.isOver { release(idle) } else { start(call, on: idle) }
             }

@@ -11,7 +11,7 @@ public struct ClientRequest {
         case bytes(ByteBuffer, tail: ByteBuffer)
         /// A body that the client pulls piece by piece, on the event loop.
         case source(any BodySource)
-        /// Pieces that the caller gives to the ``ClientCall``, a ``HTTPServer/BodySink``.
+        /// A body that the caller pushes piece by piece with ``ClientCall/receive(_:)``.
         case pushed(isChunked: Bool)
     }
 
@@ -27,8 +27,8 @@ public struct ClientRequest {
     /// The inactivity timeout.
     public var timeout = Duration.seconds(30)
 
-    /// The maximum number of redirects that a request without a body follows; with 0 they are
-    /// returned.
+    /// The maximum number of redirects to follow if there is no body; with 0, the caller gets the
+    /// 3xx.
     public var redirects = 0
     /// The number of redirects followed so far.
     var followed = 0

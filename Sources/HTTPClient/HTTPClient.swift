@@ -60,9 +60,7 @@ public final class HTTPClient: Sendable {
         return call
     }
 
-    /// Sends a request on one of the client's loops, and returns the whole response.
-    ///
-    /// `make` is called on that loop.
+    /// Makes and sends a request on one of the client's loops, and returns the whole response.
     public func send(
         _ make: @escaping @Sendable () -> ClientRequest
     ) async throws(ClientError) -> ClientResponse {

@@ -27,7 +27,8 @@ package final class ProxyRequest {
     package static let collectLimit: UInt64 = 64 << 10
     /// The maximum size of a discarded response body that is read in order to reuse the connection.
     private static let drainLimit: UInt64 = 16 << 10
-    /// The lowercased names of headers that are never relayed: hop-by-hop headers, and those each server sets.
+    /// The lowercased headers that are never relayed, because they are hop-by-hop or set by each
+    /// server.
     package static let localHeaders: Set<String> = [
         "connection", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding",
         "upgrade", "host", "content-length", "expect", "date", "server",
@@ -75,9 +76,7 @@ package final class ProxyRequest {
         readBodyIfReady()
     }
 
-    /// Cancels the request if it can still be sent elsewhere; returns whether it was cancelled.
-    ///
-    /// A cancelled request calls neither of its closures.
+    /// Cancels the request, without a callback, if it can still be retried; returns whether it did.
     package func cancelIfPending() -> Bool {
         guard case .awaitingHead = state, !hasReadBody else { return false }
         finish()

@@ -27,7 +27,8 @@ extension ClientRequest {
 
     /// Resolves a `Location` header to an address and a path.
     ///
-    /// The configuration decides whether TLS is used, not the scheme, so a redirect cannot switch it off.
+    /// TLS depends on the configuration and not on the URL's scheme, so a redirect cannot disable
+    /// TLS.
     private func resolve(_ location: String) -> (address: String, path: String)? {
         let text = location.prefix { $0 != "#" }
         if text.hasPrefix("/"), !text.hasPrefix("//") { return (address, String(text)) }

@@ -113,7 +113,6 @@ enum ResponseFraming: Sendable, Equatable {
     case untilClose
 }
 
-/// An error in parsing a response.
 struct MalformedResponse: Error {
     let reason: String
 

@@ -19,7 +19,7 @@ final class ResponseStream: BodySource {
 
     // MARK: From the upstream server
 
-    /// Delivers a piece, or buffers it if none is requested.
+    /// Passes a piece of the body to the pending ``next(_:)``, or buffers it if there is none.
     func receive(_ piece: ByteBuffer) {
         guard wanted != nil else { return waiting.append(piece) }
         call?.pause()

@@ -15,7 +15,7 @@ extension UInt8 {
     @inline(__always) var isTokenByte: Bool {
         // Test for letters first, because most names contain nothing else.
         if (self | 0x20) &- 0x61 < 26 { return true }
-        // Bit n of the pair says whether byte n is allowed.
+        // `low` and `high` form a 128-bit set, in which bit n is 1 if byte n is allowed.
         let low: UInt64 = 0x03ff_6cfa_0000_0000
         let high: UInt64 = 0x57ff_ffff_c7ff_fffe
         guard self < 128 else { return false }
@@ -63,7 +63,7 @@ package func trimmed(_ bytes: borrowing Span<UInt8>, _ range: Range<Int>) -> Ran
     return start..<end
 }
 
-/// The bytes as text; invalid UTF-8 is repaired.
+/// Decodes the bytes in `range`, replacing invalid UTF-8 with U+FFFD.
 package func text(_ bytes: borrowing Span<UInt8>, _ range: Range<Int>) -> String {
     let part = bytes.extracting(range)
     return unsafe part.withUnsafeBufferPointer { unsafe String(decoding: $0, as: UTF8.self) }
@@ -123,9 +123,7 @@ func percentDecoded(
 }
 
 extension String {
-    /// The percent-decoded string.
-    ///
-    /// Invalid escapes are left unchanged.
+    /// The percent-decoded string, with invalid escapes left unchanged.
     public var percentDecoded: String {
         let bytes = Array(utf8)
         return decodingPercents(bytes.span, 0..<bytes.count, plusIsBlank: false)
@@ -140,7 +138,7 @@ func hasControlByte(_ eight: UInt64) -> Bool {
         || (deleted &- eachByte) & ~deleted & (eachByte &* 0x80) != 0
 }
 
-/// Whether one of eight bytes is below 0x20.
+/// Returns whether any of the eight bytes is below 0x20, the blank.
 @inline(__always)
 func hasByteBelowBlank(_ eight: UInt64) -> Bool {
     (eight &- eachByte &* 0x20) & ~eight & (eachByte &* 0x80) != 0
@@ -150,7 +148,6 @@ private let eachByte: UInt64 = 0x0101_0101_0101_0101
 
 /// Formats decimal numbers without allocating.
 enum Decimal {
-    /// How many digits a number has.
     @inline(__always)
     static func digits(_ number: UInt64) -> Int {
         var count = 1

@@ -1,11 +1,11 @@
 internal import Bytes
 
-/// A per-loop pool that reuses a buffer once all other references to it are gone.
+/// A pool for one event loop that reuses a buffer once all other references to it are gone.
 ///
-/// Requests that complete synchronously all reuse `last`. Overlapping requests cycle through the
-/// ring `earlier`.
+/// Requests that complete synchronously all reuse `last`. While `last` is still referenced, buffers
+/// come from `earlier` in round-robin order.
 struct BufferPool {
-    /// The maximum capacity of a buffer in the ring.
+    /// The maximum capacity of a buffer in `earlier`.
     static let smallBytes = 8 << 10
     /// The maximum capacity of any pooled buffer.
     private static let keptBytes = 256 << 10
@@ -26,9 +26,7 @@ struct BufferPool {
         return buffer
     }
 
-    /// Returns a buffer to the pool.
-    ///
-    /// It may still be referenced elsewhere.
+    /// Returns a buffer, which may still be referenced elsewhere, to the pool.
     mutating func keep(_ buffer: consuming ByteBuffer) {
         if buffer.capacity <= BufferPool.keptBytes { last = buffer }
     }

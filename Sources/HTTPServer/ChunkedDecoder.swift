@@ -111,7 +111,7 @@ public struct ChunkedDecoder: Sendable {
 
     private mutating func takeSize(_ byte: UInt8) -> StaticString? {
         if let digit = byte.hexValue {
-            // Fifteen digits are 2^60 bytes, so the sum below cannot overflow.
+            // Fifteen hexadecimal digits are 60 bits, so the shift below cannot overflow.
             guard digits < 15 else { return "size too large" }
             remaining = remaining << 4 | UInt64(digit)
             digits += 1

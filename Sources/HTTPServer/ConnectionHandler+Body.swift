@@ -1,8 +1,9 @@
 internal import Bytes
 internal import Sockets
 
+/// Delivers a request body to its ``BodyReader``, which collects, streams or discards the bytes.
 extension ConnectionHandler {
-    /// Whether the handler waits for bytes of the body.
+    /// Whether the ``RequestHandler`` has asked for the body, and part of it is still to come.
     var isReadingBody: Bool {
         guard !framing.isComplete else { return false }
         switch reader {
@@ -64,7 +65,8 @@ extension ConnectionHandler {
         process()
     }
 
-    /// Moves body bytes from `pending` to their reader; false when there is nothing to move.
+    /// Passes the body bytes received so far (`pending`) to `reader`; returns whether it made
+    /// progress.
     func feedBody() -> Bool {
         switch reader {
         case .waiting, .failed: return false
@@ -125,7 +127,8 @@ extension ConnectionHandler {
             discard(piece.readableBytes)
         case .stream(let sink):
             guard bodyReceived <= bodyLimit else { return failBody(.tooLarge(limit: bodyLimit)) }
-            // Copy small pieces. A sink that retained one would pin the loop's whole buffer.
+            // A borrowed piece is a slice of the event loop's receive buffer. Copy a small piece,
+            // or a sink that retains it would keep that whole buffer allocated.
             let isSmall = isBorrowed && piece.readableBytes < Limits.joinedBytes
             sink.receive(isSmall ? ByteBuffer(copyOf: piece) : piece)
             if isLast { finishBody() }
@@ -202,7 +205,8 @@ extension ConnectionHandler {
         if collected.capacity == 0 {
             var expected = UInt64(piece.readableBytes)
             if case .length(let remaining) = framing { expected += remaining }
-            // Content-Length is untrusted, so the initial allocation is capped.
+            // A client can announce a huge Content-Length and send nothing, so the length is
+            // believed only up to a limit. The buffer grows if more arrives.
             let believed = max(
                 Int(min(expected, UInt64(Limits.announcedBytes))), piece.readableBytes)
             collected = collection.makeBuffer(believed)
@@ -211,7 +215,8 @@ extension ConnectionHandler {
         collection.onPiece?(collected, piece.readableBytes)
     }
 
-    /// Receives the next bytes directly into the body buffer.
+    /// Starts a fill: the socket reads directly into the body buffer, and calls `filling` after
+    /// each read and `filled` at the end.
     private func fill(_ collection: BodyCollection, _ remaining: UInt64) {
         var buffer = ByteBuffer()
         swap(&buffer, &collected)
@@ -235,7 +240,8 @@ extension ConnectionHandler {
         switch reader {
         case .collect(let collection): collection.onPiece?(buffer, count)
         case .waiting, .stream, .discard, .failed:
-            // The handler has responded, or the body has failed, since the fill began.
+            // The request handler responded, or reading the body failed, during this fill. The
+            // bytes are no longer wanted, and count against the limit on discarded input.
             if phase == .lingering {
                 discardLeft -= count
             } else {

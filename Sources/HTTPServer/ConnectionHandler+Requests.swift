@@ -2,8 +2,9 @@ internal import Bytes
 internal import Log
 internal import Sockets
 
+/// Parses request heads (request line and headers), starts requests and enforces timeouts.
 extension ConnectionHandler {
-    /// Parses a head and gives the request to the handler; false when there is no whole head yet.
+    /// Parses a head and calls the request handler; returns false if no request can start yet.
     func takeHead() -> Bool {
         guard pending.readableBytes > 0 else {
             if hasInputEnded { closeAfterWrites() }
@@ -107,7 +108,7 @@ extension ConnectionHandler {
         }
     }
 
-    /// Responds with 500 if the handler released its exchange without responding.
+    /// Responds with 500 if the request handler released its ``Exchange`` without responding.
     func abandon(_ id: UInt64) {
         guard isCurrent(id), !hasResponded else { return }
         shared.logger.error("request not answered by its handler")
@@ -122,7 +123,7 @@ extension ConnectionHandler {
         keepAlive = false
     }
 
-    /// Enforces the timeout of the current phase.
+    /// Enforces the timeout of the connection's current ``Phase``; called periodically.
     func sweep() {
         let limits = shared.limits
         let now = shared.clock

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Sockets
 
+/// Writes responses: the head (status line and headers), followed by the body.
 extension ConnectionHandler {
     /// Writes a response, or discards `body` if the request is no longer waiting for one.
     func respond(
@@ -36,7 +37,7 @@ extension ConnectionHandler {
         process()
     }
 
-    /// Responds with the range `body` of `record`, a buffer that has headroom for the head.
+    /// Responds with the range `body` of `record`, a buffer with free space in front for the head.
     func respond(
         _ id: UInt64, _ status: HTTPStatus, _ record: consuming ByteBuffer, _ body: Range<Int>,
         _ headers: (inout HeaderWriter, ByteBuffer) -> Void
@@ -131,7 +132,7 @@ extension ConnectionHandler {
         pump.run()
     }
 
-    /// Moves to the next phase after the response has been sent or fully queued.
+    /// Once the response is sent or queued, takes the next request, drains the body or closes.
     func responseWritten() {
         guard phase == .serving else { return }
         pump = nil

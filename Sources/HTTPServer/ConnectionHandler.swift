@@ -9,9 +9,9 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     // `@unchecked`: mutable state is accessed only on the connection's event loop.
 
     enum Phase {
-        /// Between requests or within a head.
+        /// Waiting for a request, or for the rest of its head (request line and headers).
         case head
-        /// The handler is processing a request, or the response is being written.
+        /// The request handler is processing a request, or the response is being written.
         case serving
         /// The response is written, and the rest of the request body is being discarded.
         case draining
@@ -29,9 +29,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     /// The index in `LoopContext.connections`, or -1 if not registered.
     var slot = -1
     var phase = Phase.head
-    /// Received bytes that have not been consumed.
-    ///
-    /// Reading pauses while they cannot be processed.
+    /// Received bytes that are not consumed yet; reading pauses while they cannot be processed.
     var pending = ByteBuffer()
     /// Whether `pending` shares the loop's receive buffer, and must be copied to be kept.
     var isBorrowed = false
@@ -50,7 +48,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
 
     // The request being served.
     var requestID: UInt64 = 0
-    /// See ``Exchange/subject``.
+    /// The request handler's tag for counting in-flight requests; see ``Exchange/subject``.
     var subject: UInt64 = 0
     var isHead = false
     var method = MethodCode.other
@@ -73,7 +71,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
 
     // The response being written.
     var hasResponded = false
-    /// Whether the stall timeout for writes applies.
+    /// Whether the response is waiting for the socket, in which case the stall timeout applies.
     var isWriting = false
     var mustLinger = false
     var pump: ResponsePump?
@@ -85,9 +83,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     var awaitsWritability = false
     private var address: String?
 
-    /// Starts serving `connection`.
-    ///
-    /// `released` is called once, when it closes or is handed over.
+    /// Starts serving `connection`; `released` is called when it closes or goes to a ``Takeover``.
     init(_ connection: Connection, shared: LoopContext, released: @escaping () -> Void) {
         self.connection = connection
         self.shared = shared

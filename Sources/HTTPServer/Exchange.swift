@@ -1,7 +1,7 @@
 public import Bytes
 public import Sockets
 
-/// The handle through which a handler reads a request's body and sends its response.
+/// The object through which a ``RequestHandler`` reads one request's body and sends its response.
 ///
 /// All calls must be made on the exchange's event loop. Other threads use `enqueue`.
 ///
@@ -25,9 +25,7 @@ public final class Exchange: @unchecked Sendable {
         connection.loop.execute { connection.abandon(id) }
     }
 
-    /// Resets the exchange for a new request.
-    ///
-    /// The previous handler must not have retained it.
+    /// Resets the exchange for a new request; no request handler may still retain it.
     func begin(_ connection: ConnectionHandler, _ id: UInt64) {
         if connection !== self.connection { self.connection = connection }
         self.id = id
@@ -40,9 +38,7 @@ public final class Exchange: @unchecked Sendable {
         return !hasResponded
     }
 
-    /// The event loop of the exchange.
-    ///
-    /// Safe to read on any thread.
+    /// The event loop of the exchange; safe to read on any thread.
     public var loop: Loop { connection.loop }
 
     /// Runs `work` on the event loop, in submission order.
@@ -58,13 +54,13 @@ public final class Exchange: @unchecked Sendable {
     /// Whether the client has a loopback address.
     public var isFromLoopback: Bool { connection.connection.isFromLoopback }
 
-    /// Whether the client presented a certificate that this port's authority has issued.
+    /// Whether the client presented a certificate from a CA that this port trusts.
     public var isPeerVerified: Bool { connection.connection.isPeerVerified }
 
     /// Whether the request came over TLS.
     public var isEncrypted: Bool { connection.connection.isEncrypted }
 
-    /// A handler-defined tag by which ``HTTPServer/underWay(_:)`` counts in-flight requests.
+    /// A tag, such as a volume id, by which ``HTTPServer/underWay(_:)`` counts in-flight requests.
     public var subject: UInt64 {
         get { isConnected ? connection.subject : 0 }
         set { if isConnected { connection.subject = newValue } }
@@ -73,9 +69,8 @@ public final class Exchange: @unchecked Sendable {
     /// Whether the client is still connected.
     public var isConnected: Bool { connection.isCurrent(id) }
 
-    /// The connection's end-of-input flag.
-    ///
-    /// The end is detected after the request body has been read.
+    /// The flag that is set when the client closes, which is noticed only after the body has been
+    /// read.
     package var inputEnd: InputEnd { connection.inputEnd }
 
     /// Polls the socket and sets `inputEnd` if the client has closed, even if input is unread.
@@ -83,7 +78,7 @@ public final class Exchange: @unchecked Sendable {
         if isConnected, connection.connection.hasPeerClosed { inputEnd.note() }
     }
 
-    /// Set by the handler when it has kept the request waiting before it read the body.
+    /// Whether the request had to wait before its body was read; set by the request handler.
     package var wasDelayed = false
 
     // MARK: - The response
@@ -100,7 +95,7 @@ public final class Exchange: @unchecked Sendable {
         connection.respond(id, status, body, headers)
     }
 
-    /// Borrows a pooled buffer for reading a stored record on the loop.
+    /// Borrows a pooled buffer for reading a record (a stored needle) on the event loop.
     ///
     /// The buffer is empty, has room for `capacity` bytes, and has headroom for the response head.
     /// Pass it to `respond(_:record:body:headers:)` or `giveBack(_:)`, so that it is reused.
@@ -161,17 +156,13 @@ public final class Exchange: @unchecked Sendable {
         connection.readBody(id, limit: min(limit, Limits.collectedBytes), .collect(collection))
     }
 
-    /// Streams the body into `sink`.
-    ///
-    /// Sends `100 Continue` if the client expects it.
+    /// Streams the body into `sink`, first sending `100 Continue` if the client expects it.
     public func readBody(limit: UInt64, into sink: any BodySink) {
         loop.preconditionCurrent()
         connection.readBody(id, limit: limit, .stream(sink))
     }
 
-    /// Pauses reading until a matching `resumeReading()`.
-    ///
-    /// Calls can be nested.
+    /// Pauses reading until a matching `resumeReading()`; calls can be nested.
     public func pauseReading() { connection.pauseReading(id) }
 
     /// Balances one call of `pauseReading()`.

@@ -1,5 +1,6 @@
+/// One method per phase, or part, of a request head; each returns false if parsing cannot go on.
 extension HTTPHeadParser {
-    /// Runs through the phases; true when the head is complete, false when more bytes are needed.
+    /// Parses as far as `bytes` allows, and returns whether the head is complete.
     mutating func advance(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
         while true {
             let goesOn =

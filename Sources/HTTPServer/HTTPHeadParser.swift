@@ -98,9 +98,7 @@ public struct HTTPHeadParser: Sendable {
         return parser.parse(buffer)
     }
 
-    /// Resumes parsing.
-    ///
-    /// `buffer` must start with the bytes passed to earlier calls.
+    /// Resumes parsing; `buffer` must start with the bytes passed to earlier calls.
     public mutating func parse(_ buffer: ByteBuffer) -> HeadResult {
         let bytes = buffer.readableBytesUInt8Span
         do throws(HeadError) {

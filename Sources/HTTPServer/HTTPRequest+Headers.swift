@@ -7,9 +7,7 @@ extension HTTPRequest {
         mayHave(name) ? findText(name) : nil
     }
 
-    /// Returns all values of a header, joined with commas (RFC 9110, section 5.3).
-    ///
-    /// `name` must be lower case.
+    /// Returns all values of the lower-case header `name`, joined with commas (RFC 9110, 5.3).
     public func list(_ name: StaticString) -> String? {
         guard mayHave(name) else { return nil }
         let bytes = head.readableBytesUInt8Span
@@ -23,9 +21,7 @@ extension HTTPRequest {
         return all
     }
 
-    /// Calls `body` with the first value of a header, without allocating.
-    ///
-    /// `name` must be lower case.
+    /// Calls `body` with the first value of the lower-case header `name`, without allocating.
     @inlinable @inline(__always)
     public func withHeader<R, E: Error>(
         _ name: StaticString, _ body: (Span<UInt8>?) throws(E) -> R
@@ -35,13 +31,11 @@ extension HTTPRequest {
         return try body(bytes.extracting(range))
     }
 
-    /// Whether a header is present; `name` in lower case.
+    /// Returns whether the header `name`, which must be lower case, is present.
     @inlinable @inline(__always)
     public func hasHeader(_ name: StaticString) -> Bool { mayHave(name) && find(name) != nil }
 
-    /// Whether a header's name begins with `prefix`, given in lower case.
-    ///
-    /// Allocates nothing.
+    /// Returns whether any header name begins with the lower-case `prefix`, without allocating.
     public func hasHeader(prefix: StaticString) -> Bool {
         // In bounds: a prefix has at least one byte.
         guard unsafe layout.initials & Self.initialBit(prefix.utf8Start[0]) != 0 else {
@@ -74,7 +68,7 @@ extension HTTPRequest {
         return all
     }
 
-    /// The first value of a cookie; names are compared exactly, quotes around the value removed.
+    /// Returns the first value of the HTTP cookie `name` (case-sensitive), without its quotes.
     public func cookie(_ name: String) -> String? {
         guard mayHave("cookie") else { return nil }
         let bytes = head.readableBytesUInt8Span
@@ -116,7 +110,7 @@ extension HTTPRequest {
         find(name).map { text(head.readableBytesUInt8Span, $0) }
     }
 
-    /// Tests the header name filter, which has false positives but no false negatives.
+    /// Tests `names`, the Bloom filter of header names, which may give false positives.
     ///
     /// After inlining, the bit of a literal is a constant, so an absent header costs one bit test.
     @inlinable @inline(__always)

@@ -1,13 +1,13 @@
 public import Bytes
 
-/// The head of one request.
+/// The head of one request: its request line and headers.
 ///
 /// Copies are cheap because they share the raw bytes. Fields are decoded on demand.
 public struct HTTPRequest: Sendable {
     /// The head as received: request line, header lines and the empty line.
     @usableFromInline let head: ByteBuffer
     let layout: HeadLayout
-    /// A filter of the header names present (see `nameBit`), which rules out most absent headers.
+    /// A Bloom filter of the header names (see `nameBit`), which rules out most absent headers.
     @usableFromInline let names: UInt64
 
     /// The method.
@@ -77,9 +77,7 @@ public struct HTTPRequest: Sendable {
         text(head.readableBytesUInt8Span, layout.pathRange)
     }
 
-    /// The percent-decoded path.
-    ///
-    /// Invalid escapes are left unchanged.
+    /// The percent-decoded path, with invalid escapes left unchanged.
     public var decodedPath: String {
         decodingPercents(head.readableBytesUInt8Span, layout.pathRange, plusIsBlank: false)
     }
@@ -121,7 +119,7 @@ struct HeadLayout: Sendable, BitwiseCopyable {
     var isHTTP10 = false
     var expectsContinue = false
     var contentLength = HeadLayout.noLength
-    /// One bit per first letter of a header name.
+    /// A bit set of the first letters of the header names, which speeds up searches by prefix.
     var initials: UInt32 = 0
 
     var methodRange: Range<Int> { Int(methodStart)..<Int(methodStart) + Int(methodLength) }

@@ -6,7 +6,7 @@ internal import Synchronization
 ///
 /// One instance serves every connection of a server, on all event loops at once.
 public protocol RequestHandler: Sendable {
-    /// Called on the event loop when the head is complete; must not block.
+    /// Called on the event loop once the request's headers have arrived; must not block.
     ///
     /// The handler may respond immediately or later. If it does not read the body, the server
     /// drains the body or closes the connection.
@@ -68,7 +68,7 @@ public final class HTTPServer: Sendable {
         return sum
     }
 
-    /// Returns the number of in-flight requests whose ``Exchange/subject`` is `subject`.
+    /// Returns the number of in-flight requests that were tagged with this ``Exchange/subject``.
     ///
     /// The count covers all requests that reached a handler before this call, on any loop.
     public func underWay(_ subject: UInt64) async -> Int {

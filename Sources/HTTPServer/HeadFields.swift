@@ -5,7 +5,7 @@
 struct HeadFields: Sendable {
     var isHTTP10 = false
     var names: UInt64 = 0
-    /// One bit per first letter of a header name.
+    /// A bit set of the first letters of the header names, which speeds up searches by prefix.
     var initials: UInt32 = 0
     var contentLength: UInt64?
     var isChunked = false

@@ -5,9 +5,7 @@ internal import Bytes
 /// Control characters are removed from values to prevent header injection.
 public struct HeaderWriter {
     var buffer: ByteBuffer
-    /// The Unix time in the response's `Date` header.
-    ///
-    /// Modification times must not be later.
+    /// The Unix time in the response's `Date` header, which `Last-Modified` must not exceed.
     public internal(set) var second = UInt64.max
 
     init(buffer: ByteBuffer) { self.buffer = buffer }
@@ -33,9 +31,7 @@ public struct HeaderWriter {
         }
     }
 
-    /// Adds a header whose name is known only at run time.
-    ///
-    /// Invalid bytes are removed from the name.
+    /// Adds a header whose name is known only at run time, dropping invalid bytes from the name.
     public mutating func add(name: String, _ value: String) {
         if name.utf8.allSatisfy(\.isTokenByte) {
             buffer.writeString(name)
@@ -73,9 +69,7 @@ public struct HeaderWriter {
         }
     }
 
-    /// Adds preformatted header lines, each terminated by CRLF.
-    ///
-    /// This writes a constant set of headers with a single copy.
+    /// Adds preformatted header lines, each terminated by CRLF, with a single copy.
     public mutating func add(lines: [UInt8]) { buffer.writeBytes(lines) }
 
     /// Writes one header line with a single capacity check.

@@ -2,13 +2,9 @@ internal import Glibc
 
 /// The size limits and timeouts of an HTTP server.
 public struct Limits: Sendable {
-    /// The maximum size of the request line and headers.
-    ///
-    /// A larger head gets status 431.
+    /// The maximum size of a head (request line and headers); a larger one gets status 431.
     public var headBytes = 64 << 10
-    /// The timeout for receiving a head, from its first byte.
-    ///
-    /// A slower head gets status 408.
+    /// The timeout for receiving a head, from its first byte; a slower one gets status 408.
     public var headTimeout = Duration.seconds(10)
     /// Time a connection may stay idle between requests.
     public var idleTimeout = Duration.seconds(30)
@@ -16,9 +12,7 @@ public struct Limits: Sendable {
     public var stallTimeout = Duration.seconds(30)
     /// How long idle connections stay open at shutdown, so that requests in transit do not fail.
     public var lastRequestTime = Duration.milliseconds(50)
-    /// The maximum number of open connections.
-    ///
-    /// Further connections are closed immediately.
+    /// The maximum number of open connections; further ones are closed immediately.
     ///
     /// The effective limit leaves at least a quarter of the process's descriptors for files.
     public var connections = 16_384
@@ -34,21 +28,19 @@ public struct Limits: Sendable {
         set { idleTimeout = .seconds(newValue) }
     }
 
-    /// The maximum number of header lines.
-    ///
-    /// A request with more gets status 431.
+    /// The maximum number of header lines; a request with more gets status 431.
     static let headerLines = 1_000
-    /// The largest body collected in one buffer, whatever limit the handler names.
+    /// The largest request body collected in one buffer, even if the request handler allows more.
     static let collectedBytes: UInt64 = 1 << 30
     /// The largest body allocation made on the basis of `Content-Length` alone.
     static let announcedBytes = 9 << 20
-    /// The largest body that is copied after the head, so that both are sent in one write.
+    /// The largest response body that is joined to its head, so that both are sent in one write.
     static let joinedBytes = 32 << 10
-    /// The largest record body that is copied after the head.
+    /// The largest body that is copied out of a record buffer, which holds a needle read from disk.
     ///
-    /// A larger one has the head prepended.
+    /// A larger body stays in place, and the response head is written in front of it.
     static let copiedBytes = 4 << 10
-    /// The space reserved in front of a record for the response head.
+    /// The space reserved for the response head at the front of a record buffer.
     static let headRoom = 1 << 10
     /// The size of the segments in which a large body is sent.
     static let segmentBytes = 4 << 20

@@ -2,9 +2,8 @@ internal import Bytes
 internal import Log
 internal import Sockets
 
-/// The state shared by the connections of one event loop: clock, date, buffer pools and timers.
-///
-/// Used on that loop only.
+/// The clock, date, buffer pools and timers shared by one event loop's connections, and confined to
+/// it.
 final class LoopContext {
     let loop: Loop
     let limits: Limits
@@ -23,7 +22,7 @@ final class LoopContext {
     private(set) var clock = Duration.zero
     /// Whether the server is shutting down, so that connections close after their next response.
     private(set) var isDraining = false
-    /// Whether connections without a request are closed.
+    /// Whether shutdown has reached the point at which idle connections are closed.
     private(set) var closesIdle = false
 
     private var latestDateLine: [UInt8] = []
@@ -36,7 +35,7 @@ final class LoopContext {
     private var record = BufferPool()
     private var heads = BufferPool()
     private var bodies = BufferPool()
-    /// A spare exchange, reused for the next request to avoid an allocation.
+    /// A spare ``Exchange``, reused for the next request to avoid an allocation.
     private var exchange: Exchange?
     private var lastSweep = Loop.now
     private var sweeper: LoopTimer?
@@ -59,7 +58,6 @@ final class LoopContext {
 
     // MARK: - Requests
 
-    /// Gives a request to the handler.
     func handle(_ request: HTTPRequest, of connection: ConnectionHandler) {
         let id = connection.requestID
         // Remove the spare exchange while it is in use, because this method can be re-entered.
@@ -67,7 +65,7 @@ final class LoopContext {
         self.exchange = nil
         exchange.begin(connection, id)
         handler.handle(request, exchange)
-        // A handler that has retained the exchange will respond later.
+        // A request handler that has retained the exchange will respond later.
         guard isKnownUniquelyReferenced(&exchange) else { return }
         if exchange.end() { connection.abandon(id) }
         self.exchange = exchange
@@ -85,7 +83,7 @@ final class LoopContext {
 
     /// The `Date` header line for the current second.
     ///
-    /// A stale value could precede the modification time of the file being served.
+    /// The clock is read every time, because a stale date could precede a file's `Last-Modified`.
     var dateLine: [UInt8] {
         refreshDate()
         return latestDateLine
@@ -107,17 +105,17 @@ final class LoopContext {
 
     // MARK: - Buffers
 
-    /// Takes an empty response buffer from the pool.
+    /// Takes an empty scratch buffer, in which a response is assembled, from its pool.
     func takeScratch(capacity: Int) -> ByteBuffer {
         scratch.take(capacity: capacity)
     }
 
-    /// Returns a response buffer to the pool.
     func keepScratch(_ buffer: consuming ByteBuffer) {
         scratch.keep(buffer)
     }
 
-    /// Takes an empty record buffer from the pool, with headroom for the response head.
+    /// Takes an empty buffer for reading a needle (record), with room in front for the response
+    /// head.
     func takeRecord(capacity: Int) -> ByteBuffer {
         var buffer = record.take(capacity: Limits.headRoom + capacity)
         buffer.moveWriterIndex(to: Limits.headRoom)
@@ -125,20 +123,17 @@ final class LoopContext {
         return buffer
     }
 
-    /// Returns a record buffer to the pool.
     func keepRecord(_ buffer: consuming ByteBuffer) {
         record.keep(buffer)
     }
 
     // MARK: - Connections
 
-    /// Registers a connection.
     func add(_ connection: ConnectionHandler) {
         connection.slot = connections.count
         connections.append(connection)
     }
 
-    /// Unregisters a connection.
     func remove(_ connection: ConnectionHandler) {
         let slot = connection.slot
         guard slot >= 0, slot < connections.count, connections[slot] === connection else { return }
@@ -167,7 +162,6 @@ final class LoopContext {
     /// Enables request statistics.
     func measure() { if counter == nil { counter = TrafficCounter() } }
 
-    /// The request statistics of this loop.
     var traffic: Traffic { counter?.traffic(connections) ?? Traffic() }
 
     // MARK: - Time

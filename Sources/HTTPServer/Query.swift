@@ -1,10 +1,6 @@
-/// Decoded query or form parameters, in order of arrival.
-///
-/// `+` is decoded as a space.
+/// Decoded query or form parameters in order of arrival, with `+` decoded as a space.
 public struct Query: Sendable {
-    /// The maximum number of parameters.
-    ///
-    /// Further parameters are ignored.
+    /// The maximum number of parameters; further ones are ignored.
     public static let maximumItems = 1_000
 
     /// Name and value pairs.

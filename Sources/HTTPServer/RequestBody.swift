@@ -11,9 +11,7 @@ public protocol BodySink: AnyObject {
     func receive(_ piece: ByteBuffer)
     /// The body is complete.
     func end()
-    /// Called if the body cannot be completed.
-    ///
-    /// A response can be sent only if `error.canRespond` is true.
+    /// Called if the body cannot be completed; respond only if `error.canRespond` is true.
     func failed(_ error: BodyError)
 }
 
@@ -27,7 +25,7 @@ public enum BodyError: Error, Sendable, Equatable, CustomStringConvertible {
     case disconnected
     /// No data arrived within the stall timeout.
     case timedOut
-    /// Chunked coding was broken, or the body was asked for twice.
+    /// The chunked coding is invalid, or the request handler asked for the body twice.
     case malformed(String)
 
     /// Whether a response can still be sent.

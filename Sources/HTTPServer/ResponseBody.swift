@@ -5,9 +5,7 @@ public import Sockets
 public enum ResponseBody {
     /// An empty body, with `Content-Length: 0`.
     case empty
-    /// Bytes in memory.
-    ///
-    /// A small body is sent in the same write as the head.
+    /// Bytes in memory; a small body is sent in the same write as the headers.
     case bytes(ByteBuffer)
     /// A `Content-Length` without a body, for responses to HEAD.
     case omitted(length: UInt64)
@@ -55,9 +53,7 @@ public protocol BodySource: AnyObject {
     /// `then` is called once, on the event loop, perhaps before this returns. A failure breaks the
     /// connection, so that the client notices.
     func next(_ then: @escaping (Result<ByteBuffer?, any Error>) -> Void)
-    /// No more pieces will be asked for: the body is complete or the connection is gone.
-    ///
-    /// Called once.
+    /// Called once, when the body is complete or will not be sent any further.
     func finished()
 }
 
@@ -70,8 +66,6 @@ public protocol FileSource: AnyObject {
     /// Prefetch the range on a worker thread, because a page cache miss blocks the event loop. The
     /// rules for `then` are those of ``BodySource/next(_:)``.
     func next(_ then: @escaping (Result<FileSlice?, any Error>) -> Void)
-    /// No more parts will be asked for.
-    ///
-    /// Called once.
+    /// Called once, when the body is complete or will not be sent any further.
     func finished()
 }

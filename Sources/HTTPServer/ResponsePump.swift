@@ -2,7 +2,7 @@ internal import Bytes
 internal import Log
 internal import Sockets
 
-/// The body a pump sends.
+/// The unsent part of the body that a ``ResponsePump`` sends.
 enum PumpContent {
     case bytes(ByteBuffer)
     case stream(any BodySource, remaining: UInt64?, isChunked: Bool)
@@ -40,9 +40,7 @@ final class ResponsePump {
         self.content = content
     }
 
-    /// Stops sending and releases the body's source.
-    ///
-    /// May be called more than once.
+    /// Stops sending and releases the body's source; safe to call more than once.
     func cancel() {
         guard !isDone else { return }
         isDone = true

@@ -1,18 +1,16 @@
 public import Bytes
 public import Sockets
 
-/// A second protocol that shares the HTTP port and takes over its own connections.
+/// A second protocol, such as Raft, that shares the HTTP port and takes over its own connections.
 ///
 /// The protocol is detected from the first bytes of a connection, before any HTTP request.
 public struct Takeover: Sendable {
-    /// The prefix that identifies the protocol.
-    ///
-    /// Its first byte must not start an HTTP method.
+    /// The prefix that identifies the protocol; its first byte must not start an HTTP method.
     public let magic: [UInt8]
     /// Takes over a connection on its event loop, and must set the connection's `events`.
     ///
-    /// The server no longer counts the connection, nor closes it at shutdown; the buffer holds every
-    /// byte received, `magic` among them.
+    /// The buffer holds all bytes received so far, including `magic`. From then on, the HTTP server
+    /// neither counts the connection against its limit nor closes it at shutdown.
     public let body: @Sendable (Connection, ByteBuffer) -> Void
 
     /// The protocol's TLS policy, and the bytes to send to a client that the policy rejects.
@@ -62,16 +60,14 @@ extension ConnectionHandler {
         detach()
         connection.events = nil
         takeover.body(connection, received)
-        // This handler may have paused reading.
+        // The HTTP connection handler may have paused reading.
         connection.isReading = true
         return true
     }
 }
 
 extension ByteBuffer {
-    /// Copies the readable bytes of `other`.
-    ///
-    /// Unlike a slice, the copy does not retain its storage.
+    /// Copies the readable bytes of `other` into new storage, which a slice would share instead.
     init(copyOf other: ByteBuffer) {
         self.init(capacity: other.readableBytes)
         writeImmutableBuffer(other)

@@ -29,9 +29,7 @@ public struct Traffic: Sendable {
     }
 }
 
-/// Collects the request statistics of one event loop.
-///
-/// It is confined to that loop and has no lock.
+/// Collects the request statistics of one event loop, and is confined to that loop.
 final class TrafficCounter {
     private var kinds: [(method: MethodCode, status: Int, count: UInt64)] = []
     /// The index in `kinds` of the last response, which usually matches the next one too.

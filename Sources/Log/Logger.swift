@@ -11,7 +11,7 @@ public struct Logger: Sendable {
         public static func < (left: Level, right: Level) -> Bool { left.rawValue < right.rawValue }
     }
 
-    /// A log entry, as passed to a listener.
+    /// A log entry, as passed to the listener of ``Logger/heard(by:)``.
     public struct Event: Sendable, Hashable {
         /// The timestamp, in local time.
         public var time: String

@@ -2,12 +2,10 @@
 public struct Durations: Sendable, Equatable {
     /// The upper bound of the first bucket.
     public static let shortest = Duration.microseconds(100)
-    /// The number of buckets, excluding the overflow bucket.
+    /// The number of buckets (ranges of durations), excluding the overflow bucket.
     public static let ranges = 24
 
-    /// The number of samples in each bucket, not cumulative.
-    ///
-    /// The last is the overflow bucket.
+    /// The number of samples in each bucket, not cumulative; the last is the overflow bucket.
     public private(set) var counts = [UInt64](repeating: 0, count: ranges + 1)
     /// The total number of samples.
     public private(set) var count: UInt64 = 0

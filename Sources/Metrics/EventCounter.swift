@@ -1,10 +1,8 @@
 import Synchronization
 
 /// A counter with labels, for events that are rare enough to share one lock.
-///
-/// Its label values must come from a bounded set; beyond ``limit`` new ones are not counted.
 package final class EventCounter: Sendable {
-    /// The maximum number of label combinations per counter.
+    /// The maximum number of label combinations; events with further ones are not counted.
     package static let limit = 1024
 
     /// Uploads to other servers that failed, by HTTP status; 0 stands for no response.
@@ -13,7 +11,8 @@ package final class EventCounter: Sendable {
     let labels: [String]
     private let counts: Mutex<[[String]: UInt64]>
 
-    /// The series in `starting` exist from the start, so that a rate sees their first event.
+    /// Creates a counter whose `starting` series begin at 0, so that `rate()` sees their first
+    /// event.
     package init(_ labels: String..., starting: [String]...) {
         self.labels = labels
         counts = Mutex(Dictionary(uniqueKeysWithValues: starting.map { ($0, 0) }))

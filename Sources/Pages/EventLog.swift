@@ -19,7 +19,8 @@ public final class EventLog: Sendable {
         var event = event
         var text = event.text.prefix(EventLog.lineLimit)
         if text.endIndex < event.text.endIndex {
-            // A file id that is cut short would not be recognized, and would show part of its cookie.
+            // Drop trailing hexadecimal digits. `CookieMask` would not recognize a truncated file
+            // id, so the page would reveal part of the id's secret cookie.
             text.removeLast(text.suffix(24).reversed().prefix(while: \.isHexDigit).count)
         }
         event.text = String(text)

@@ -57,9 +57,10 @@ public struct HealthIssue: Sendable, Hashable {
         self.remedy = remedy
     }
 
-    /// Reports servers that could not reload their security settings.
+    /// Returns the issue for servers that could not reload their security settings.
     ///
-    /// The reason stays in the log, because it may quote settings and status is open to everyone.
+    /// The error appears only in the log, because it may quote settings and status pages are
+    /// public.
     package static func failedReload(on servers: [String]) -> HealthIssue {
         HealthIssue(
             .attention, "Changed security settings are not in effect: the reload failed",

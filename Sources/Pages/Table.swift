@@ -17,9 +17,7 @@ public struct Table<Row> {
         let order: Order?
         let cell: (Row) -> HTML
 
-        /// Creates a text column.
-        ///
-        /// If it is sortable, `name` identifies it in the `sort` parameter.
+        /// Creates a text column; if it is sortable, `name` identifies it in the `sort` parameter.
         public init(
             _ title: String, _ name: String = "", by order: ((Row) -> String)? = nil,
             _ cell: @escaping (Row) -> HTML

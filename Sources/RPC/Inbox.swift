@@ -2,7 +2,8 @@ internal import Synchronization
 
 /// A thread-safe queue of a call's received messages, with flow control.
 final class Inbox: Sendable {
-    /// The number of unread bytes above which window updates are withheld.
+    /// The number of unread bytes above which HTTP/2 window updates are withheld to stop the
+    /// sender.
     static let unreadBytes = 4 << 20
     /// The overhead charged per message, which bounds the number of empty messages.
     private static let messageBytes = 32

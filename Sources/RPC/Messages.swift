@@ -47,9 +47,7 @@ package struct EncodedMessage<Element: WireMessage>: Sendable {
 public struct RPCWriter<Element: WireMessage>: Sendable {
     let outbox: Outbox
 
-    /// Sends a message, suspending while the send buffer is full.
-    ///
-    /// Throws if the call has ended.
+    /// Sends a message, suspending while the send buffer is full; throws if the call has ended.
     public func write(_ message: Element) async throws { try await outbox.write(message.framed) }
 }
 
@@ -58,7 +56,7 @@ public struct FieldLimit: Sendable {
     let count: Int
     let refusal: String
 
-    /// Refuses messages with more fields than `count`, entries of lists included.
+    /// Creates a limit of `count` top-level fields, counting each occurrence of a repeated field.
     public init(_ count: Int, refusal: String) {
         self.count = count
         self.refusal = refusal

@@ -9,7 +9,7 @@ package final class NamePrefetch: Sendable {
 
     /// The maximum number of queued names; further ones are resolved when they are dialed.
     private static let queueLimit = 4096
-    /// The maximum number of concurrent lookups, kept low so as not to delay those of connections.
+    /// The maximum number of concurrent DNS lookups, kept low so that connecting is not delayed.
     private static let workerLimit = 8
 
     private let state = Mutex<(waiting: Set<String>, workers: Int)>(([], 0))

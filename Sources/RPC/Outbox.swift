@@ -11,7 +11,6 @@ final class Outbox: Sendable {
         var messages: [[UInt8]] = []
         /// The bytes not sent yet, including those that the loop has fetched.
         var unsent = 0
-        /// Whether a fetch is already scheduled.
         var isFetchScheduled = false
         var end: RPCError?
         var waiters: [UInt64: CheckedContinuation<Void, any Error>] = [:]
@@ -27,7 +26,8 @@ final class Outbox: Sendable {
     /// Sends the response headers without waiting for the first message.
     func open() { call() }
 
-    /// Queues a message with space for its length prefix, and suspends while the queue is full.
+    /// Queues a message that starts with room for the gRPC prefix; suspends while the queue is
+    /// full.
     func write(_ message: [UInt8]) async throws {
         let (mustCall, isFull) = try state.withLock { state in
             if let end = state.end { throw end }

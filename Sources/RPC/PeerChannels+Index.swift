@@ -42,7 +42,8 @@ struct IndexRowStream {
     private let dataBytes: UInt64
     private var rest: [UInt8] = []
 
-    /// Creates a parser from recent file sizes and the offset width, if the server reports one.
+    /// Creates a parser from the sizes of the `.idx` and `.dat` files and the reported offset
+    /// width.
     init(indexBytes: UInt64, dataBytes: UInt64, offsetBytes: UInt32) {
         let likely = offsetBytes == 5 ? [17, 16] : [16, 17]
         let dividing = likely.filter { indexBytes % UInt64($0) == 0 }
@@ -67,7 +68,7 @@ struct IndexRowStream {
         rest.removeFirst(start)
     }
 
-    /// How many of the first rows, read with this width, lie outside the data file.
+    /// Returns how many sampled rows, if read with this width, point past the end of the data file.
     private func misfits(_ width: Int) -> Int {
         stride(from: 0, to: min(rest.count, IndexRowStream.sample), by: width).count { start in
             guard let row = row(at: start, width: width) else { return false }

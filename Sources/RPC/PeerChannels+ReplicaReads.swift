@@ -2,6 +2,7 @@ package import Model
 package import ReplicaControl
 package import WireMessages
 
+/// The gRPC call with which a replica reads another replica's keys and needles, to compare or repair.
 extension PeerChannels {
     /// The timeout of one read, which is long because the peer may first verify a record of 2 GiB.
     private static let replicaReadTimeout = Duration.seconds(300)

@@ -43,7 +43,6 @@ public final class PeerChannels: Sendable {
             loops: loops, connectionLimit: connectionLimit, silence: KeepaliveSettings(), tls: tls)
     }
 
-    /// Creates an empty pool with custom keepalive settings.
     init(
         loops: Loops, connectionLimit: Int, silence: KeepaliveSettings,
         tls: TLSEndpoint = .grpcClient

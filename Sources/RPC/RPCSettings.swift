@@ -2,7 +2,7 @@
 public enum RPCSettings {
     /// The maximum size of a message in either direction, as in SeaweedFS.
     public static let messageBytes = 1 << 30
-    /// The maximum size of a heartbeat: three times that of 131,072 volumes with typical names.
+    /// The maximum size of a heartbeat: three times a typical list of 131,072 volumes.
     public static let heartbeatBytes = 32 << 20
     /// The maximum size of a request that carries neither a heartbeat nor a file.
     public static let requestBytes = 8 << 20

@@ -7,10 +7,8 @@ extension RemoteMaster {
     /// The maximum number of volume servers to query.
     private static let askedServers = 32
 
-    /// Passes the versions of the cluster's filers, gateways and volume servers to `body`.
-    ///
-    /// Returns the first result that is not `nil`, or `nil` if there is none within a short
-    /// timeout.
+    /// Passes the software versions of the cluster's SeaweedFS filers, S3 gateways and a sample of
+    /// its volume servers to `body`, and returns the first result that is not `nil`.
     public func firstVersion<Found: Sendable>(
         _ body: @Sendable (String) -> Found?
     ) async -> Found? {

@@ -43,7 +43,8 @@ public struct RemoteMaster: MasterPeer {
             closedDirectories: membership.closedDirectories)
     }
 
-    /// Registers `observer` to receive the catalog authority of every heartbeat response, in order.
+    /// Passes the id of the leader's catalog (its authority) to `observer`, for each heartbeat
+    /// response.
     public func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) {
         heartbeat.observeCatalogAuthority(observer)
     }
@@ -89,8 +90,8 @@ public struct RemoteMaster: MasterPeer {
                     master, timeout: limit, MasterPb_Seaweed.lookupVolume,
                     .with { $0.volumeOrFileIds = ["\(volume)"] })
                 let found = response.volumeIDLocations.first { $0.volumeOrFileID == "\(volume)" }
-                // With a new leader or unreachable replicas, an empty result is not "no such
-                // volume".
+                // A new leader, or one that cannot reach the replicas, returns no locations
+                // although the volume may exist.
                 if let found, found.locations.isEmpty,
                     LegacyError.isTemporaryLookupFailure(found.error)
                 {

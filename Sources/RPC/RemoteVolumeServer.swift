@@ -35,10 +35,10 @@ package struct RemoteVolumeServer: Sendable {
             })
     }
 
-    /// Deletes a volume and its files.
+    /// Deletes a volume from the server.
     ///
-    /// With `onlyEmpty`, the server refuses if the volume has files. With `keepsDuplicate`, it deletes only
-    /// the open replica, and keeps a second copy in another directory.
+    /// With `onlyEmpty`, the server refuses if the volume stores any files. With `keepsDuplicate`,
+    /// a server that has the volume in two directories deletes only the open replica.
     package func deleteVolume(
         _ id: VolumeID, onlyEmpty: Bool = false, keepsDuplicate: Bool = false
     ) async throws(PeerError) {
@@ -99,7 +99,7 @@ package struct RemoteVolumeServer: Sendable {
         return response.garbageRatio.isFinite ? min(max(response.garbageRatio, 0), 1) : 0
     }
 
-    /// Writes a compacted copy of a volume, which keeps serving meanwhile.
+    /// Writes a compacted copy of a volume, while the volume keeps serving requests.
     package func vacuumCompact(_ id: VolumeID) async throws(PeerError) {
         try await channels.call(address, timeout: Self.compactionTimeout) {
             try await $0.serverStreaming(
@@ -121,7 +121,7 @@ package struct RemoteVolumeServer: Sendable {
         return (response.isReadOnly, response.volumeSize)
     }
 
-    /// Pauses or resumes a volume's writes; of two leaders, the one with the later `term` wins.
+    /// Pauses (holds) or resumes a volume's writes; the leader with the later Raft `term` wins.
     package func hold(_ id: VolumeID, _ step: HoldStep, term: UInt64) async throws(PeerError) {
         _ = try await channels.call(
             address, timeout: Self.changeTimeout, Methods.volumeHold,

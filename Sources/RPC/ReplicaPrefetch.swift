@@ -1,14 +1,17 @@
 internal import Model
 internal import Synchronization
 
-/// Asks the master where the other replicas of a server's volumes are, and resolves those names.
+/// Caches the IP addresses of the servers that have the other replicas of this server's volumes.
+///
+/// It looks the volumes up at the master and passes the host names to ``NamePrefetch``, so that
+/// replication can connect during a DNS outage.
 final class ReplicaPrefetch: Sendable {
     /// Returns the addresses of each volume's replicas, or `nil` if the lookup fails.
     typealias Lookup = @Sendable ([VolumeID]) async -> [VolumeID: [String]]?
 
     /// The maximum number of volumes in one lookup.
     private static let batchLimit = 256
-    /// The wait before a pass; the other replicas of a new volume register meanwhile.
+    /// The delay before each batch, which lets the other replicas of a new volume register.
     private static let pause = Duration.milliseconds(500)
     /// A volume is looked up again after this time, because its other replicas may move.
     private static let refresh = Duration.seconds(600)

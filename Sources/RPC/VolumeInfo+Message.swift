@@ -5,9 +5,10 @@ extension VolumeInfo {
     /// The upper bound of modification times, which keeps time arithmetic from overflowing.
     private static let latestSecond: Int64 = 1 << 40
 
-    /// Decodes an entry of a full volume list.
+    /// Decodes an entry of a heartbeat's full volume list.
     ///
-    /// Out-of-range numbers are clamped or truncated. The caller must validate names.
+    /// Out-of-range numbers are clamped or truncated. The collection and disk type are not
+    /// validated.
     public init(_ message: MasterPb_VolumeInformationMessage) {
         let reason =
             message.readOnlyReason.isEmpty
@@ -59,7 +60,7 @@ extension VolumeInfo {
         }
     }
 
-    /// The volume's entry in a delta.
+    /// The volume's entry in a heartbeat's list of added or removed volumes.
     public var shortMessage: MasterPb_VolumeShortInformationMessage {
         .with {
             $0.id = id

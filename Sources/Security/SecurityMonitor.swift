@@ -1,6 +1,6 @@
 internal import Synchronization
 
-/// Keeps the security settings of a running server current.
+/// Reloads the security settings of a running server, and passes them to subscribed components.
 ///
 /// A reload is all or nothing: every subscriber validates the new settings before any applies them.
 package final class SecurityMonitor: Sendable {
@@ -13,7 +13,7 @@ package final class SecurityMonitor: Sendable {
         var prepare: Prepare
     }
 
-    /// The settings and the contents of the files they name; `nil` contents are unreadable.
+    /// The settings and the contents of the files they name, with `nil` for an unreadable file.
     private struct Snapshot: Equatable {
         var settings: Result<SecuritySettings, SecurityError>
         var files: [String?] = []
@@ -58,7 +58,8 @@ package final class SecurityMonitor: Sendable {
         try state.withLock { state in
             state.subscribers.removeAll { $0.name == name }
             state.subscribers.append(Subscriber(name: name, files: files, prepare: prepare))
-            // Otherwise a file that changed since an earlier subscriber read it would count as applied.
+            // Take a new snapshot only if this subscriber has files. The snapshot marks all files
+            // as applied, including any that changed after an earlier subscriber read them.
             if !files(current).isEmpty {
                 state.attempted = snapshot(of: .success(current), for: state.subscribers)
             }
@@ -71,10 +72,12 @@ package final class SecurityMonitor: Sendable {
         try state.withLock { apply(snapshot(of: load(), for: $0.subscribers), &$0) }.get()
     }
 
-    /// Reloads if the files have changed; returns the outcome, or `nil` if it is not new.
+    /// Reloads if the files have changed; returns `nil` if there was no reload or it failed as
+    /// before.
     ///
-    /// Two polls in a row must see the same contents, so that a file is not taken half written, nor a
-    /// certificate without its new key. A failed reload is retried, because a certificate may become valid.
+    /// Two polls in a row must see the same contents, so that neither a half-written file nor a
+    /// certificate without its new key is loaded. A failed reload is retried, because a certificate
+    /// may become valid.
     package func poll() -> Result<Void, SecurityError>? {
         state.withLock { state in
             var seen = snapshot(of: load(), for: state.subscribers)
@@ -109,7 +112,8 @@ package final class SecurityMonitor: Sendable {
         do {
             let settings = try seen.settings.get()
             let commits = try state.subscribers.map { try $0.prepare(settings) }
-            // The subscribers may have validated one version of a file and loaded another.
+            // If a file changed meanwhile, a subscriber may have loaded a version it did not
+            // validate.
             guard snapshot(of: seen.settings, for: state.subscribers) == seen else {
                 throw SecurityError(
                     "a certificate or key changed during the reload, which is retried")

@@ -15,7 +15,8 @@ extension SecuritySettings {
                     "\(entry.source): \(name) is already set at \(first.source) (names ignore case)"
                 )
             }
-            // A key with replaced bytes would differ from the one that other servers use.
+            // Invalid UTF-8 was decoded as U+FFFD, so a secret would differ from that of other
+            // servers.
             guard !entry.values.contains(where: { $0.unicodeScalars.contains("\u{FFFD}") }) else {
                 throw SecurityError("\(entry.source): \(name) is not UTF-8: save the file as UTF-8")
             }
@@ -37,7 +38,7 @@ extension SecuritySettings {
         guard !text.utf8.contains(0) else {
             throw SecurityError("\(path) is not UTF-8: save the file as UTF-8")
         }
-        // With carriage returns for line ends, a comment would hide the rest of the file.
+        // Convert bare CR line endings, or the first `#` comment would run to the end of the file.
         let text = String(text.map { $0 == "\r" ? "\n" : $0 })
         do throws(UsageError) {
             return try TOML(text, path: path, hasSecrets: true).entries.map { found in

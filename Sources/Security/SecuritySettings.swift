@@ -3,7 +3,6 @@ package struct SecurityError: Error, Equatable, CustomStringConvertible {
     /// Where the problem is, what it is, and what to do.
     package let description: String
 
-    /// Creates an error with the given message.
     package init(_ description: String) { self.description = description }
 }
 
@@ -27,7 +26,6 @@ package struct SecuritySettings: Sendable, Equatable {
     /// The names of all `WEED_*` variables that have a value, sorted.
     package let variables: [String]
 
-    /// No settings.
     package static let empty = SecuritySettings(path: nil, entries: [:], environment: [:])
 
     init(path: String?, entries: [String: Entry], environment: [String: String]) {
@@ -114,10 +112,8 @@ package struct SecuritySettings: Sendable, Equatable {
     }
 }
 
-// Interpolation and `dump` would otherwise print the keys.
+// Interpolation and `dump` would otherwise print the secret keys.
 extension SecuritySettings: CustomStringConvertible, CustomReflectable {
-    /// The file's path.
     package var description: String { path ?? "no security file" }
-    /// A mirror without children.
     package var customMirror: Mirror { Mirror(self, children: [:]) }
 }

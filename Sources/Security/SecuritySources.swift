@@ -23,7 +23,7 @@ package struct SecuritySources: Sendable {
         self.readFile = readFile
     }
 
-    /// The directory of the package's options file, which SeaweedFS does not search.
+    /// The configuration directory of the installed weed package, which SeaweedFS does not search.
     package static let packageDirectory = "/etc/weed"
 
     /// The directories that SeaweedFS searches, followed by ``packageDirectory``.
@@ -77,7 +77,8 @@ package struct SecuritySources: Sendable {
         }
         let (json, toml) = ("\(directory)/security.json", "\(directory)/security.toml")
         let tomlText = try text(of: toml)
-        // SeaweedFS prefers JSON; other programs use that name for unrelated files.
+        // JSON takes precedence, as in SeaweedFS, unless the file has no security settings and so
+        // probably belongs to another program.
         if let text = try text(of: json), Self.mayProtect(text) {
             if tomlText != nil { warn("\(toml) is ignored because \(json) exists") }
             return (json, text)
@@ -99,8 +100,9 @@ package struct SecuritySources: Sendable {
             throw SecurityError("\(problem): correct -config_dir")
         }
         guard code != ENOENT, code != ENOTDIR else { return false }
-        // A service user often cannot enter the home or working directory that it inherits, and the
-        // package's directory has other uses. Any other directory that exists was created for this file.
+        // An inaccessible directory is an error if it exists only to hold security settings. The
+        // others get a warning: a service user often cannot enter the home or working directory
+        // that it inherits, and `packageDirectory` has other uses.
         guard
             [".", Self.packageDirectory].contains(directory)
                 || (unsafe lstat(PathText.path(directory), &status)) != 0
@@ -126,10 +128,10 @@ package struct SecuritySources: Sendable {
         }
     }
 
-    /// Whether a file that has not been parsed can hold a setting that protects something.
+    /// Returns whether a file's unparsed text may contain a setting that protects the server.
     private static func mayProtect(_ text: String) -> Bool {
-        // Zero bytes are dropped to match UTF-16 text. Escapes count because they can spell any
-        // name.
+        // Zero bytes are dropped so that UTF-16 text matches too. An escape sequence counts as a
+        // match, because it could spell the name of any setting.
         let plain = String(decoding: text.utf8.filter { $0 != 0 }, as: UTF8.self).lowercased()
         let signs = [
             ["jwt"], ["grpc"], ["https", "key"], ["https", "client"], ["white_list"],

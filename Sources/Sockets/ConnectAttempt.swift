@@ -44,7 +44,7 @@ extension Loop {
         pool.schedule { refusal in finish(refusal.map { .failure($0) } ?? Result { try work() }) }
     }
 
-    /// Wraps `work` in a closure that any thread can call to run it in a later turn of this loop.
+    /// Wraps `work` in a closure that any thread can call to schedule `work` on this loop.
     ///
     /// This method itself must be called on the loop.
     public func returning<Value: Sendable>(
@@ -80,9 +80,7 @@ private final class ConnectAttempt {
 
     /// The delay before the next address is tried in parallel.
     private static let attemptDelay = Duration.milliseconds(250)
-    /// The timeout for the first lookup of a name.
-    ///
-    /// A late result is still cached.
+    /// The timeout for the DNS lookup of an uncached name; a late result is still cached.
     private static let lookupTimeout = Duration.seconds(30)
 
     init(
@@ -116,9 +114,7 @@ private final class ConnectAttempt {
         }
     }
 
-    /// Adds IP addresses to try.
-    ///
-    /// The first call starts the connect timeout.
+    /// Adds IP addresses to try; the first call starts the connect timeout.
     func add(_ found: [String]) {
         guard !isOver else { return }
         if hosts.isEmpty {

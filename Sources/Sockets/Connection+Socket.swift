@@ -1,9 +1,7 @@
 internal import CPosix
 internal import Glibc
 
-/// The system calls of a connection.
-///
-/// In tests, a `ScriptedSocket` replaces them.
+/// The system calls of a connection, which a `ScriptedSocket` replaces in tests.
 extension Connection {
     /// Returns the number of bytes received, 0 at end of input, or a negative `errno`.
     func receive(into buffer: UnsafeMutableRawBufferPointer) -> Int {
@@ -106,9 +104,7 @@ extension Connection {
             socklen_t(MemoryLayout<CInt>.size))
     }
 
-    /// The peer's IP address.
-    ///
-    /// An IPv4-mapped address is formatted as IPv4.
+    /// The peer's IP address, with an IPv4-mapped address formatted as IPv4.
     public var remoteAddress: String { peer.text }
 
     /// Whether the peer has a loopback address.
@@ -116,7 +112,7 @@ extension Connection {
 
     /// Whether the peer has closed its output, even if unread bytes remain in the socket.
     package var hasPeerClosed: Bool {
-        // poll and epoll share these bits.
+        // `EPOLLRDHUP` has the same value as `POLLRDHUP`.
         var request = pollfd(fd: descriptor, events: Int16(EPOLLRDHUP.rawValue), revents: 0)
         guard script == nil, !isClosed else { return isClosed }
         return unsafe poll(&request, 1, 0) > 0

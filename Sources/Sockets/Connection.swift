@@ -4,8 +4,8 @@ internal import Glibc
 
 /// A TCP connection, with or without TLS.
 ///
-/// All calls must be made on the connection's event loop. Writes are buffered until the end of the
-/// loop's turn or until ``flush()``.
+/// All calls must be made on the connection's event loop. Writes are buffered until ``flush()`` or
+/// the end of the loop's current iteration (turn).
 public final class Connection {
     /// The event loop that owns the connection.
     public let loop: Loop
@@ -15,28 +15,26 @@ public final class Connection {
     let descriptor: CInt
     /// The mock socket, in tests.
     let script: ScriptedSocket?
-    /// Distinguishes this connection's events from those of an earlier user of its descriptor.
+    /// A serial number that tells this connection from earlier ones with the same descriptor.
     var generation: UInt32 = 0
     let peer: PeerName
     var localName: String?
 
     /// Encrypts and decrypts; `nil` for plaintext.
     var tls: TLSSession?
-    /// Gets the socket's input until the connection is handed to its owner.
+    /// The TLS handshake in progress, which gets the socket's input instead of `events`.
     var handshake: (any Handshake)?
     /// The endpoint whose TLS policy applies to this connection.
     var endpoint: TLSEndpoint?
     var isCountedAsPlaintext = false
-    /// Whether it was dialed with TLS settings that have been replaced since.
+    /// Whether the TLS settings have changed since this outgoing connection was opened.
     public internal(set) var isOutdated = false
     private var isBufferedInputScheduled = false
 
-    /// The registered epoll events.
-    ///
-    /// Hang-ups and errors are always reported.
+    /// The registered epoll events; hang-ups and errors are reported regardless.
     private(set) var interest = EPOLLIN.rawValue
     private var hasInputEnded = false
-    /// The destination buffer of the current `fill`, which needs `fillCount` more bytes.
+    /// The buffer passed to ``fill(_:count:)``, which needs `fillCount` more bytes.
     private var filling = ByteBuffer()
     private(set) var fillCount = 0
 
@@ -49,9 +47,7 @@ public final class Connection {
     private(set) var isClosed = false
     private var failure: SocketError?
 
-    /// Whether the connection reads from its socket.
-    ///
-    /// Set this to false to apply back-pressure to the sender.
+    /// Whether the connection reads from its socket; set it to false to apply back-pressure.
     public var isReading = true {
         didSet {
             guard isReading, !oldValue else { return }
@@ -65,9 +61,7 @@ public final class Connection {
     static let highWater = 64 << 10
     static let lowWater = 32 << 10
 
-    /// Takes ownership of a connected socket.
-    ///
-    /// Reading starts with ``begin()``.
+    /// Takes ownership of a connected socket; reading starts with ``begin()``.
     init(descriptor: CInt, peer: PeerName, loop: Loop) {
         self.descriptor = descriptor
         self.peer = peer
@@ -171,12 +165,12 @@ public final class Connection {
         return count == Connection.fillBytes
     }
 
-    /// The maximum size of one read into a body, small enough to checksum from the CPU cache.
+    /// The maximum size of a read into the `fill` buffer, small enough to stay in the CPU cache.
     static let fillBytes = 256 << 10
-    /// The maximum number of body reads before yielding to other connections.
+    /// The maximum number of reads into the `fill` buffer before yielding to other connections.
     ///
-    /// A body that completes quickly is still in the CPU cache when it is used, and frees its
-    /// memory sooner.
+    /// Several reads in a row complete a request body while it is still in the CPU cache, and free
+    /// its memory sooner.
     static let fillsInTurn = 16
 
     private func received(nothing result: Int) {
@@ -287,9 +281,7 @@ public final class Connection {
 
     // MARK: - Closing
 
-    /// Half-closes the connection once all queued data is sent.
-    ///
-    /// The peer may keep sending.
+    /// Half-closes the connection once all queued data is sent; the peer may keep sending.
     public func closeOutput() {
         guard !isClosed, !mustCloseOutput else { return }
         if outgoing.isEmpty, tls == nil { return shutdownOutput() }
@@ -310,7 +302,7 @@ public final class Connection {
         guard !isClosed else { return }
         isClosed = true
         failure = error
-        // The alert tells the peer that nothing was cut off.
+        // TLS `close_notify` tells the peer that the data was not truncated.
         if let tls, error == nil, !hasUnsent, tls.writeClose() { _ = tls.flush() }
         endpoint?.release(self)
         loop.remove(self)

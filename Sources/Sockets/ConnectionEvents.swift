@@ -13,9 +13,7 @@ public protocol ConnectionEvents: AnyObject {
     func filling(_ buffer: ByteBuffer, new count: Int)
     /// Called when ``Connection/fill(_:count:)`` completes, to return ownership of its buffer.
     func filled(_ buffer: consuming ByteBuffer)
-    /// Called when the peer has closed its output.
-    ///
-    /// The peer may still be reading.
+    /// Called when the peer has closed its output; the peer may still be reading.
     func inputClosed()
     /// Called when ``Connection/isWritable`` becomes true again.
     func becameWritable()
@@ -23,9 +21,7 @@ public protocol ConnectionEvents: AnyObject {
     ///
     /// The handler should close the connection as soon as its work allows.
     func outdated()
-    /// Called last, after the connection has closed.
-    ///
-    /// `error` is `nil` if either side closed it deliberately.
+    /// Called last, after the connection has closed; `error` is `nil` for a deliberate close.
     func closed(_ error: SocketError?)
 }
 

@@ -8,7 +8,7 @@ public struct HostTable: Sendable {
     /// Creates a table that uses `resolver`.
     public init(resolver: Resolver = .shared) { self.resolver = resolver }
 
-    /// Starts lookups of hosts that are expected to call.
+    /// Starts DNS lookups of hosts that are expected to connect.
     public func prepare(_ hosts: Set<String>) {
         for host in hosts { resolver.lookUp(host) }
     }

@@ -1,12 +1,8 @@
 internal import Glibc
 
-/// An IPv4 or IPv6 address.
-///
-/// An IPv4-mapped address (`::ffff:10.0.0.1`) is treated as IPv4.
+/// An IPv4 or IPv6 address; an IPv4-mapped address (`::ffff:10.0.0.1`) is treated as IPv4.
 public struct IPAddress: Sendable, Hashable {
-    /// The two halves of the 128-bit address.
-    ///
-    /// IPv4 is stored in mapped form.
+    /// The two halves of the 128-bit address, with IPv4 in mapped form.
     let high: UInt64
     let low: UInt64
 
@@ -17,7 +13,7 @@ public struct IPAddress: Sendable, Hashable {
 
     /// Parses an address, ignoring a zone suffix as in `fe80::1%eth0`.
     public init?(_ text: some StringProtocol) {
-        // This runs for every write request, and searching a generic string is slow.
+        // Convert to `String` first: this runs for every write, and a generic search is slow.
         var bare = String(text)
         if let zone = bare.utf8.firstIndex(of: 0x25) { bare = String(bare[..<zone]) }
         if bare.utf8.contains(0x3a) {
@@ -72,9 +68,7 @@ public struct IPNetwork: Sendable, Hashable {
             && contains(IPAddress(high: 0, low: 0xffff_7f00_0001))
     }
 
-    /// Returns whether `address` is in the network.
-    ///
-    /// An IPv6 network contains no IPv4 addresses.
+    /// Returns whether `address` is in the network; an IPv6 network contains no IPv4 addresses.
     public func contains(_ address: IPAddress) -> Bool {
         let high = ~(UInt64.max >> min(bits, 64))
         let low = ~(UInt64.max >> max(bits - 64, 0))

@@ -4,9 +4,9 @@ internal import Synchronization
 
 /// Accepts TCP connections on a port.
 ///
-/// One loop accepts, and distributes the connections round-robin. A socket per loop would let a
-/// second server bind the same port and take half of the requests. A socket polled by all loops
-/// would give nearly every connection to the same loop.
+/// One event loop accepts, and distributes the connections round-robin. A socket per loop would
+/// need `SO_REUSEPORT`, which lets a second server bind the same port and take half of the
+/// requests. A socket polled by all loops would give nearly every connection to the same loop.
 public final class Listener: Sendable {
     /// The bound port.
     public let port: Int
@@ -30,7 +30,8 @@ public final class Listener: Sendable {
         refused: @escaping @Sendable (SocketError) -> Void = { _ in },
         accept: @escaping @Sendable (Connection) -> Void
     ) async throws(SocketError) -> Listener {
-        // All ports of a process get the same addresses, and only the first waits for a lookup.
+        // Prefer cached addresses, so that all listeners bind the same ones and only one waits for
+        // DNS.
         var hosts = Resolver.shared.known(host)
         if hosts.isEmpty { hosts = try await Resolver.shared.addresses(of: host).get() }
         let sockets = try ListeningSockets.open(hosts, port: port).map(\.descriptor)
@@ -101,7 +102,7 @@ private final class Acceptor {
     /// The accepting loop, or `nil` when not listening.
     private var loop: Loop?
 
-    /// The maximum number of connections accepted per turn.
+    /// The maximum number of connections accepted per iteration of the event loop.
     private static let atOnce = 64
 
     init(

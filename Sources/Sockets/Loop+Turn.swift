@@ -2,6 +2,7 @@ internal import CPosix
 internal import Glibc
 internal import Synchronization
 
+/// The main loop, of which each iteration is called a turn.
 extension Loop {
     /// Runs the loop until ``stop()``.
     func run() {
@@ -17,8 +18,9 @@ extension Loop {
                         CInt(Loop.eventsAtOnce), timeout)
                 }
             }
-            // Read the clock before dispatching. With a later time, a timer could fire ahead of an
-            // end of input that arrived first but has not been polled yet.
+            // Fire only the timers that are due at the time of this poll. Dispatching takes time,
+            // and a timer that expires meanwhile must not overtake an earlier socket event, such as
+            // an end of input, that only the next poll reports.
             readClock()
             let dueBy = clock
             if count > 0 {

@@ -56,12 +56,9 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
     private let birth = ContinuousClock.now
     private let birthNanoseconds = Loop.monotonic()
 
-    /// The receive buffer shared by the loop's connections.
-    ///
-    /// Its memory is reused unless a handler retains a slice.
+    /// The receive buffer of all the loop's connections, reused unless a callback retains a slice.
     var input = ByteBuffer()
     var tls = TLSScratch()
-    /// The size of the receive buffer.
     static let inputBytes = 64 << 10
 
     init(isManual: Bool) {
@@ -100,9 +97,7 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
 
     // MARK: - Work
 
-    /// Runs `work` in a later turn, in submission order.
-    ///
-    /// May be called on any thread, the loop's own included.
+    /// Runs `work` in a later turn, in submission order; may be called on any thread.
     public func execute(_ work: @escaping @Sendable () -> Void) { post(.work(work)) }
 
     private func post(_ job: Job) {
@@ -122,9 +117,7 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
         laterWork.append(work)
     }
 
-    /// Runs `work` once after `delay`.
-    ///
-    /// Must be called on the loop.
+    /// Runs `work` once after `delay`; must be called on the loop.
     @discardableResult
     public func after(_ delay: Duration, _ work: @escaping () -> Void) -> LoopTimer {
         add(delay.nanoseconds, interval: nil, work)

@@ -52,7 +52,7 @@ public final class Loops: Sendable {
         }
     }
 
-    /// Returns one loop without a thread, whose turns and clock are driven by a test.
+    /// Returns one loop without a thread, whose iterations and clock are driven by a test.
     public static func manual() -> Loops { Loops(manual: Loop(isManual: true)) }
 }
 

@@ -2,7 +2,7 @@ internal import Glibc
 
 /// The system's functions for host names and numeric addresses.
 enum Names {
-    /// Asks the system for the numeric addresses of a host; blocks.
+    /// Resolves a host name to IP addresses with a blocking `getaddrinfo` call.
     static func lookUp(_ host: String) -> Resolver.LookupResult {
         query(host, port: 0, flags: 0).map { found in
             var seen: Set<String> = []
@@ -10,7 +10,7 @@ enum Names {
         }
     }
 
-    /// Whether a host is an address and needs no lookup.
+    /// Returns whether `host` is an IP address, which needs no DNS lookup.
     static func isNumeric(_ host: String) -> Bool { SocketAddress(host, port: 0) != nil }
 
     fileprivate static func query(

@@ -3,8 +3,9 @@ internal import Glibc
 /// Disables the packet pacing of BBR congestion control for loopback connections.
 ///
 /// Pacing has no benefit on loopback, and makes a large response cost 50% more CPU time. A
-/// connection cannot stop pacing once it has started. The listening socket therefore uses Reno, and
-/// accepted remote connections are switched back to the system default.
+/// connection inherits its listening socket's algorithm, and cannot stop pacing once it has
+/// started. The listening socket therefore uses Reno, and remote connections are switched back to
+/// BBR.
 struct Pacing {
     /// The name of the system's default congestion control algorithm.
     private let usual: [CChar]

@@ -14,9 +14,7 @@ struct PeerName: Sendable {
         self.port = port
     }
 
-    /// Parses an IP address.
-    ///
-    /// Invalid text yields the unknown address.
+    /// Parses an IP address; invalid text yields the all-zero address.
     init(_ text: String, port: UInt16) {
         address = IPAddress(text) ?? IPAddress(high: 0, low: 0)
         self.port = port

@@ -1,7 +1,7 @@
 internal import Platform
 internal import Synchronization
 
-/// Looks up host names and remembers their addresses.
+/// A thread-safe, caching DNS resolver.
 ///
 /// - Each name that is being looked up has its own thread, so a slow name delays no other.
 /// - Callers that ask for the same name share one lookup.
@@ -13,17 +13,11 @@ public final class Resolver: Sendable {
     /// The resolver that all connections of this process use.
     public static let shared = Resolver()
 
-    /// The maximum number of cached names.
-    ///
-    /// The least recently used name is evicted first.
+    /// The maximum number of cached names; the least recently used one is evicted first.
     static let nameLimit = 4096
-    /// The maximum number of concurrent lookups.
-    ///
-    /// Beyond it, an uncached name fails temporarily.
+    /// The maximum number of concurrent lookups, beyond which uncached names fail temporarily.
     static let lookupLimit = 128
-    /// The maximum number of waiters per lookup.
-    ///
-    /// Further callers get the cached result immediately.
+    /// The maximum number of waiters per lookup; further callers get the cached result at once.
     static let waiterLimit = 4096
     /// The maximum number of cached addresses per name.
     static let addressLimit = 32

@@ -4,13 +4,12 @@ internal import Synchronization
 
 /// A mock socket that lets a test control the result of each receive and send call.
 ///
-/// Used with a loop without a thread (``Loops/manual()``), on the test's thread only.
+/// It needs a manual loop (``Loops/manual()``), whose iterations (turns) the test runs on its own
+/// thread.
 @safe public final class ScriptedSocket {
     /// The result of one receive call.
     public enum Arrival {
-        /// Input data.
-        ///
-        /// Bytes that do not fit in the caller's buffer remain for the next call.
+        /// Input data; bytes that do not fit in the caller's buffer remain for the next call.
         case bytes([UInt8])
         /// A spurious wakeup (`EAGAIN`).
         case nothing
@@ -165,9 +164,7 @@ extension Loop {
         preconditionFailure("the loop still has work after \(limit) turns")
     }
 
-    /// Advances the clock of a manual loop.
-    ///
-    /// Due timers fire in the next turn.
+    /// Advances the clock of a manual loop, so that due timers fire in the next turn.
     public func advance(by duration: Duration) {
         precondition(isManual, "the loop has a clock of its own")
         perform { clock += duration.nanoseconds }

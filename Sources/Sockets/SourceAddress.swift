@@ -4,27 +4,26 @@ internal import Synchronization
 
 /// The local address that outgoing connections of this process come from.
 ///
-/// Peers admit a server by its source address, and know it by the address it listens on. On a machine
-/// with several addresses the kernel may choose another one.
+/// Peers authorize a server by comparing a connection's source address with the address that the
+/// server listens on. On a machine with several addresses, the kernel may choose a different
+/// source.
 public enum SourceAddress {
     private static let host = Mutex<String?>(nil)
 
-    /// Makes connections come from an address of this host from now on, where that is possible.
+    /// Makes new connections originate from an address of `host`, where possible.
     public static func use(_ host: String) {
         Self.host.withLock { $0 = host }
         Resolver.shared.lookUp(host)
     }
 
-    /// The cached addresses of the source host.
-    ///
-    /// Reading them never waits for a lookup.
+    /// The cached addresses of the source host, read without waiting for DNS.
     static var current: [SocketAddress] {
         guard let host = host.withLock({ $0 }) else { return [] }
         Resolver.shared.lookUp(host)
         return Resolver.shared.known(host).compactMap { SocketAddress($0, port: 0) }
     }
 
-    /// The sources that can reach a destination: of its family, and loopback only for loopback.
+    /// Returns the sources that match `destination` in address family and in being loopback or not.
     static func matching(_ sources: [SocketAddress], _ destination: SocketAddress)
         -> [SocketAddress]
     {
@@ -56,14 +55,14 @@ public enum SourceAddress {
 
     /// Binds a socket that is about to connect; if that fails, the kernel chooses.
     static func bind(_ descriptor: CInt, to source: SocketAddress) {
-        // IP_BIND_ADDRESS_NO_PORT: the port is chosen by connect, so it can serve many destinations.
+        // IP_BIND_ADDRESS_NO_PORT lets `connect` pick the port, so destinations can share ports.
         let (noPort, size) = (CInt(24), socklen_t(MemoryLayout<CInt>.size))
         var on = CInt(1)
         _ = unsafe setsockopt(descriptor, CInt(IPPROTO_IP), noPort, &on, size)
         _ = unsafe source.withAddress { unsafe Glibc.bind(descriptor, $0, $1) }
     }
 
-    /// Returns whether `address` is local, in which case the kernel picks it as its own source.
+    /// Returns whether `address` is local, that is, a connection to it would also come from it.
     static func isLocal(_ address: SocketAddress) -> Bool {
         address.address.isLoopback || routed(to: address) == address.address
     }

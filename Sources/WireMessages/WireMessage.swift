@@ -46,9 +46,8 @@ extension WireMessage {
         }
     }
 
-    /// Returns the deterministic encoding of the message.
-    ///
-    /// It is preceded by `room` zero bytes, which the caller can use for a header.
+    /// Returns the message's deterministic encoding, after `room` zero bytes for the caller's
+    /// header.
     public func serializedBytes(behind room: Int = 0) -> [UInt8] {
         var writer = WireWriter(room: room)
         writer.write(fieldsOf: self)

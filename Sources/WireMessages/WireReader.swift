@@ -31,9 +31,8 @@ public struct WireReader {
 
     // MARK: Fields
 
-    /// Reads a tag and returns its field number, or `nil` at the end of the message.
-    ///
-    /// The caller must consume the value next.
+    /// Reads a tag, but not its value; returns the field number, or `nil` at the end of the
+    /// message.
     mutating func nextField() throws(WireError) -> Int? {
         guard place < end else { return nil }
         fieldStart = place
@@ -46,7 +45,7 @@ public struct WireReader {
         return field
     }
 
-    /// Marks the current field as unknown.
+    /// Marks the current field as unknown, so that its raw bytes are kept.
     mutating func keep() { isUnread = true }
 
     /// Consumes the current field and appends its raw bytes to `unknown`.
@@ -54,7 +53,7 @@ public struct WireReader {
         isUnread = false
         let start = fieldStart
         try skip(kind)
-        // The first unknown field also pays for the header of the array.
+        // The first unknown field allocates the array, so its header counts against the limit too.
         try charge(place - start + (unknown.isEmpty ? 32 : 0))
         unknown.append(contentsOf: bytes[start..<place])
     }
@@ -257,7 +256,8 @@ public struct WireReader {
         }
     }
 
-    /// An entry is a message with the key as field 1 and the value as field 2.
+    /// Reads a map entry, a message with the key as field 1 and the value as field 2; returns the
+    /// key.
     private mutating func entry<Key: WireKey>(
         of size: Int, _ readValue: (inout WireReader) throws(WireError) -> Void
     ) throws(WireError) -> Key? {

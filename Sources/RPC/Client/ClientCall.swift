@@ -1,9 +1,7 @@
 internal import CNGHTTP2
 internal import Sockets
 
-/// The client side of one gRPC call, including its wait for a connection.
-///
-/// Confined to its event loop.
+/// The client side of a gRPC call, including its wait for a connection; confined to one event loop.
 final class ClientCall {
     let path: String
     private let timeout: Duration?

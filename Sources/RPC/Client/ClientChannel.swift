@@ -1,9 +1,7 @@
 internal import Bytes
 internal import Sockets
 
-/// Manages the connection to one server, connecting and reconnecting on demand.
-///
-/// Confined to its event loop.
+/// Connects and reconnects to one gRPC server on demand, confined to one event loop.
 final class ClientChannel {
     private let host: String
     private let port: Int
@@ -115,7 +113,7 @@ final class ClientConnection: HTTP2Connection {
         super.closed(error)
     }
 
-    /// New calls take a new connection; this one closes after its last call.
+    /// Retires this connection after a change of TLS settings; it closes after its last call.
     override func outdated() {
         channel?.forget(self)
         let endless = ["/SendHeartbeat", "/KeepConnected"]

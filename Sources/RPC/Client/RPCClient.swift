@@ -12,7 +12,8 @@ public struct RPCClient: Sendable {
 
     /// Sends a request and returns the response.
     ///
-    /// `isForwarded` marks a forwarded call, which the receiver must not forward again.
+    /// A master sets `isForwarded` when it forwards a call, so that the next master does not do so
+    /// again.
     public func unary<Request, Response>(
         _ method: UnaryMethod<Request, Response>, _ request: Request, isForwarded: Bool = false
     ) async throws -> Response {

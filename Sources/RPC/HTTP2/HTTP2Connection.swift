@@ -14,7 +14,7 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
     private let silence: KeepaliveSettings
     private var ticking: LoopTimer?
     private var silentTicks = 0
-    /// The number of consecutive ticks without an open stream.
+    /// The number of consecutive ticks of the keepalive timer without an open stream.
     private var idleTicks = 0
     /// Whether nghttp2 is processing input, during which flushes are deferred.
     private var isReceiving = false

@@ -11,7 +11,7 @@ class HTTP2Session {
     static let streamLimit: UInt32 = 1000
     /// The flow-control window of the connection and of each stream.
     static let windowBytes: Int32 = 16 << 20
-    /// The maximum frame size in either direction; 16 KiB frames take 20% more time.
+    /// The maximum frame size in either direction; transfers take 20% longer with 16 KiB frames.
     static let frameBytes = 256 << 10
     /// The maximum header list size, as HTTP/2 defines it.
     static let headBytes = 16 << 10
@@ -20,10 +20,11 @@ class HTTP2Session {
         message: "request headers exceed \(headBytes) bytes: send less metadata")
     /// The amount of buffered output at which serializing frames pauses.
     static let outputBytes = 512 << 10
-    /// The rate limit of idle frames: PING, SETTINGS, PRIORITY and empty DATA.
+    /// The rate limit of idle frames, which advance no call: PING, SETTINGS, PRIORITY and empty
+    /// DATA.
     ///
-    /// Bursts may be ten times as large. SeaweedFS clients ping once per round trip while receiving
-    /// data.
+    /// The limit is high because SeaweedFS clients ping once per round trip while receiving data.
+    /// Bursts may be ten times as large.
     static let idleFramesPerSecond = 10_000
     /// The cost of a RST_STREAM in idle frames, which allows 1,000 resets per second.
     static let idleFramesPerReset = 10

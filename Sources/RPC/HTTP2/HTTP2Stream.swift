@@ -8,7 +8,7 @@ class HTTP2Stream {
     let id: Int32
     /// The connection; `nil` once the stream is over.
     private(set) var session: HTTP2Session?
-    /// Whether this is the server side of the call.
+    /// Whether the output is a response, that is, this is the server side of the call.
     let isResponse: Bool
 
     /// The method's `:path`.
@@ -171,14 +171,14 @@ struct OutgoingMessages {
         add(message)
     }
 
-    /// Adds bytes as they are.
+    /// Adds bytes without writing a length prefix.
     mutating func add(_ bytes: [UInt8]) {
         guard !bytes.isEmpty else { return }
         count += bytes.count
         messages.append(bytes)
     }
 
-    /// Moves `wanted` bytes, which must be there, to the end of `buffer`.
+    /// Moves the first `wanted` bytes, at most `count`, to the end of `buffer`.
     mutating func take(_ wanted: Int, into buffer: inout ByteBuffer) {
         var left = wanted
         count -= wanted

@@ -21,6 +21,10 @@ public struct ForeignMaster: Sendable, Equatable {
     }
 }
 
+/// Handles *foreign* masters, which belong to another cluster than this volume server.
+///
+/// The server is *orphaned* if foreign masters have replaced all of its own. Their cluster may then
+/// adopt the server.
 extension HeartbeatClient {
     /// The timeout for asking a master for its cluster id at startup.
     private static let checkTime = Duration.seconds(1)
@@ -36,15 +40,14 @@ extension HeartbeatClient {
         var allResponded = true
     }
 
-    /// The maximum number of attempts to join a replacement cluster, which may have no leader yet.
+    /// The maximum number of attempts by an orphaned server to join a cluster with no leader yet.
     private static let orphanTries = 5
-    /// The delay between those attempts.
     private static let orphanPause = Duration.milliseconds(500)
 
     /// Returns whether heartbeats may start.
     ///
-    /// They may not if all configured masters belong to a different cluster than the persisted one,
-    /// and that cluster does not adopt this server.
+    /// The result is `false` if all configured masters are foreign, their cluster does not adopt
+    /// this server, and `configuration.refuse` is set.
     func acceptsMasters() async -> Bool {
         for attempt in 0..<HeartbeatClient.orphanTries {
             if attempt > 0 { try? await Task.sleep(for: HeartbeatClient.orphanPause) }
@@ -83,10 +86,10 @@ extension HeartbeatClient {
         }
     }
 
-    /// Clears the persisted cluster if this server has no volumes, and returns whether it did.
+    /// Forgets this server's cluster if the server has no volumes, and returns whether it did.
     ///
-    /// This lets the server follow a single master that has allocated nothing and joined another
-    /// cluster.
+    /// A lone master that has allocated nothing can join another cluster. This lets its volume
+    /// servers follow.
     private func forgetClusterIfEmpty(for found: ForeignMaster) -> Bool {
         guard let report = state.withLock({ $0.report }), report.volumes.isEmpty,
             report.openingVolumes.isEmpty, report.heldVolumes.isEmpty,
@@ -101,7 +104,7 @@ extension HeartbeatClient {
         return true
     }
 
-    /// Returns whether every persisted master address now belongs to the foreign cluster.
+    /// Returns whether all of this server's former masters now respond as the foreign cluster.
     private func isOrphaned(by found: ForeignMaster) async -> Bool {
         for name in found.own.masters {
             guard let master = PeerAddress(name),

@@ -9,7 +9,7 @@ struct FoundLeader: Sendable {
     var address: PeerAddress
     /// The cluster id; empty for SeaweedFS, which sends none.
     var topologyID: String
-    /// The cluster's epoch, which increases when the cluster is recovered.
+    /// The cluster's recovery epoch, which increases each time an operator recovers the cluster.
     var epoch: UInt64 = 0
 }
 
@@ -20,6 +20,7 @@ private enum LeaderSearch: Sendable {
     case none(why: String, hasResponded: Bool)
 }
 
+/// Finds the leader among the masters, and detects when it changes.
 extension HeartbeatClient {
     /// Finds the leader and sends it heartbeats, reconnecting until the server stops.
     func run() async {
@@ -91,7 +92,7 @@ extension HeartbeatClient {
         }
     }
 
-    /// The configured masters, followed by the persisted ones.
+    /// The configured masters, followed by those that were learned from the cluster and persisted.
     var candidates: [PeerAddress] {
         var seen: Set<PeerAddress> = []
         let remembered = memory.masters.compactMap { PeerAddress($0) }
@@ -115,8 +116,9 @@ extension HeartbeatClient {
     /// Asks all masters concurrently for the leader, and returns the first usable result.
     ///
     /// Two results are used only if no better one arrives shortly: the leader that just `failed`,
-    /// and a leader named only by persisted masters. The configured masters take precedence,
-    /// because they may run SeaweedFS, which sends no cluster id to compare.
+    /// and a leader that no configured master names. Configured masters take precedence because
+    /// SeaweedFS sends no cluster id, so there may be no way to tell that persisted masters are of
+    /// another cluster.
     private func findLeader(otherThan failed: PeerAddress?) async -> LeaderSearch {
         let candidates = candidates
         let told = configuration.masters
@@ -194,8 +196,8 @@ extension HeartbeatClient {
                     leader, within: HeartbeatClient.leaderProbeTimeout)
                 let (found, denied) = await (new, old)
                 guard let found, found.address == named.address else { continue }
-                // The exception is a leader from before a recovery, which is unaware that it is
-                // stale.
+                // After a cluster recovery, ignore the old leader's claim: that master does not
+                // know that it was replaced.
                 let known = memory
                 let isNewer = found.topologyID == known.topologyID && found.epoch > known.epoch
                 if isNewer || denied?.address != leader { return named.address }
@@ -211,8 +213,8 @@ extension HeartbeatClient {
             master, timeout: limit, MasterPb_Seaweed.getMasterConfiguration, .init())
         let topologyID = response.topologyID
         if let foreign = foreign(topologyID, response.topologyEpoch, master) { throw foreign }
-        // Trust the master list only if the cluster id matches or is absent. Until this server
-        // knows its cluster, it cannot detect that a listed address leads to a different one.
+        // Trust the list of masters only if the cluster id matches or is absent. A server that has
+        // no cluster id yet could not detect that a listed master belongs to another cluster.
         if topologyID.isEmpty || topologyID == memory.topologyID {
             remember(learn(masters: response.masters, topologyID: "", isLeading: false))
         }
@@ -223,14 +225,13 @@ extension HeartbeatClient {
             address: leader, topologyID: topologyID, epoch: response.topologyEpoch)
     }
 
-    /// Returns the expected cluster id: the persisted one, or else that of the master which named
-    /// `leader`.
+    /// Returns this server's cluster id or, if it has none yet, the id reported with `leader`.
     func cluster(_ leader: FoundLeader) -> String {
         let known = memory.topologyID
         return known.isEmpty ? leader.topologyID : known
     }
 
-    /// Returns an error if `master` belongs to another cluster or to a stale epoch of this one.
+    /// Returns an error if `master` belongs to another cluster, or missed this cluster's recovery.
     func foreign(
         _ id: String, _ epoch: UInt64, _ master: PeerAddress, sentBy leader: FoundLeader? = nil
     ) -> PeerError? {

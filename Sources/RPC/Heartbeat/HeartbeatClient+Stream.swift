@@ -6,7 +6,7 @@ internal import WireMessages
 /// The reason why a heartbeat stream ended.
 struct HeartbeatEnd: Sendable {
     var problem: String
-    /// Whether the leader accepted at least one heartbeat.
+    /// Whether this server joined the cluster, that is, the leader accepted a heartbeat.
     var wasMember = false
     /// The leader to connect to next, if known.
     var redirection: PeerAddress?
@@ -73,7 +73,7 @@ extension HeartbeatClient {
                         requests: { try await self.send(to: leader, $0, wakes, watch) },
                         responses: { try await self.listen(to: leader, $0, watch) })
                 } catch let error as RPCError where error == ClientConnection.outdatedError {
-                    // The master has not failed, so there is no search for another.
+                    // Only the TLS settings changed, so reconnect to the same master.
                     return HeartbeatEnd(
                         problem: "\(error)", wasMember: watch.isSet, redirection: master)
                 }
@@ -92,7 +92,7 @@ extension HeartbeatClient {
         private let flag = Atomic(false)
         /// Whether a response has carried a cluster id.
         let namedCluster = Atomic(false)
-        /// The master checks digests, so it needs the whole list only when it asks for it.
+        /// Whether the master accepts deltas, and so needs the full volume list only on request.
         let acceptsDeltas = Atomic(false)
         let wantsFullList = Atomic(false)
 

@@ -34,9 +34,9 @@ public struct HeartbeatConfiguration: Sendable {
 
 /// Sends a volume server's heartbeats to the current leader.
 ///
-/// The client finds the leader through any known master and opens a stream to it. It sends the full
-/// volume list first, then a delta whenever a volume changes, and a digest of the list at every
-/// interval. A master that does not check digests gets the full list instead.
+/// The client finds the leader through any known master and opens a stream to it. The first message
+/// has the full volume list, and later ones have the changes. Periodic heartbeats carry a hash of
+/// the list for the master to verify, or the full list if the master does not support that.
 ///
 /// When the stream breaks or the leader changes, the client reconnects immediately. It polls during
 /// an election, and backs off exponentially while no master responds. A mutex guards all mutable
@@ -52,7 +52,7 @@ public final class HeartbeatClient: Sendable {
     static let quickPollLimit = 100
     /// The polling interval during a prolonged election.
     static let steadyPause = Duration.milliseconds(250)
-    /// How long a search waits for an alternative to the leader that just failed.
+    /// How long a search for the leader waits for a master to name one other than the failed one.
     static let alternativeLeaderWait = Duration.milliseconds(100)
     /// The interval between checks for a change of leader.
     static let successorPause = Duration.milliseconds(300)
@@ -64,8 +64,9 @@ public final class HeartbeatClient: Sendable {
     static let duplicatePause = Duration.seconds(2)
     /// The timeout of a query, and the initial timeout of a stream's first heartbeat.
     static let responseTimeout = Duration.seconds(2)
-    /// The limit to which the first heartbeat's timeout grows; retries only add load to a busy new
-    /// leader.
+    /// The maximum timeout of a stream's first heartbeat.
+    ///
+    /// The timeout grows after each expiry, because quick retries would overload a busy new leader.
     static let maxResponseTimeout = Duration.seconds(18)
     /// The maximum number of masters that are tracked.
     static let masterLimit = 32
@@ -84,7 +85,8 @@ public final class HeartbeatClient: Sendable {
         public var metrics: MetricsGateway?
         /// Ids of the directories that the leader drains.
         public var closedDirectories: Set<String> = []
-        /// Identifies the leader's catalog; 0 if it has none.
+        /// Identifies the leader's catalog, and changes with a cluster recovery; 0 without a
+        /// catalog.
         public var catalogAuthority: UInt64 = 0
     }
 
@@ -98,7 +100,10 @@ public final class HeartbeatClient: Sendable {
         /// The reason why `membership` is `nil`.
         var problem = "not connected to a master yet"
         var wake: AsyncStream<Void>.Continuation?
-        /// The stream's master, set before it responds because it may request volumes at once.
+        /// The master that the stream is connected to.
+        ///
+        /// It is set before the first response, so that `masterHosts` covers that master's earliest
+        /// calls.
         var target: PeerAddress?
         var waiters: [UInt64: CheckedContinuation<Void, Never>] = [:]
         var nextWaiter: UInt64 = 0
@@ -135,8 +140,7 @@ public final class HeartbeatClient: Sendable {
         wake?.yield()
     }
 
-    /// Registers `observer` to receive each response's catalog authority before ``membership`` is
-    /// updated.
+    /// Passes each response's ``Membership/catalogAuthority`` to `observer` before storing it.
     public func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) {
         state.withLock { $0.authorityObserver = observer }
     }
@@ -147,7 +151,7 @@ public final class HeartbeatClient: Sendable {
     /// The reason why ``membership`` is `nil`.
     public var problem: String { state.withLock { $0.problem } }
 
-    /// The cluster's id, epoch and masters, as last learned.
+    /// The cluster's id, recovery epoch and masters, as last learned.
     public var memory: ClusterMemory { state.withLock { $0.memory } }
 
     /// Waits up to `limit` for a leader to accept heartbeats.
@@ -195,12 +199,11 @@ public final class HeartbeatClient: Sendable {
         timer.cancel()
     }
 
-    /// Merges a master's cluster information into ``memory``, and returns the value for
-    /// ``remember(_:)``.
+    /// Merges a master's cluster information into ``memory``; pass the result to ``remember(_:)``.
     ///
     /// The leader's list of masters (`isLeading`) replaces the known list. Any other master may
-    /// have been removed and be stale, so its list is only merged, and only while no leader accepts
-    /// heartbeats.
+    /// have been removed from the cluster and have a stale list. Such a list only adds to the known
+    /// one, and only while no leader accepts heartbeats.
     func learn(masters: [String], topologyID: String, epoch: UInt64 = 0, isLeading: Bool)
         -> ClusterMemory?
     {
@@ -231,9 +234,9 @@ public final class HeartbeatClient: Sendable {
         }
     }
 
-    /// Persists `update`, and any changes that are made meanwhile.
+    /// Persists `update`, and any changes that are made to ``memory`` meanwhile.
     ///
-    /// This blocks on disk I/O, so call it after resuming waiters.
+    /// This blocks on disk I/O, so first resume the callers that wait in ``joined(within:)``.
     func remember(_ update: ClusterMemory?) {
         var new = update
         while let told = new {

@@ -3,15 +3,19 @@ internal import ReplicaControl
 internal import WireMessages
 
 /// Builds the messages of one heartbeat stream, and tracks the state already sent on it.
+///
+/// A message has either the full volume list or a *delta*, the changes since the last message. A
+/// *digest* is a hash of the whole list, with which the master checks that its own list still
+/// matches. An *absence* is the reason why the server is not serving one of its volumes.
 struct HeartbeatComposer {
     /// The number of changed volumes above which the full list may replace a delta.
     static let deltaLimit = 1000
 
     private let id: String
     private let isSeaweedFS: Bool
-    /// Whether the master has sent a cluster id, which SeaweedFS never does.
+    /// Whether the master has sent a cluster id (`topologyID`), which SeaweedFS never does.
     ///
-    /// The leader of a new cluster may not send it until its heartbeat response.
+    /// The leader of a new cluster may first send the id in a heartbeat response.
     var hasClusterID: Bool
     private var sentVolumes: [VolumeID: VolumeInfo] = [:]
     private var sentSlots: [DirectorySlots] = []
@@ -25,8 +29,7 @@ struct HeartbeatComposer {
     private var sentAbsences: [VolumeID: Absence] = [:]
     private var sentMarks: Set<VolumeID> = []
     private var sentClosed: Set<String> = []
-    /// The list last sent to a master that checks digests; `nil` if the full list must be sent
-    /// next.
+    /// The volume list that the next delta is based on; `nil` if `changes` must send a full list.
     private var list: ReplicaList?
 
     init(id: String, leader: FoundLeader) {
@@ -43,13 +46,14 @@ struct HeartbeatComposer {
             $0.port = UInt32(clamping: address?.port ?? 0)
             $0.dataCenter = report.dataCenter
             $0.rack = report.rack
-            // SeaweedFS tools expect `ip:port`, which an empty id selects.
+            // SeaweedFS tools expect the id `ip:port`, which the master uses if this field is
+            // empty.
             $0.id = !id.isEmpty ? id : isSeaweedFS ? "" : report.id
             $0.takesDirectives = report.takesDirectives
         }
     }
 
-    /// SeaweedFS would ignore statuses and absences, so their changes are no reason to send it anything.
+    /// Returns whether to report changes of replica statuses and absences; SeaweedFS ignores both.
     private func reportsReplicas(_ report: ServerReport) -> Bool {
         report.takesDirectives && hasClusterID
     }
@@ -68,7 +72,7 @@ struct HeartbeatComposer {
         sentMarks = report.markedReadOnly
     }
 
-    /// Returns a message with all server-wide fields and no volume list.
+    /// Returns the summary: a message with all server-wide fields and no volume list.
     private mutating func summary(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat
     {
         sentSlots = report.directorySlots
@@ -90,7 +94,8 @@ struct HeartbeatComposer {
                 $0.maxVolumeCount = Int64(slots.maxVolumes)
             }
         }
-        // Masters ignore client-chosen keys, so those must not mask the largest assigned key.
+        // Keys from `masterKeyLimit` up were chosen by clients. The master would ignore such a
+        // maximum, and so would not learn the largest key that masters have assigned.
         message.maxFileKey =
             report.volumes.lazy.map(\.maxKey).filter { $0 < ServerReport.masterKeyLimit }.max()
             ?? 0
@@ -160,7 +165,8 @@ struct HeartbeatComposer {
     /// change.
     func needsFull(_ report: ServerReport) -> Bool {
         if hasNewSummary(report) { return true }
-        // A delta ends an absence only by listing the volume.
+        // A delta clears an absence only by listing the volume, which is impossible if the volume
+        // is gone.
         let hasEnded = { (id: VolumeID) in report.absences[id] == nil && report.statuses[id] == nil
         }
         if reportsReplicas(report), sentAbsences.keys.contains(where: hasEnded) { return true }
@@ -169,7 +175,8 @@ struct HeartbeatComposer {
             guard let before = sentVolumes[volume.id] else {
                 if reportsReplicas(report) { continue }
                 new += 1
-                // A delta omits the file count, without which a copied volume looks unrelated.
+                // A delta omits the file count, so the master would take a copied volume for an
+                // empty one.
                 if volume.fileCount > 0 { return true }
                 continue
             }

@@ -9,7 +9,8 @@ extension RemoteVolumeServer {
     /// A call fails after the server has been silent for one to two times this duration.
     static let directiveSilence = Duration.seconds(15)
 
-    /// Executes directives concurrently, and passes each result with its directive's index to `receive`.
+    /// Has the server execute directives concurrently, and calls `receive` with each index and
+    /// result.
     ///
     /// Results are delivered as they arrive, so a stuck replica delays no other. Unless the call throws,
     /// `receive` is called exactly once per directive, and it is never called after the return. Running

@@ -3,7 +3,7 @@ package import ReplicaControl
 package import WireMessages
 
 extension ReplicaStatus {
-    /// Decodes a status; an unknown phase from a later release becomes `inactive`.
+    /// Decodes a status, reading a `ReplicaPhase` that this release does not know as `inactive`.
     package init(_ message: VolumeServerPb_ReplicaStatus) {
         self.init(openID: message.openID)
         epoch = message.epoch
@@ -58,7 +58,8 @@ extension MasterPb_Heartbeat {
         return statuses
     }
 
-    /// The listed absences; an unknown reason from a later release becomes `failed`.
+    /// The reason why the server is not serving each absent volume; unknown reasons become
+    /// `failed`.
     package var volumeAbsences: [VolumeID: Absence] {
         absences.mapValues { Absence(message: $0) ?? .failed }
     }

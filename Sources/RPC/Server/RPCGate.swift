@@ -8,7 +8,7 @@ public struct RPCGate: Sendable {
     /// Creates a gate.
     ///
     /// `refusal` returns `nil` if the caller has the permission, and must not block.
-    /// `admitsAfterLookup` runs after a refusal, and may resolve host names to overrule it.
+    /// `admitsAfterLookup` gives a refused caller a second chance, and may wait for DNS lookups.
     public init(
         refusal: @escaping @Sendable (Permission, Caller) -> RPCError?,
         admitsAfterLookup: @escaping @Sendable (Permission, Caller) async -> Bool = { _, _ in false
@@ -20,7 +20,7 @@ public struct RPCGate: Sendable {
 }
 
 extension ServerRules {
-    /// Returns whether `caller` can be authorized for a method without resolving names.
+    /// Returns whether `caller` can be authorized for a method without waiting for DNS.
     func admits(_ caller: Caller, to path: String) -> Bool {
         guard let gate = routes.gate else { return true }
         return routes.permissions[path].map { gate.refusal($0, caller) == nil } ?? false

@@ -74,9 +74,7 @@ public final class RPCServer: Sendable {
         }
     }
 
-    /// Stops accepting calls, and aborts those that are still running after `grace`.
-    ///
-    /// Calling it twice does no harm.
+    /// Stops accepting calls, and aborts those still running after `grace`; safe to call twice.
     public func shutdown(grace: Duration) async {
         await listener.close()
         register.close { $0.stop() }

@@ -28,9 +28,10 @@ final class RequestMemoryBudget: Sendable {
 
     private let state = Mutex(State())
 
-    /// Records a message's current size; returns `false` if the caller must reject the message.
+    /// Charges a message's current size to the budget; returns `false` if it must be rejected.
     ///
-    /// `end` is called if the message is later evicted in favour of another connection.
+    /// `end` is called to fail the message's call if its memory is later needed for another
+    /// connection.
     func hold(
         _ bytes: Int, of message: ObjectIdentifier, on connection: ObjectIdentifier,
         end: @escaping @Sendable () -> Void

@@ -27,7 +27,9 @@ public struct RPCRoutes: Sendable {
     /// Authorizes calls; if `nil`, all calls are allowed.
     public var gate: RPCGate?
 
-    /// Declares the permission of the methods that `register` adds; a gate denies all others.
+    /// Sets the permission that the methods added by `register` require.
+    ///
+    /// If there is a ``gate``, methods that were added without a permission are always denied.
     public mutating func requiring(_ permission: Permission, _ register: (inout RPCRoutes) -> Void)
     {
         var added = RPCRoutes()
@@ -92,8 +94,8 @@ public struct RPCRoutes: Sendable {
 
 /// Synchronous handlers that serve small unary calls without creating a task.
 ///
-/// A handler declines a call that would wait or fail. The service's regular method then handles the
-/// call, so both must behave identically.
+/// A fast handler declines a call that would wait or fail. The handler in ``RPCRoutes`` then serves
+/// the call, so the two handlers must behave identically.
 public struct FastPath: Sendable {
     struct Method: Sendable {
         let requestBytes: Int

@@ -2,12 +2,11 @@ internal import Access
 internal import CNGHTTP2
 internal import Sockets
 
-/// The server side of one gRPC call: validates the request, runs its handler and sends the
-/// response.
+/// The server side of one gRPC call, confined to the connection's event loop.
 ///
-/// Confined to the connection's event loop.
+/// It validates the request, runs the method's handler and sends the response.
 final class ServerCall: HTTP2Stream {
-    /// The minimum charge against the memory budget, roughly the size of a call's own state.
+    /// The minimum charge against the ``RequestMemoryBudget``, roughly a call's own size in bytes.
     private static let overhead = 2048
 
     private let rules: ServerRules

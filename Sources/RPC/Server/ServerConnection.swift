@@ -103,7 +103,7 @@ final class ConnectionRegistry: Sendable {
         for connection in connections { connection.run(work) }
     }
 
-    /// Waits until no connection is open and no method runs.
+    /// Waits until all connections have closed and all method handlers have returned.
     func drained() async {
         await withCheckedContinuation { continuation in change { $0.waiters.append(continuation) } }
     }

@@ -16,12 +16,12 @@ public struct CertificateSummary: Sendable, Equatable {
 @safe final class Certificate {
     let pointer: OpaquePointer
 
-    /// Takes over one reference.
+    /// Takes ownership of one OpenSSL reference to `pointer`.
     init(owning pointer: OpaquePointer) { unsafe self.pointer = pointer }
 
     deinit { unsafe X509_free(pointer) }
 
-    /// All certificates of a file, at least one; a damaged one fails the whole file.
+    /// Parses all certificates of a file; throws if there is none or any is damaged.
     static func all(in file: PEMFile) throws(TLSError) -> [Certificate] {
         ERR_clear_error()
         var found: [Certificate] = []
@@ -99,11 +99,10 @@ public struct CertificateSummary: Sendable, Equatable {
     }
 }
 
-/// A private key.
 @safe final class PrivateKey {
     let pointer: OpaquePointer
 
-    /// Takes over one reference.
+    /// Takes ownership of one OpenSSL reference to `pointer`.
     init(owning pointer: OpaquePointer) { unsafe self.pointer = pointer }
 
     /// The first key of a file; there is no prompt for a passphrase.

@@ -37,7 +37,7 @@ public struct CertificateAuthority {
         self.key = key
     }
 
-    /// The authority's own certificate.
+    /// The name and validity period of the CA's own certificate.
     public var summary: CertificateSummary { certificate.summary }
 
     /// Whether a certificate can name this host: an IP address, or a DNS name that may begin with `*.`.

@@ -6,7 +6,8 @@ package struct ChainFlaw: Sendable, Equatable {
     package let text: String
     /// The code of OpenSSL's verifier.
     package let code: CInt
-    /// The date that was violated, which distinguishes two expired certificates; otherwise 0.
+    /// The violated `notBefore` or `notAfter`, or 0; it makes the flaws of two certificates
+    /// unequal.
     fileprivate var date: Int64 = 0
 
     /// Whether no trusted authority has signed the chain.

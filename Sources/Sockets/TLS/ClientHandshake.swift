@@ -17,7 +17,7 @@ extension Loop {
 }
 
 extension TLSEndpoint {
-    /// Applies the policy to a connection that was dialed.
+    /// Starts TLS on an outgoing connection if this endpoint's policy requires it.
     func secure(
         _ connection: Connection, host: String, within limit: Duration,
         _ then: @escaping (Result<Connection, SocketError>) -> Void
@@ -61,7 +61,7 @@ private final class ClientHandshake: Handshake, ConnectionEvents {
         if session.advanceHandshake() {
             connection.events = nil
             finish(.success(connection))
-            // The policy may have changed meanwhile.
+            // The TLS policy may have been replaced during the handshake.
             connection.endpoint?.review(connection)
         } else if let failure = session.failure {
             // Flushing sends the alert that tells the server why the handshake failed.

@@ -5,11 +5,10 @@ protocol Handshake: AnyObject {
 }
 
 extension Loop {
-    /// The maximum server handshake steps per loop iteration; an RSA signature can take a
-    /// millisecond.
+    /// The limit of server handshake steps per turn (loop iteration), as RSA signing can take 1 ms.
     private static let handshakeStepsPerTurn = 8
 
-    /// Whether this turn has time for another step; if not, epoll reports the socket again.
+    /// Returns whether this turn allows another step; if not, epoll reports the socket next turn.
     func takeHandshakeStep() -> Bool {
         tls.handshakeSteps += 1
         return tls.handshakeSteps <= Loop.handshakeStepsPerTurn
@@ -17,7 +16,7 @@ extension Loop {
 }
 
 extension Connection {
-    /// Whether the peer presented a certificate that the configured authorities and names admit.
+    /// Whether the peer presented a certificate from a trusted CA, with an allowed common name.
     public var isPeerVerified: Bool { tls?.isPeerVerified == true }
 
     /// Whether the connection uses TLS.
@@ -26,8 +25,8 @@ extension Connection {
     /// Returns whether the connection was accepted for this endpoint's protocol.
     public func belongs(to endpoint: TLSEndpoint) -> Bool { self.endpoint === endpoint }
 
-    /// Hands an accepted connection to its port's secondary protocol; returns false if it is
-    /// refused.
+    /// Assigns an accepted connection to the second protocol on its port, such as Raft; returns
+    /// false if that protocol's TLS policy refuses the connection.
     ///
     /// A TLS session serves only the protocol that it was negotiated for.
     public func transfer(to endpoint: TLSEndpoint) -> Bool {

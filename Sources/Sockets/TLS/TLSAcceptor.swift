@@ -103,7 +103,7 @@ final class ServerHandshake: Handshake, ConnectionEvents {
         if session.advanceHandshake() {
             session.selectContext = nil
             _ = endpoint.adopt(connection)
-            // The policy may have changed meanwhile.
+            // The TLS policy may have been replaced during the handshake.
             endpoint.review(connection)
             if !connection.isClosed { handOver() }
         } else if let failure = session.failure {
@@ -120,7 +120,8 @@ final class ServerHandshake: Handshake, ConnectionEvents {
         }
         guard first != ServerHandshake.recordType else { return startSession() }
         if let secondary = acceptor.secondary, first == secondary.firstByte {
-            // The secondary protocol checks ``Connection/transfer(to:)`` and sends its own refusal.
+            // The secondary protocol enforces the policy later, in ``Connection/transfer(to:)``, so
+            // that it can refuse the client in its own message format.
             _ = secondary.endpoint.adopt(connection)
             handOver()
         } else if endpoint.admitPlaintext(connection) {
@@ -152,7 +153,7 @@ final class ServerHandshake: Handshake, ConnectionEvents {
         accept(connection)
     }
 
-    /// Sends the last bytes and lets the client close: a reset could keep it from reading them.
+    /// Sends a refusal and waits for the client to close, because a TCP reset could discard it.
     private func refuse(with bytes: ByteBuffer) {
         connection.handshake = nil
         connection.tls = nil

@@ -15,7 +15,7 @@ internal import COpenSSL
     /// The ALPN name as it is sent: a length, then the name.
     let protocolList: [UInt8]
 
-    /// The `SSL_CTX`, and the only part that the compiler cannot check.
+    /// Wraps the `SSL_CTX`, so that the compiler can check the rest of the class for `Sendable`.
     @safe private struct Handle: @unchecked Sendable {
         // `@unchecked`: only the thread in `init` changes the context, the pointer is private from
         // then on, and OpenSSL allows concurrent use of a context that is not changed.
@@ -118,7 +118,7 @@ internal import COpenSSL
         return true
     }
 
-    /// Applies the settings that OpenSSL keeps for each session, also after a change of context.
+    /// Applies the per-session settings, which `SSL_set_SSL_CTX` does not take from a new context.
     private func configure(_ ssl: OpaquePointer) {
         let asked = options.trust == .unverified ? SSL_VERIFY_NONE : SSL_VERIFY_PEER
         unsafe SSL_set_verify(

@@ -10,7 +10,8 @@ internal import COpenSSL
 
     func configureProtocol() throws(TLSError) {
         unsafe SSL_CTX_set_options(pointer, WEED_SSL_OP_NO_RENEGOTIATION | WEED_SSL_OP_NO_TICKET)
-        // HTTP, HTTP/2 and Raft frame their messages, and many peers close without an alert.
+        // Many peers close without `close_notify`. That is tolerated, because the framing of
+        // HTTP/2, Raft and HTTP bodies with a length or chunks reveals truncation.
         unsafe SSL_CTX_set_options(pointer, WEED_SSL_OP_IGNORE_UNEXPECTED_EOF)
         unsafe SSL_CTX_set_num_tickets(pointer, 0)
         unsafe SSL_CTX_ctrl(pointer, SSL_CTRL_SET_SESS_CACHE_MODE, Int(SSL_SESS_CACHE_OFF), nil)
@@ -51,7 +52,7 @@ internal import COpenSSL
 
     func trust(_ authorities: [Certificate]) throws(TLSError) {
         let store = unsafe SSL_CTX_get_cert_store(pointer)
-        // Every certificate of the file is an anchor, also an intermediate one.
+        // Every certificate in the CA file is a trust anchor, even an intermediate one.
         unsafe X509_STORE_set_flags(store, UInt(X509_V_FLAG_PARTIAL_CHAIN))
         guard authorities.allSatisfy({ unsafe X509_STORE_add_cert(store, $0.pointer) == 1 }),
             unsafe options.trust != .system || SSL_CTX_set_default_verify_paths(pointer) == 1

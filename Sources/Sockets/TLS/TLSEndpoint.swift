@@ -172,7 +172,7 @@ extension TLSEndpoint {
     public static let masterGRPC = TLSEndpoint("master_grpc", .server)
     /// The volume server's HTTP port.
     public static let volumeHTTP = TLSEndpoint("volume_http", .server)
-    /// The volume server's `-port.public`, which serves plaintext in every mode.
+    /// The volume server's `-port.public`, which accepts plaintext regardless of `tls.mode`.
     public static let volumePublic = TLSEndpoint("volume_public", .server)
     /// The volume server's gRPC port.
     public static let volumeGRPC = TLSEndpoint("volume_grpc", .server)

@@ -11,7 +11,7 @@ public struct TLSError: Error, Sendable, Equatable, CustomStringConvertible {
     /// An error with this text and the reason that OpenSSL gives.
     init(library text: String) { description = "\(text): \(TLSError.takeReason())" }
 
-    /// The first entry of this thread's OpenSSL error queue, which is emptied.
+    /// Empties this thread's OpenSSL error queue, and returns the reason of its first entry.
     static func takeReason() -> String {
         defer { ERR_clear_error() }
         guard let text = unsafe ERR_reason_error_string(ERR_peek_error()) else {

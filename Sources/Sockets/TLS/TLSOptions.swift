@@ -44,9 +44,7 @@ public struct TLSOptions: Sendable, Equatable {
     public var allowedNames: [String] = []
     /// Common names that end in this suffix are allowed too.
     public var allowedSuffix = ""
-    /// The ALPN name.
-    ///
-    /// A client that has one fails unless the server selects it.
+    /// The ALPN protocol name; if it is set, a client fails unless the server selects it.
     public var applicationProtocol: String?
     /// The oldest version allowed.
     public var minimumVersion = Version.tls12
@@ -86,9 +84,7 @@ public struct TLSIdentity: Sendable, Equatable {
     }
 }
 
-/// The contents of a PEM file.
-///
-/// It prints as its name, because it may hold a key.
+/// The contents of a PEM file, which prints only its name because it may hold a private key.
 public struct PEMFile: Sendable, Equatable, CustomStringConvertible {
     /// The file's name in error messages.
     public let description: String

@@ -7,7 +7,7 @@ struct TLSScratch {
     lazy var method = TLSSession.Method()
     var plaintext = ByteBuffer()
     var ciphertext = ByteBuffer()
-    /// Handshake steps taken in this turn.
+    /// The number of handshake steps in the current iteration of the event loop.
     var handshakeSteps = 0
 }
 
@@ -17,9 +17,9 @@ struct TLSScratch {
 /// Plaintext is reported as sent only when all its ciphertext is written. Until then the caller
 /// retries with the same bytes, so its accounting does not depend on TLS.
 extension TLSSession {
-    /// Plaintext that is encrypted for one system call: eight full records.
+    /// The size of a batch, the plaintext encrypted for one system call: eight full TLS records.
     private static let batchBytes = 128 << 10
-    /// Room for the headers and tags of a batch.
+    /// The space for the record headers and authentication tags of a batch.
     private static let overheadBytes = 1 << 10
 
     var hasOutput: Bool { output.readableBytes > 0 }

@@ -29,7 +29,7 @@ internal import Glibc
     private var hasReceived = false
     private var hasSentClose = false
     private var hasInputEnded = false
-    /// Whether the socket was read during this call; epoll reports what is left in it.
+    /// Whether the current handshake step or `receive` call has made its one read from the socket.
     private var hasReadSocket = false
 
     /// The cap on ``output``, reached only if a peer provokes alerts and never reads them.
@@ -148,7 +148,7 @@ internal import Glibc
         return total
     }
 
-    /// Appends the records of some plaintext to ``output``.
+    /// Encrypts `bytes` and appends the TLS records to ``output``; returns false on failure.
     func encrypt(_ bytes: UnsafeRawBufferPointer) -> Bool {
         guard failure == nil else { return false }
         ERR_clear_error()
@@ -159,7 +159,7 @@ internal import Glibc
         return true
     }
 
-    /// Appends the closing alert to ``output``; false if none is due.
+    /// Appends `close_notify` to ``output``; returns false if it was already sent or cannot be.
     func writeClose() -> Bool {
         guard isEstablished, failure == nil, !hasSentClose else { return false }
         hasSentClose = true
@@ -188,7 +188,8 @@ internal import Glibc
             let remedy = context.options.plaintextRemedy.map { " (\($0))" } ?? ""
             fail("the peer does not use TLS on this port" + remedy)
         } else if TLSSession.certificateAlerts.contains(code - SSL_AD_REASON_OFFSET), !hasReceived {
-            // In TLS 1.3 a client learns this only after its own part of the handshake.
+            // In TLS 1.3 the rejection of a client's certificate arrives after the client has
+            // finished its handshake. Report it as a handshake failure anyway.
             isEstablished = false
             var remedy = ""
             if context.options.identity == nil {
@@ -207,7 +208,8 @@ internal import Glibc
 
     /// Errors that indicate a plaintext peer.
     ///
-    /// A master sends the ALPN alert if only one of the two protocols on its HTTP port uses TLS.
+    /// A master's HTTP port also serves Raft. If only one of the two uses TLS, a TLS client of the
+    /// other gets the ALPN alert.
     private static let signsOfPlaintext = [
         SSL_R_WRONG_VERSION_NUMBER, SSL_AD_REASON_OFFSET + SSL_AD_NO_APPLICATION_PROTOCOL,
     ]
@@ -229,7 +231,7 @@ internal import Glibc
         unsafe Unmanaged.fromOpaque(BIO_get_data(bio)).takeUnretainedValue()
     }
 
-    /// The functions of our BIO; one table serves the sessions of a loop.
+    /// The callbacks of the custom BIO, shared by all sessions of an event loop.
     @safe final class Method {
         let pointer = unsafe BIO_meth_new(BIO_TYPE_SOURCE_SINK, "connection")
 

@@ -13,9 +13,9 @@ public struct TLSStatistics: Sendable {
     public private(set) var lastRefusal: (peer: String, reason: String)?
     private var peers: [String: Peer] = [:]
 
-    /// How long a peer stays listed after its last plaintext connection, so that short ones are seen.
+    /// How long a peer stays listed after it disconnects, so that operators see brief connections.
     private static let memory = Duration.seconds(60)
-    /// Peers without an open connection are kept only while fewer than this are listed.
+    /// The number of listed peers above which a peer is forgotten as soon as it disconnects.
     private static let peerLimit = 1024
 
     /// Open plaintext connections by address; 0 for a peer that had one within the last minute.

@@ -1,6 +1,6 @@
 /// The TLS state of a process, for status pages and metrics.
 public struct TLSStatus: Sendable {
-    /// The stage of a rollout.
+    /// The steps by which a running cluster is migrated from plaintext to TLS.
     public enum Mode: String, Sendable, CaseIterable {
         /// No TLS is configured.
         case off
@@ -12,7 +12,7 @@ public struct TLSStatus: Sendable {
         case require
     }
 
-    /// An endpoint that has TLS configured.
+    /// A ``TLSEndpoint`` (a listener, or a kind of outgoing connection) that has TLS configured.
     public struct Entry: Sendable {
         /// The endpoint's name.
         public let name: String
@@ -22,7 +22,7 @@ public struct TLSStatus: Sendable {
         public let statistics: TLSStatistics?
     }
 
-    /// The rollout stage, derived from the endpoints' policies.
+    /// The current migration step, derived from the endpoints' policies.
     public let mode: Mode
     /// The endpoints with TLS.
     public let entries: [Entry]
