@@ -27,8 +27,7 @@ struct Assigned: Sendable {
     let fid: FileID
     let count: UInt64
     let target: AssignTarget
-    /// The replicas to list in the response, including `target`; empty if the request gave a file
-    /// size.
+    /// The replicas to list in the response, with `target`; empty if the request gave a file size.
     let copies: [AssignTarget]
     /// Whether the caller should reserve more needle keys.
     var needsKeys = false
@@ -43,21 +42,19 @@ enum AssignAttempt {
     case noVolume
     /// Too few needle keys are reserved.
     case noKeys
-    /// This master does not lead.
     case notLeading
 }
 
 /// The reason why an assign failed.
 enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
-    /// The cluster has no slot left for another volume.
+    /// No server has room for another volume.
     case noFreeSlots(LayoutKey, why: String)
     /// Volume creation is in progress, or has failed.
     case growing(LayoutKey, why: String?)
-    /// Volume servers known from before have not reported yet.
+    /// The leader is new, and is still waiting for the known volume servers to reconnect.
     case warmingUp(seconds: Int)
     /// Too many requests wait for volumes.
     case overloaded(limit: Int)
-    /// This master is not the leader.
     case notLeader(cause: String)
     /// A Raft proposal failed.
     case log(ProposalError)
@@ -112,8 +109,7 @@ extension MasterShared {
                 needsVolumes: wantsRoom))
     }
 
-    /// Picks a writable volume whose servers are all connected; `choice` is the index of the upload
-    /// target.
+    /// Picks a writable volume whose servers are all connected; `targets[choice]` gets the upload.
     private mutating func pickConnected(
         _ layout: Int, _ constraint: PlacementConstraint
     ) -> (position: Int, targets: [AssignTarget], choice: Int)? {
@@ -122,7 +118,7 @@ extension MasterShared {
             let slot = topology.layouts[layout].slots[position]
             let targets = topology.targets(slot.servers)
             guard targets.count == slot.servers.count else {
-                // A server has just disconnected, and this volume has not been refreshed yet.
+                // A server has just disconnected, and its volume is still listed as writable.
                 topology.refresh(slot.volume)
                 continue
             }
@@ -145,8 +141,8 @@ extension MasterShared {
 extension Topology {
     /// Picks a writable volume with a replica that satisfies a placement constraint.
     ///
-    /// It samples the layout's volumes first, then the volumes of the matching servers, and scans
-    /// the layout only if both fail.
+    /// `index` selects the ``Layout``, the volumes with the requested settings. The method samples
+    /// those volumes, then the volumes of the matching servers, and only then scans the layout.
     fileprivate func pick(
         in index: Int, on place: PlacementConstraint, random: inout SeededGenerator
     ) -> Int? {
@@ -177,8 +173,7 @@ extension MasterCore {
     /// The maximum number of times that one request waits for volume creation.
     static let growthWaitLimit = 3
 
-    /// The fast path: assigns without waiting, or returns `nil` if no writable volume or key is
-    /// available.
+    /// The fast path: assigns without waiting; `nil` if no writable volume or key is available.
     func assignNow(_ request: AssignRequest) -> Assigned? {
         let attempt = shared.withLock { $0.assign(request) }
         guard case .assigned(let assigned) = attempt else { return nil }
@@ -211,8 +206,7 @@ extension MasterCore {
                 return assigned
             case .notLeading: throw .notLeader(cause: whyNotLeader)
             case .noKeys:
-                // Reserve a separate range, so that a large request does not exhaust the shared
-                // one.
+                // Reserve a separate key range, so that a large request leaves keys for others.
                 do {
                     keys = (try await reserveKeys(request.count), term)
                 } catch {

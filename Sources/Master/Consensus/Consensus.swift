@@ -22,22 +22,20 @@ protocol Consensus: Proposer {
     func onChange(_ body: @escaping @Sendable () -> Void)
     /// Makes `command` the first command of every term that this master leads.
     ///
-    /// `done` receives the term and the result before ``onChange(_:)`` reports that this master is
-    /// serving. It runs on any thread and must not block. It is not called if the command was not
-    /// applied in that term.
+    /// If the command is applied in that term, `done` receives the term and the result before
+    /// ``onChange(_:)`` reports that this master is serving. `done` runs on any thread and must not
+    /// block.
     func openTerms(
         with command: MasterCommand, _ done: @escaping @Sendable (Term, MasterResult) -> Void)
     /// Adds the master at `address` (`host:port`), which must be reachable.
     func add(_ address: String) async throws(ProposalError)
-    /// Removes a member.
+    /// Removes a master from the Raft membership.
     func remove(_ id: NodeID) async throws(ProposalError)
-    /// Transfers leadership to `id`, or to any member if `nil`; returns once there is another
-    /// leader.
+    /// Transfers leadership to `id`, or to any master if `nil`, and waits for the new leader.
     func transfer(to id: NodeID?) async throws(ProposalError)
-    /// Reports a host address that this machine acquired after its advertised address was detected.
+    /// Offers Raft a host address to advertise, which this machine acquired after startup.
     func found(host: String)
-    /// Calls `body` when this master has stopped in order to join another cluster; `body` must not
-    /// block.
+    /// Calls `body`, which must not block, when this master has stopped to join another cluster.
     func onDeparture(_ body: @escaping @Sendable (Departure) -> Void)
     /// The current problems in communicating with other masters.
     var peerIssues: [PeerIssue] { get }
@@ -74,13 +72,13 @@ struct ConsensusStatus: Sendable, Hashable {
     var successor: Member?
     /// The cluster's identity; empty before there is one.
     var topologyID = ""
-    /// How often the cluster was recovered with fewer masters.
+    /// The recovery epoch, which increases when an operator recovers the cluster from lost masters.
     var epoch: UInt64 = 0
     var membership = Membership()
     /// The index of the last entry known to be committed.
     var commit: LogIndex = 0
     var lastIndex: LogIndex = 0
-    /// The replication progress of the other members; set only on the leader.
+    /// The replication progress of the other masters; set only on the leader.
     var progress: [RaftStatus.Progress] = []
     /// Measured delays and the timeouts in effect.
     var timing = RaftTiming()
@@ -97,7 +95,7 @@ struct ConsensusStatus: Sendable, Hashable {
     /// The masters that prevent enabling the catalog, with reasons; set only on the leader.
     var catalogBlockers: [String] = []
 
-    /// A nonzero value that identifies the cluster and its recovery epoch in the catalog.
+    /// A nonzero hash of the cluster id and ``epoch``, by which the catalog detects a recovery.
     var authority: UInt64 { Catalog.authority(cluster: topologyID, epoch: epoch) }
 
     /// The time to add to a wait for an election or a few commits; zero on fast disks and networks.

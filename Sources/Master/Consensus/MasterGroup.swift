@@ -14,7 +14,7 @@ struct MastersView: Sendable {
     var shownLeader: PeerAddress?
     /// Whether ``leader`` is this master.
     var isOwn = false
-    /// The hosts of the other members and of the masters in `-peers`.
+    /// The hosts of the other Raft members and of the masters in `-peers`.
     var hosts: Set<String> = []
     /// When the last leadership transfer began.
     var handoverAt: ContinuousClock.Instant?
@@ -24,9 +24,9 @@ struct MastersView: Sendable {
     var leaderlessSince: ContinuousClock.Instant?
 }
 
-/// Tracks which masters are in the cluster, which one leads, and the address of this one.
+/// Tracks the masters of the cluster (the Raft members), their leader, and this master's address.
 ///
-/// The group has its own locks, so requests can find the leader without the topology's lock.
+/// The group has its own locks, so requests can find the leader without locking ``SharedState``.
 final class MasterGroup: Sendable {
     /// How long a request waits for a leader before it fails.
     static let leaderTimeout = Duration.milliseconds(85)
@@ -79,7 +79,7 @@ final class MasterGroup: Sendable {
 
     /// Applies a new Raft status; `isOwn` is whether this master serves as the leader.
     ///
-    /// The caller holds the topology's lock, which keeps updates in order.
+    /// The caller holds the lock of ``SharedState``, which keeps updates in order.
     func update(_ raftStatus: ConsensusStatus, isOwn: Bool) {
         if let advertised = PeerAddress(raftStatus.advertise) {
             address.withLock {
@@ -140,7 +140,7 @@ final class MasterGroup: Sendable {
     /// The cluster's identity; empty before there is a cluster.
     var topologyID: String { state.withLock { $0.raftStatus.topologyID } }
 
-    /// The number of times that the cluster was recovered with fewer masters.
+    /// The recovery epoch, which increases when an operator recovers the cluster from lost masters.
     var topologyEpoch: UInt64 { state.withLock { $0.raftStatus.epoch } }
 
     /// Whether this master was elected and has not served yet.
@@ -189,9 +189,9 @@ final class MasterGroup: Sendable {
         return isOther && isMemberHost(address)
     }
 
-    /// Returns whether a numeric address belongs to a member or to a master in `-peers`.
+    /// Returns whether an IP address belongs to a Raft member or to a master in `-peers`.
     ///
-    /// A miss resolves their names again, because DNS may have changed.
+    /// An unknown address causes their host names to be resolved again, as DNS may have changed.
     func isMemberHost(_ address: String) -> Bool {
         hostTable.isKnown(address, in: state.withLock { $0.hosts })
     }

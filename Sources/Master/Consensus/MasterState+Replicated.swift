@@ -2,7 +2,7 @@ package import Allocation
 import RaftNode
 
 extension MasterState: ReplicatedState {
-    /// Format level 1 adds the catalog.
+    /// The newest version of the stored state that this release reads; version 1 adds the catalog.
     package static var newestFormatLevel: UInt8 { 1 }
 
     package var formatLevel: UInt8 { catalog.isEnabled ? 1 : 0 }

@@ -1,19 +1,19 @@
 import Allocation
 import Model
 
-/// Raft commands that skip volume ids and needle keys after masters were lost.
+/// Raft commands that skip a margin of volume ids and needle keys after masters were lost.
 ///
-/// A recovered log may lack the latest allocations, which may be in use on an offline volume
-/// server. The margins keep them from being allocated twice.
+/// A recovered Raft log may lack the latest allocations, and an offline volume server may be using
+/// those ids and keys. Skipping ahead keeps them from being allocated twice.
 public enum RescueMargins {
     /// The number of volume ids to skip if the log lacks at most its last entries.
     static let lastVolumeIDs: VolumeID = 1 << 10
 
-    /// The range for the number of volume ids to skip if heartbeats are the only record of used
-    /// ids.
+    /// The range for the number of volume ids to skip if only heartbeats show which ids are in use.
     ///
-    /// The number is random, because a second replacement master may not learn which ids the first
-    /// one allocated. It stays below the largest jump accepted from a heartbeat.
+    /// The number is random: if the replacement master is lost too, the next one may see the same
+    /// heartbeats, and a fixed margin would give it the same ids. The range stays below
+    /// ``MasterState/volumeIDJump``, the largest increase accepted from a heartbeat.
     static let unknownVolumeIDs: ClosedRange<VolumeID> = 1 << 16...1 << 18
 
     /// The commands for a log that may lack the latest allocations and changes of replica sets.
@@ -25,10 +25,10 @@ public enum RescueMargins {
         ]
     }
 
-    /// Returns the commands for an empty log that takes over a cluster in the recovery epoch
-    /// `epoch`.
+    /// Returns the commands with which a new, empty master adopts a cluster without masters.
     ///
-    /// Each epoch starts above the ids and keys that the previous one can have allocated.
+    /// The margins grow with the cluster's recovery `epoch`, so that each adoption starts above the
+    /// ids and keys that were allocated after the previous one.
     public static func adoption(epoch: UInt64) -> [[UInt8]] {
         let steps = min(max(epoch >> 32, 2) - 1, 4000)
         return (0..<steps).map { _ in volumeIDs(MasterState.volumeIDBatch) }

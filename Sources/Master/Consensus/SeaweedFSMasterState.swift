@@ -27,8 +27,7 @@ struct SeaweedFSMasterState: Sendable, Hashable {
             .filter { UInt16($0.dropFirst()) != nil }.map { "\(directory)/\($0)" }
     }
 
-    /// Scans `directory` and its per-port subdirectories; returns `nil` if they hold no SeaweedFS
-    /// state.
+    /// Scans `directory` and its per-port subdirectories; `nil` if they hold no SeaweedFS state.
     static func find(in directory: String) -> SeaweedFSMasterState? {
         let found =
             [look(in: directory, isOwn: false)]
@@ -70,8 +69,7 @@ struct SeaweedFSMasterState: Sendable, Hashable {
     }
 
     private static let mark = Array(#""maxVolumeId":"#.utf8)
-    /// The Base64 form of `{"maxVolumeId":`; that is 15 bytes, so the number starts a new Base64
-    /// group.
+    /// `{"maxVolumeId":` in Base64; the text has 15 bytes, so the id starts a new Base64 group.
     private static let base64Marker = Array("eyJtYXhWb2x1bWVJZCI6".utf8)
     /// The number of bytes per read.
     private static let portion = 1 << 20

@@ -18,7 +18,7 @@ public struct StoredState: Sendable {
         self.state = state
     }
 
-    /// Whether the catalog is on, and its size.
+    /// A line for the operator that says whether the catalog is on, and gives its size.
     public var catalogSummary: String {
         let catalog = state.catalog
         guard catalog.isEnabled else { return "off" }
@@ -26,7 +26,7 @@ public struct StoredState: Sendable {
             + "\(catalog.directories.count) directories"
     }
 
-    /// Commands that restore the drains after ``RescueMargins/recovery``, which clears them with the replica sets.
+    /// The commands that restore the active drains, which ``RescueMargins/recovery`` clears.
     public var drainCommands: [[UInt8]] {
         guard let marks = state.legacyMembership.members[LegacyMembership.drained] else {
             return []

@@ -16,8 +16,7 @@ final class CommitQueue: Sendable {
 
     private let state = Mutex((pending: [Pending](), isWriting: false))
 
-    /// Commits a change, and waits even if the task is cancelled, so that no commit outlives its
-    /// job.
+    /// Commits a change; waits even if the task is cancelled, so that no commit outlives its job.
     func commit(
         _ change: CatalogChange, through propose: @escaping Proposal
     ) async throws(StepError) -> CatalogOutcome {

@@ -2,8 +2,7 @@ import Cluster
 import ReplicaControl
 import Synchronization
 
-/// Batches concurrent short directives (the leader's commands to replicas) into one message per
-/// server.
+/// Batches concurrent directives into one message per server, except for long-running ones.
 ///
 /// Messages do not wait for earlier ones, and each result is delivered as soon as it arrives.
 final class DirectiveQueue: Sendable {
@@ -83,8 +82,7 @@ final class DirectiveQueue: Sendable {
     }
 }
 
-/// A one-shot promise for a directive's result; cancelling the waiting task completes it with a
-/// failure.
+/// A one-shot promise for a directive's result, which fails if the waiting task is cancelled.
 private final class ResultSlot: Sendable {
     private struct State {
         var result: DirectiveResult?

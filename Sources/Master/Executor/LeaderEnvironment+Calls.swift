@@ -2,6 +2,7 @@ import Cluster
 import Model
 import ReplicaControl
 
+/// Sends the operations of jobs, such as creating, copying or compacting a replica, to servers.
 extension LeaderEnvironment {
     private typealias Outcome = Result<CallResult, PeerError>
 
@@ -32,7 +33,7 @@ extension LeaderEnvironment {
         return try outcome.mapError { StepError($0) }.get()
     }
 
-    /// Records the new size at once, since a SeaweedFS server reports it only seconds later.
+    /// Commits a compaction and records the new size, which SeaweedFS reports only seconds later.
     private func commitCompaction(
         of id: VolumeID, on key: ServerKey, _ send: () async -> Outcome
     ) async -> Outcome {

@@ -24,7 +24,7 @@ final class LeaderEnvironment: ClusterEnvironment {
         self.logger = logger
     }
 
-    /// Changes the master's state, unless another scheduler has taken over.
+    /// Changes the master's state; throws if the term has ended or this scheduler was replaced.
     func change<R: Sendable>(_ body: (inout MasterShared) -> R) throws(StepError) -> R {
         let result = shared.change { $0.leader?.environment === self ? R?.some(body(&$0)) : nil }
         guard let result else { throw LeaderEnvironment.ended }
@@ -106,8 +106,10 @@ final class LeaderEnvironment: ClusterEnvironment {
         return try await directives.perform(directive, on: server.key, peer, timeout: timeout)
     }
 
-    /// Returns the link to a server once it was sent the catalog's authority, without which it
-    /// rejects directives.
+    /// Waits until a server can accept directives, and returns the link to it.
+    ///
+    /// A server rejects directives until a heartbeat response has given it the
+    /// ``Catalog/authority``, which identifies the cluster and its last recovery.
     func link(to server: ConnectedServer, within timeout: Duration) async throws(StepError)
         -> ServerLink
     {

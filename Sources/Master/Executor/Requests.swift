@@ -9,7 +9,7 @@ import Synchronization
 extension MasterCore {
     /// The maximum number of a collection's volumes that are deleted concurrently.
     private static let deletionWindow = 64
-    /// How long a join request waits for the server to report the new replica.
+    /// How long ``changeReplica(_:)`` waits for a server to report the replica that a tool copied.
     private static let joinTimeout = Duration.seconds(15)
 
     private func requireExecutor() async throws(PeerError) -> Executor {
@@ -90,8 +90,10 @@ extension MasterCore {
         return true
     }
 
-    /// Returns the volumes of a collection, and the servers that hold its shards or other volumes
-    /// outside the catalog.
+    /// Returns a collection's volumes, and the servers with data of it that jobs cannot delete.
+    ///
+    /// Such data is not in the catalog: erasure-coded shards and volumes with implausibly large
+    /// ids.
     private func contents(ofCollection name: String) -> (
         ids: [VolumeID], servers: [(url: String, peer: any VolumeServerPeer)]
     ) {
@@ -100,8 +102,7 @@ extension MasterCore {
         var ids = Set(open.filter { $0 <= topology.acceptedVolumeID })
         topology.catalog.forEachRow { row in
             guard row.collection.isExactly(name) else { return }
-            // If a server still reports a deleted volume, the earlier deletion failed and is
-            // retried.
+            // A deleted volume that a server still reports is deleted again.
             if row.stage != .deleted || topology.replicaServers[row.id] != nil {
                 ids.insert(row.id)
             }
@@ -117,7 +118,7 @@ extension MasterCore {
 
     // MARK: Tools
 
-    /// Makes a replica that a tool has copied a member, or removes one that a tool wants deleted.
+    /// Adds a replica to a volume's members, or removes one, on behalf of an admin tool.
     func changeReplica(_ change: ReplicaChange) async throws(PeerError) {
         let executor = try await requireExecutor()
         let id = change.volume

@@ -2,13 +2,13 @@ import Log
 import Model
 import Synchronization
 
-/// Grows layouts for assigns, and lets the assigns wait for the new volumes.
+/// Creates volumes for assigns that find no writable one, and lets those assigns wait for them.
 ///
-/// A growth creates a batch of volumes in the background. Each layout has at most one in flight, and all
-/// assigns that find no writable volume share it.
+/// A growth creates a batch of volumes in the background for one ``Layout`` (a group of volumes
+/// with equal settings). Each layout has at most one growth in flight, shared by its assigns.
 ///
-/// A growth is registered while the lock of ``SharedState`` is held, so none can be added to a term that
-/// has ended. That lock is always taken before the coordinator's own.
+/// A growth is registered under the lock of ``SharedState``, so none can be added to a leader term
+/// that has ended. That lock is always taken before the coordinator's own.
 final class GrowthCoordinator: Sendable {
     /// The maximum number of requests that wait for one growth.
     static let waiterLimit = 10_000
@@ -30,7 +30,7 @@ final class GrowthCoordinator: Sendable {
         var waiters: [Waiter] = []
     }
 
-    /// Includes the term, so that a growth that outlives its term cannot affect a later one.
+    /// Identifies a growth; the term keeps a leftover growth from affecting a later leader term.
     private struct Key: Hashable {
         let term: LeaderTerm
         let layout: LayoutKey

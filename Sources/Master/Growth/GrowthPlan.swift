@@ -3,7 +3,7 @@ import Model
 import Platform
 import ReplicaControl
 
-/// A request to create volumes for one layout.
+/// A request to grow a ``Layout``, a group of volumes with equal settings, by new volumes.
 struct GrowthPlan: Sendable {
     var layout: LayoutKey
     var constraint = PlacementConstraint()
@@ -21,7 +21,7 @@ struct PlannedVolume: Sendable {
 }
 
 extension MasterShared {
-    /// Chooses servers for up to `count` volumes, and reserves their slots.
+    /// Chooses servers for up to `count` volumes, and reserves a volume slot on each.
     ///
     /// Servers that failed recently are chosen only if no other placement fits.
     mutating func place(
@@ -98,7 +98,8 @@ extension MasterShared {
 
     /// Returns the layouts to grow ahead of demand, each with the number of volumes to create.
     ///
-    /// A layout in use grows when its volumes with room have stayed below half of their peak number.
+    /// A layout that receives assigns is chosen once the number of its volumes with room has stayed
+    /// below half of its peak for ``fewVolumesGrace``.
     mutating func layoutsToGrow(now: ContinuousClock.Instant) -> [(LayoutKey, Int)] {
         var wanting: [(LayoutKey, Int)] = []
         for index in topology.layouts.indices {
@@ -131,7 +132,7 @@ extension MasterShared {
 
     /// Explains why no server can take another volume of a disk type.
     func whyFull(_ diskType: String) -> String {
-        // Sorting thousands would hold up other requests, and only a few are named.
+        // Only a few servers are named, and sorting thousands would hold the lock for too long.
         let servers =
             topology.servers.count > MasterShared.namedServers
             ? topology.servers.values : topology.sortedServers

@@ -19,7 +19,7 @@ struct GrowthReport: Sendable {
 
 /// Creates volumes: chooses servers, allocates ids through Raft, and runs a job for each volume.
 struct VolumeCreator: Sendable {
-    /// The maximum number of volumes that one growth creates concurrently.
+    /// The maximum number of volumes of one plan that are created concurrently.
     private static let parallelism = 4
     /// How long placement avoids a server that failed to create a volume.
     private static let avoidance = Duration.seconds(10)
@@ -34,7 +34,7 @@ struct VolumeCreator: Sendable {
 
     /// Creates the volumes of `plan`, and calls `progress` after each one.
     ///
-    /// Volumes that fail are placed again, in one round for each configured allocation timeout.
+    /// Failed volumes are retried on newly chosen servers, in one round per configured timeout.
     func grow(_ plan: GrowthPlan, progress: @Sendable () -> Void) async -> GrowthReport {
         var report = GrowthReport()
         for (round, limit) in configuration.allocationTimeouts.enumerated() {
@@ -47,7 +47,8 @@ struct VolumeCreator: Sendable {
                 report.failure = "this master lost leadership"
                 break
             }
-            // An earlier round's failure is more informative than the placement refusal that it causes.
+            // If servers failed in an earlier round, keep that error: it explains why placement
+            // fails now.
             if let refusal, report.failure == nil || round == 0 { report.failure = "\(refusal)" }
             guard !planned.isEmpty else { break }
             let failure = await create(planned, plan, executor, within: limit) { volume in
@@ -114,9 +115,10 @@ struct VolumeCreator: Sendable {
         }
     }
 
-    /// Skips a range of ids before a lone master's first new volume, if a server has not come back.
+    /// Skips a range of ids before a term's first new volume, if a known server is still absent.
     ///
-    /// The master may have been restored from a backup, and that server may have the volumes created since.
+    /// This applies only to a cluster with one master. That master may have been restored from a
+    /// backup, and the absent server may hold volumes that were created after the backup.
     private func skipIDsOfAbsentServers() async throws(ProposalError) {
         guard consensus.raftStatus.membership.members.count == 1 else { return }
         let largest = shared.withLock { shared -> VolumeID? in
@@ -156,7 +158,7 @@ struct VolumeCreator: Sendable {
             return "cannot create volume \(id): \(error)"
         }
         return shared.withLock { shared in
-            // Once the volume is live, the scheduler finishes whatever the job has left undone.
+            // Once clients can use the volume, the scheduler finishes the work of a failed job.
             if job.state == .done || shared.topology.volumes[id] != nil { return nil }
             let error = job.state == .stopped ? "its job was stopped" : job.error
             guard let key = job.failedServer else { return "cannot create volume \(id): \(error)" }

@@ -10,8 +10,9 @@ import Sockets
 import Synchronization
 import ReplicaControl
 
+/// Serves the HTTP routes for health checks, status and the administration of volumes.
 extension MasterHandler {
-    // MARK: Routes without parameters
+    // MARK: Health and status of this master
 
     /// Returns the response for a route that this master serves from its local state.
     func simpleReply(_ route: Route, _ request: HTTPRequest) -> Reply {
@@ -89,7 +90,7 @@ extension MasterHandler {
         }
     }
 
-    // MARK: Routes with parameters
+    // MARK: Administration on the leader
 
     func administer(
         _ route: Route, _ parameters: Parameters, _ request: HTTPRequest, _ exchange: Exchange

@@ -86,10 +86,10 @@ extension MastersView {
 }
 
 extension MasterCore {
-    /// A snapshot of the master group, with up-to-date Raft counters.
+    /// The cached view of all masters, with the current Raft log indexes and timings.
     ///
-    /// Counters change without a notification, so they are read again here. If the term or leader
-    /// has also changed, the cached view is returned unchanged until ``masters`` catches up.
+    /// Those values change without a notification, so they are read again here. If the term or
+    /// leader has also changed, the cached view is returned as it is, to stay consistent.
     var currentMasters: MastersView {
         var view = masters.view
         let raftStatus = consensus.raftStatus

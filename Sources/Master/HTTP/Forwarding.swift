@@ -9,7 +9,7 @@ import Synchronization
 extension MasterHandler {
     /// The maximum size of a forwarded body; the leader applies its own limits.
     private static let forwardedBodyLimit: UInt64 = 1 << 30
-    /// How long a forwarded request may make no progress; only a manual vacuum takes the leader longer.
+    /// How long a forwarded request may make no progress; enough for all but a manual vacuum.
     static let forwardTimeout = Duration.seconds(70)
     /// The headers that are not relayed in either direction.
     private static let localHeaders = ProxyRequest.localHeaders.union(["x-weed-not-leader"])
@@ -25,7 +25,7 @@ extension MasterHandler {
 
     /// Handles a forwarded request that arrived while this master is not serving as leader.
     ///
-    /// A newly elected master holds the request briefly, so that the sender need not poll.
+    /// A newly elected master delays the request until it serves, which saves the follower a retry.
     private func serveOnceLeading(
         _ route: Route, _ request: HTTPRequest, _ exchange: Exchange,
         since start: ContinuousClock.Instant
@@ -178,7 +178,7 @@ extension MasterHandler {
 
 /// Tracks repeatable requests that await the leader's response, so that they are retried when the leader changes.
 final class ForwardedRequests: Sendable {
-    /// The requests of one event loop, to which it is confined.
+    /// The pending requests of one event loop; accessed only on that loop.
     final class Lane {
         /// For each request, a closure that takes the address of the current leader.
         fileprivate var observers: [ObjectIdentifier: (String?) -> Void] = [:]

@@ -174,7 +174,7 @@ extension MasterCore {
         return view
     }
 
-    /// Returns the leader's view, or throws during warm-up.
+    /// Returns the leader's state, or throws while a new leader waits for servers to reconnect.
     ///
     /// Until every server has sent a heartbeat, a healthy volume can appear to be lost.
     func requireWarmLeader() throws(Refusal) -> LeaderView {

@@ -22,7 +22,8 @@ enum LookupOutcome {
 extension MasterCore {
     /// Finds a volume's servers; an empty `collection` matches any collection.
     ///
-    /// With `isForChange`, the result includes replicas not yet reported to a new leader.
+    /// A write or delete (`isForChange`) must reach every replica, so the result then includes
+    /// servers that have not yet reported to a new leader.
     func lookUp(_ volume: VolumeID, collection: String = "", isForChange: Bool = false)
         -> LookupOutcome
     {
@@ -41,8 +42,7 @@ extension MasterCore {
         }
     }
 
-    /// Returns the addresses to which a volume's writes and deletes go; empty for an unknown
-    /// volume.
+    /// Returns the addresses that a volume's writes and deletes go to; empty for an unknown volume.
     func locations(of volume: VolumeID) throws(PeerError) -> [String] {
         switch lookUp(volume, isForChange: true) {
         case .found(let places): return places.map(\.url)
@@ -53,7 +53,7 @@ extension MasterCore {
         }
     }
 
-    /// Returns a volume's servers with their pre-encoded JSON, or `nil` if the slow path is needed.
+    /// The fast path: returns a volume's servers with pre-encoded JSON, or `nil` if none.
     fileprivate func listedLocations(of volume: VolumeID) -> [AssignTarget]? {
         shared.withLock { shared in
             guard let keys = shared.topology.volumes[volume]?.lookup,

@@ -31,7 +31,8 @@ struct MasterHandler: RequestHandler {
         guard route == .assign, MasterHandler.isSmallForm(request) else {
             return respond(route, request, exchange)
         }
-        // Moving the form into the query keeps the request forwardable if the leader changes.
+        // A body can be read only once. With the form in the query, the request can still be
+        // forwarded if the leader changes.
         readForm(request, exchange) { respond(route, request.movingToQuery(form: $0), exchange) }
     }
 
@@ -97,9 +98,9 @@ struct MasterHandler: RequestHandler {
         Task(executorPreference: ListingExecutor.shared) { reply().sendLater(request, exchange) }
     }
 
-    /// Returns whether a status page may show the cookies of file ids.
+    /// Returns whether a status page may show the cookies of file ids, which only admins may see.
     ///
-    /// Forwarded requests never qualify, because a follower forwards them for any client.
+    /// A forwarded request never qualifies: followers forward page requests for any client.
     func showsCookies(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
         !request.hasHeader("x-weed-forwarded") && refusal(.admin, request, exchange) == nil
     }
@@ -155,7 +156,6 @@ struct MasterHandler: RequestHandler {
         }
     }
 
-    /// Whether a request has neither query nor body.
     static func isBare(_ request: HTTPRequest) -> Bool {
         !request.hasQuery && !request.hasBody
     }

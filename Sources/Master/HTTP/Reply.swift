@@ -22,8 +22,9 @@ struct Reply: Sendable {
     /// The reason for denying access, which is sent in a header because the body is empty.
     var refusal: String?
 
-    /// No response may be cached: a cached assign would hand out a file id twice, and clients keep a
-    /// permanent redirect forever by default.
+    /// The header that forbids caching, which every response carries.
+    ///
+    /// A cached assign would hand out a file id twice, and a permanent redirect never expires.
     static let uncached = "Cache-Control: no-store\r\n"
 
     static let json = "application/json"
@@ -39,7 +40,7 @@ struct Reply: Sendable {
     ) -> Reply {
         var json = JSONWriter(pretty: pretty)
         body(&json)
-        // The exact capacity matters for listings, which can have hundreds of megabytes.
+        // The exact capacity matters for volume listings, which can reach hundreds of megabytes.
         var buffer = ByteBuffer(capacity: json.bytes.count)
         buffer.writeBytes(json.bytes)
         return Reply(status: status, contentType: Reply.json, body: buffer)

@@ -53,7 +53,6 @@ enum Route: Sendable, Hashable, CaseIterable {
         }
     }
 
-    /// The permission that a caller needs.
     var permission: Permission {
         switch self {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,

@@ -109,7 +109,7 @@ extension Topology {
         }
     }
 
-    /// Writes a layout's unwritable volumes with their reasons; omits the field if there are none.
+    /// Writes the unwritable volumes of a ``Layout`` with their reasons, if there are any.
     private func writeUnwritable(_ layout: Layout, to json: inout JSONWriter) {
         let entries = layout.volumes.compactMap { volumes[$0] }
             .filter { $0.reason != nil }.sorted { $0.id < $1.id }

@@ -26,7 +26,9 @@ private struct UploadResponse: Decodable {
 extension MasterHandler {
     /// The number of bytes that a multipart form may add to the file.
     static let envelopeBytes: UInt64 = 1 << 20
-    /// The HTTP limits; oversized bodies are drained, so that clients which send before reading see the error.
+    /// The master's HTTP limits.
+    ///
+    /// An oversized body is read and discarded, so that a client still sending it gets the error.
     static var limits: Limits {
         var limits = Limits()
         limits.drainBytes = 512 << 20
@@ -246,7 +248,7 @@ extension MasterHandler {
 }
 
 extension String {
-    /// Whether this content type is treated as a multipart upload, as an empty one is.
+    /// Whether this content type is treated as a multipart upload; an empty content type is, too.
     fileprivate var isMultipart: Bool {
         isEmpty || utf8.count < 1024 && lowercased().hasPrefix("multipart/form-data")
     }

@@ -36,8 +36,8 @@ struct ServerIdentity: Sendable, Hashable {
 
 /// A volume server's decoded report to the leader, either full or a delta.
 ///
-/// A `nil` field was not reported, and leaves the known value unchanged. The same holds for empty
-/// slot counts, disk space and paths.
+/// A `nil` field was not reported, and leaves the known value unchanged. The same holds for an
+/// empty ``maxVolumes``, ``directorySlots``, ``diskSpace`` or ``paths``.
 struct Heartbeat: Sendable {
     var server: ServerIdentity
     /// The maximum number of volumes, by disk type; SeaweedFS sends 0 for "unknown".
@@ -54,7 +54,6 @@ struct Heartbeat: Sendable {
     var added: [VolumeInfo] = []
     /// Volumes that appeared or changed, with their sizes.
     var changed: [VolumeInfo] = []
-    /// Volumes that were removed.
     var removed: [VolumeID] = []
     /// The full list of erasure-coded shards; `nil` in a delta.
     var shards: [ShardInfo]?
@@ -64,10 +63,9 @@ struct Heartbeat: Sendable {
     var takesDirectives = false
     /// The statuses of the volumes in ``volumes`` and ``changed``.
     var statuses: [VolumeID: ReplicaStatus] = [:]
-    /// The reported volumes that are read-only solely because of an explicit mark.
+    /// The volumes that are read-only solely because an operator or a tool marked them so.
     var markedReadOnly: Set<VolumeID> = []
-    /// The reasons why volumes are not listed: all of them with a full list, and only new ones in a
-    /// delta.
+    /// Why the server does not serve certain volumes; a delta has only the new entries.
     var absences: [VolumeID: Absence] = [:]
     /// Whether the server is shutting down, in which case an empty list does not mean lost volumes.
     var isStopping = false
@@ -83,7 +81,7 @@ struct Heartbeat: Sendable {
     var problems: [String: String]?
     /// The errors in replicating to other servers, by peer address.
     var peerFailures: [String: String]?
-    /// The `TokenKeys.marks` that identify the server's write token keys.
+    /// Short hashes of the server's write token keys (`TokenKeys.marks`).
     var keyMarks: [UInt32]?
     /// Whether the server's last reload of its security settings failed.
     var hasFailedReload: Bool?
@@ -91,7 +89,7 @@ struct Heartbeat: Sendable {
     var topologyID = ""
     /// Whether the server believes that its cluster has no masters left.
     var isOrphaned = false
-    /// The expected digest of the server's replicas and absences after this heartbeat is applied.
+    /// The server's checksum of all its replicas and absences, to verify the result of a delta.
     var digest: UInt64?
     var part = Part.whole
     /// The index of ``volumes``, if ``parts(of:after:)`` has already built it outside the lock.
@@ -115,8 +113,7 @@ enum HeartbeatRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     case tooLong(field: String, server: String, bytes: Int)
     case unprintable(field: String, server: String)
     case tooMany(what: String, server: String, found: Int, limit: Int)
-    /// The server belongs to another cluster; `adoption` is the command that creates a master for
-    /// it.
+    /// The server belongs to another cluster; `adoption` tells how to create that cluster's master.
     case foreignTopology(server: String, theirs: String, ours: String, adoption: String)
     case duplicateServer(id: String, url: String, other: String)
     case duplicateDirectories(ids: [String], url: String, other: String)
@@ -281,8 +278,7 @@ extension Topology {
         }
         for (owner, directories) in clashes {
             guard let known = servers[owner] else { continue }
-            // Only one process can listen on an address, so the same address means that the server
-            // changed its id.
+            // Only one process can listen on an address, so this is the same server with a new id.
             guard known.url == server.url else {
                 throw .duplicateDirectories(
                     ids: directories.sorted(), url: server.url, other: known.url)

@@ -13,9 +13,9 @@ extension MasterCore {
     /// `accepted` is called partway through a very long heartbeat, so that the caller can respond
     /// before the server times out.
     ///
-    /// Returns `false` if the digests differ, so that the server must send its full list. Throws
-    /// ``HeartbeatRefusal`` for a rejected heartbeat, and ``ProposalError`` if this master is not
-    /// the leader or cannot commit.
+    /// Returns `false` if the server must send its full volume list, because its checksum
+    /// (`digest`) of the list differs from the leader's. Throws ``HeartbeatRefusal`` for a rejected
+    /// heartbeat, and ``ProposalError`` if this master is not the leader or cannot commit.
     @discardableResult
     func take(
         _ heartbeat: Heartbeat, from link: ServerLink, accepted: () async throws -> Void = {}
@@ -80,7 +80,7 @@ extension MasterCore {
         return isInSync
     }
 
-    /// Runs `body` through the ``IntakeQueue``; `server` is the sender's id, or `nil` for a new
+    /// Runs `body` once no other long heartbeat is being applied; `server` is `nil` for a new
     /// server.
     func withTurn<R>(of server: String?, _ body: () async throws -> R) async throws -> R {
         func note(isWaiting: Bool) {
@@ -94,10 +94,10 @@ extension MasterCore {
         return try await intake.withTurn(isNewServer: server == nil, body)
     }
 
-    /// Splits a heartbeat into parts.
+    /// Splits a heartbeat into parts that each hold the lock only briefly.
     ///
-    /// The copy of the server's record must not outlive this function, or the next mutation would
-    /// copy all of its replicas.
+    /// `known` shares storage with the topology. If it outlived this function, the next change of
+    /// the server would trigger a copy-on-write of all its replicas.
     private func parts(of heartbeat: Heartbeat) -> some Sequence<Heartbeat> {
         let known =
             heartbeat.volumes == nil
@@ -108,8 +108,7 @@ extension MasterCore {
     /// The number of parts after which a long heartbeat gets an early response.
     private static let partsBeforeEarlyResponse = 32
 
-    /// Removes the server of an ended stream from assigns and lookups, unless it has a newer
-    /// stream.
+    /// Removes the server of an ended stream from the topology, unless it has a newer stream.
     func disconnected(connection: ConnectionID) {
         let url = change { shared in
             shared.stateVersion += 1
@@ -118,14 +117,15 @@ extension MasterCore {
         if let url { logger.warning("volume server disconnected", metadata: ["url": "\(url)"]) }
     }
 
-    /// The number of keys skipped after a key that this cluster did not assign; a busy cluster uses
-    /// as many in seconds.
+    /// The number of needle keys to skip after a reported key that this cluster did not assign.
+    ///
+    /// A busy cluster assigns this many keys in seconds.
     static let unknownKeys: NeedleKey = 1 << 20
 
-    /// Raises the needle key ceiling above the largest key in a heartbeat.
+    /// Ensures that future needle keys are larger than the largest key in a heartbeat.
     ///
-    /// An implausibly large key is ignored: a client may have chosen it, and it must not exhaust
-    /// the key space.
+    /// An implausibly large key is ignored: a client may have chosen it, and continuing from there
+    /// could exhaust the key space.
     private func raiseKeys(_ heartbeat: Heartbeat) async throws(ProposalError) {
         var reported = heartbeat.largestKey
         guard reported < MasterState.reportedKeyLimit else {
@@ -138,8 +138,8 @@ extension MasterCore {
             }
             return
         }
-        // If other masters assigned this key, they may also have assigned larger ones that are not
-        // yet written or reported, so a margin is skipped.
+        // If the masters of a previous cluster assigned this key, they may also have assigned
+        // larger ones that are not yet written or reported, so a margin is skipped.
         let isForeign = shared.withLock {
             reported >= $0.keyCeiling || $0.leader?.keys.holds(reported) == true
         }
@@ -170,7 +170,7 @@ extension MasterShared {
         _ heartbeat: Heartbeat, from link: ServerLink
     ) -> Result<Void, HeartbeatRefusal> {
         guard leader?.environment != nil else { return .failure(.notLeader) }
-        // Each increment wakes every waiting job.
+        // Each increment wakes every waiting job, so idle and unfinished heartbeats skip it.
         switch heartbeat.part {
         case .whole: if !heartbeat.isIdle { stateVersion += 1 }
         case .last: stateVersion += 1
@@ -183,8 +183,7 @@ extension MasterShared {
 }
 
 extension Set {
-    /// Inserts `element` if the set has fewer than `limit` elements, and returns whether it was
-    /// inserted.
+    /// Inserts `element` unless the set has `limit` elements; returns whether it was inserted.
     mutating func insert(_ element: Element, upTo limit: Int) -> Bool {
         count < limit && insert(element).inserted
     }

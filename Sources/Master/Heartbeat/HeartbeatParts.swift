@@ -1,6 +1,6 @@
 import Model
 
-/// A complete list of volumes, prepared outside the master's lock.
+/// A heartbeat's full volume list, indexed and deduplicated outside the master's lock.
 struct VolumeListIndex: Sendable {
     private(set) var ids: Set<VolumeID> = []
     /// The first entry of each volume.
@@ -78,8 +78,7 @@ extension Heartbeat {
             case .added(let list): part.added = Array(list)
             case .changed(let list): part.changed = Array(list)
             case .unlisted(let ids):
-                // A removal and its reason must be in the same part, or the replica would count as
-                // lost.
+                // Keep a removal and its reason in one part, or the replica would count as lost.
                 part.removed = ids.filter { index != nil || gone.contains($0) }
                 for id in ids { part.absences[id] = absences[id] }
             case nil: break
@@ -88,7 +87,7 @@ extension Heartbeat {
         }
     }
 
-    /// Returns the volumes that were removed, or whose absence changed.
+    /// Returns the volumes that were removed, or whose reason for not being served has changed.
     private func unlistedVolumes(_ index: VolumeListIndex?, _ known: ServerNode?) -> [VolumeID] {
         var ids = Set(removed)
         guard let index else { return ids.union(absences.keys).sorted() }

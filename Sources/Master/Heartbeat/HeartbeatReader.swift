@@ -59,8 +59,8 @@ struct HeartbeatReader {
         heartbeat.markedReadOnly = Set(
             [message.volumes, message.changedVolumes].joined().filter(\.isMarkedReadOnly).map(\.id))
         if message.hasReplicaDigest { heartbeat.digest = message.replicaDigest }
-        // A server that sends a digest already reports opening volumes as absences, which the
-        // digest covers.
+        // A server that sends a checksum (`digest`) already lists the volumes that it is opening in
+        // `absences`. Adding entries here would make the leader's checksum differ.
         for id in message.openingVolumes
         where heartbeat.absences[id] == nil && heartbeat.digest == nil {
             heartbeat.absences[id] = .opening

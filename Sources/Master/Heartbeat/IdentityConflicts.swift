@@ -1,6 +1,7 @@
-/// The servers that the leader rejects because a connected one has their id or one of their directories.
+/// Tracks the volume servers that were rejected for having a connected server's id or directory.
 ///
-/// Either of the two may have the newer files, so the conflict is a fault for as long as the rejected one keeps trying.
+/// The rejected server may have the newer files, so the conflict is reported as a health issue for
+/// as long as that server keeps trying to connect.
 struct IdentityConflicts: Sendable {
     private static let limit = 64
     /// How long a rejection is remembered; this spans several retries of the rejected server.

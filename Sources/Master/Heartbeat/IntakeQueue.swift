@@ -2,9 +2,9 @@ import Synchronization
 
 /// Serializes the decoding and applying of long heartbeats.
 ///
-/// After an election, all servers send their full lists at once. Decoding them concurrently would
-/// take gigabytes, occupy every thread, and make all of them time out. Each stream has at most one
-/// message in the queue.
+/// After an election, all servers send their full volume lists at once. Decoding the lists
+/// concurrently would take gigabytes, occupy every thread, and make every server time out. Each
+/// heartbeat stream has at most one message in the queue.
 final class IntakeQueue: Sendable {
     /// Messages up to this size do not queue.
     static let shortBytes = 4096
@@ -22,8 +22,9 @@ final class IntakeQueue: Sendable {
 
         /// Dequeues the next waiter, alternating between connected and new servers.
         ///
-        /// Otherwise, servers that send a full list every 5 s could starve new servers. New servers
-        /// are served last in, first out, because they time out after 2 s.
+        /// Otherwise, servers that send a full list every 5 s could starve new servers. A new
+        /// server gives up after 2 s, so the latest arrival, which has the most time left, is
+        /// served first.
         mutating func next() -> CheckedContinuation<Void, any Error>? {
             prefersNew.toggle()
             while let ticket = (prefersNew ? new.popLast() : nil) ?? connected.popFirst()

@@ -8,11 +8,11 @@ import Synchronization
 /// Prevents the reuse of volume ids that this cluster did not allocate.
 ///
 /// New masters may replace SeaweedFS masters, or masters whose directories were lost. An offline
-/// server may then hold volumes that they do not know, and reusing an id would give two different
-/// volumes the same id. At the first sign of such volumes, the leader skips a range of ids and
-/// briefly pauses volume creation. An empty cluster starts at id 1 without delay.
+/// server may then hold volumes whose ids the new masters would allocate again. At the first sign
+/// of such volumes, the leader skips a range of ids and briefly pauses volume creation. An empty
+/// cluster starts at id 1 without delay.
 extension MasterCore {
-    /// The maximum number of steps by which one heartbeat may raise the largest volume id.
+    /// The maximum number of Raft commands (steps) with which one heartbeat raises the largest id.
     static let volumeIDSteps = 16
 
     /// Raises the largest volume id to cover a heartbeat, plus a margin for offline servers.
@@ -84,7 +84,7 @@ extension MasterCore {
         return (try? await lane.run { SeaweedFSMasterState.find(in: directory) }) ?? nil
     }
 
-    /// Logs why ids were skipped, and starts a warm-up so that more servers can report.
+    /// Logs why ids were skipped, and pauses volume creation (``WarmUp``) while servers report.
     private func noteUnknownVolumes(
         _ seaweedFS: SeaweedFSMasterState?, _ heartbeat: Heartbeat, upTo largest: VolumeID,
         _ first: VolumeID
@@ -116,13 +116,14 @@ extension MasterCore {
 extension MasterCore {
     /// Returns whether to admit a volume server whose cluster has lost all of its masters.
     ///
-    /// Only a cluster that has allocated no volume id can succeed another; it then admits all
-    /// servers of that predecessor. A single master that lost its directory thus recovers without
-    /// an operator.
+    /// If this cluster has allocated no volume id, it records the lost cluster as its predecessor,
+    /// and from then on admits all servers of that cluster. A single master that lost its directory
+    /// thus recovers without an operator.
     func admitsOrphanedServer(_ heartbeat: Heartbeat) async throws(ProposalError) -> Bool {
         try requireLeadership()
         let state = consensus.state
-        // The marked form keeps enforcement on, whichever release founded the lost cluster.
+        // A predecessor id without the mark would stop this cluster from enforcing the access
+        // policy by default, so the mark is set whichever release created the lost cluster.
         guard let lost = ClusterID(heartbeat.topologyID)?.marked.description else { return false }
         if let known = state.predecessor { return known == lost || known == heartbeat.topologyID }
         guard state.maxVolumeID == 0,
@@ -134,8 +135,7 @@ extension MasterCore {
         return true
     }
 
-    /// The instructions for an operator to create a master for volume servers whose masters are
-    /// lost.
+    /// Instructions for the operator to create a master for volume servers whose masters are lost.
     var adoption: String {
         let directory = configuration.directory
         return

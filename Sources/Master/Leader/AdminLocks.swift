@@ -4,8 +4,9 @@
 struct AdminLocks: Sendable {
     private static let origin = (unix: UnixTime.nanoseconds, instant: ContinuousClock.now)
 
-    /// A monotonic approximation of Unix time, which clients expect; setting the system clock
-    /// neither ends nor extends a lease.
+    /// The current time, on a monotonic clock that is offset to Unix time, as clients expect.
+    ///
+    /// Setting the system clock neither ends nor extends a lease.
     static var now: Int64 {
         let origin = origin
         let (seconds, attoseconds) = (ContinuousClock.now - origin.instant).components
@@ -19,7 +20,6 @@ struct AdminLocks: Sendable {
     /// The maximum stored length of a name, client or message, in bytes.
     static let textBytes = 1024
 
-    /// Truncates `text` to ``textBytes``.
     private static func cut(_ text: String) -> String {
         text.utf8.count <= textBytes
             ? text : String(decoding: text.utf8.prefix(textBytes), as: UTF8.self)

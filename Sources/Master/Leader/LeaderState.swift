@@ -24,13 +24,13 @@ struct LeaderState {
     var task: Task<Void, Never>?
     var keys = KeyWindows()
     var adminLocks = AdminLocks()
-    /// What each drain has moved, for its report.
+    /// The start time and total work of each drain, for progress reports.
     var drainProgress: [DirectoryID: DrainProgress] = [:]
     /// Whether volume ids were allocated in this term.
     var hasAllocatedIDs = false
     /// Whether a change of the drains is being committed.
     var isChangingDrains = false
-    /// The volumes whose release 0.1 replica set must be checked against their catalog row.
+    /// The volumes whose entry in ``LegacyMembership`` may need to follow a change of the catalog.
     var pendingLegacyUpdates: Set<VolumeID> = []
 }
 
@@ -46,7 +46,7 @@ extension MasterShared {
         return conditions
     }
 
-    /// Seconds until the warm-up ends; `nil` when there is none.
+    /// The seconds for which a new leader still waits for servers to reconnect; `nil` afterwards.
     var warmUpSecondsLeft: Int? { leader?.warmUp.secondsLeft(now: .now) }
 
     /// Starts a leader term with an empty topology, which heartbeats then rebuild.
@@ -71,15 +71,15 @@ extension MasterShared {
             warmUp: WarmUp(
                 seconds: mayHaveVolumes ? configuration.warmUpSeconds : 0, awaited: awaited,
                 now: .now))
-        // The initial keys are used once; a leader that resumes in the same Raft term reserves new
-        // ones.
+        // The needle keys reserved at the start of the Raft term are handed out only once. A leader
+        // that resumes in the same Raft term reserves new ones.
         if let window = firstKeys, window.term == raftTerm { leader.keys.finishRefill(window.keys) }
         (firstKeys, keyCeiling) = (nil, state.keyCeiling)
         self.leader = leader
         return term
     }
 
-    /// Ends the leader term; the caller cancels the returned state's task and ends the term's growths.
+    /// Ends the leader term; the caller cancels its task and fails assigns that await new volumes.
     mutating func endTerm() -> LeaderState? {
         stateVersion += 1
         discarded = topology
@@ -88,8 +88,7 @@ extension MasterShared {
         return leader.take()
     }
 
-    /// Propagates pending changes between the scheduler and the topology, and notifies the
-    /// watchers.
+    /// Exchanges pending changes between scheduler and topology, and notifies subscribed clients.
     mutating func publish() {
         topology.isWarmingUp = warmUpSecondsLeft != nil
         for id in leader?.scheduler.takeRestrictionChanges() ?? [] {

@@ -5,6 +5,7 @@ import Platform
 import Raft
 import Synchronization
 
+/// Starts and ends this master's periods as leader (``LeaderTerm``) as the Raft status changes.
 extension MasterCore {
     /// Whether this master is the leader and serves requests.
     var isLeading: Bool { leading.load(ordering: .relaxed) }

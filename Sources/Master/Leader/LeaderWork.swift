@@ -11,7 +11,7 @@ extension MasterCore {
     private static let supportTimeout = Duration.milliseconds(250)
     /// The pause after a failure to turn the catalog on.
     private static let enablingPause = Duration.milliseconds(100)
-    /// The interval between checks for layouts that need more volumes, in seconds.
+    /// The interval in seconds between checks for a shortage of writable volumes.
     private static let growthSeconds = 5
 
     /// The executor that accepts job requests; `nil` unless this master is the leader.
@@ -25,11 +25,11 @@ extension MasterCore {
             group.addTask { await self.updateOutdatedVolumes() }
             group.addTask { await self.trimMemory() }
             var seconds = 0
-            // The step, 1 s by default, makes a server count as silent after half of the heartbeat
-            // timeout.
+            // Each step counts as one second without a heartbeat. Its length, 1 s by default, is
+            // chosen so that a server counts as unresponsive after half of the heartbeat timeout.
             let step = configuration.reportTimeout / (2 * ServerNode.silenceLimit)
             while (try? await Task.sleep(for: step)) != nil {
-                // Release the lock between servers, because a partition silences many at once.
+                // Release the lock between servers, because a partition affects many at once.
                 for key in change({ $0.topology.countSilentSecond() }) {
                     guard let url = change({ $0.topology.noteSilence(of: key) }) else { continue }
                     logger.warning("volume server is not responding", metadata: ["url": "\(url)"])
@@ -53,7 +53,7 @@ extension MasterCore {
         }
     }
 
-    /// Returns free heap memory to the system after the warm-up's burst of heartbeats, and then
+    /// Returns free heap memory to the system once the servers have reconnected, and then
     /// periodically.
     private func trimMemory() async {
         repeat {
@@ -64,7 +64,7 @@ extension MasterCore {
         } while (try? await Task.sleep(for: .seconds(300))) != nil
     }
 
-    /// Ends an overdue warm-up, and makes volumes ahead of time for layouts that need them.
+    /// Ends an overdue wait for servers (``WarmUp``), and creates volumes where few are writable.
     func tick(now: ContinuousClock.Instant) {
         let (wanting, isLate) = shared.withLock { shared in
             let isLate = shared.leader?.warmUp.expire(now: now) ?? false
@@ -78,7 +78,8 @@ extension MasterCore {
 
     /// Waits until the leader has determined whether the catalog is on.
     ///
-    /// A premature response of "off" would make a volume server stop using epochs.
+    /// Heartbeat responses carry that state, and a premature "off" would make a volume server stop
+    /// using epochs.
     func awaitCatalog() async throws(ProposalError) {
         func state() -> Bool? {
             shared.withLock { $0.leader?.term == nil ? nil : $0.leader?.environment != nil }
@@ -94,7 +95,8 @@ extension MasterCore {
 
     private func schedule(_ term: LeaderTerm) async {
         let timeout = configuration.holdsUpgrade ? .zero : MasterCore.supportTimeout + extraWait
-        // After a recovery nothing in the catalog may be trusted before it has the new authority.
+        // If the catalog is already on, wait without a timeout: after a `weed raft recover`, it
+        // cannot be trusted until `enableCatalog` has recorded the recovery in it.
         if await !enableCatalog(within: consensus.state.catalog.isEnabled ? nil : timeout) {
             await withDiscardingTaskGroup { group in
                 group.addTask { await self.execute(term) }
@@ -129,7 +131,7 @@ extension MasterCore {
         return false
     }
 
-    /// Runs a new scheduler on the stored catalog, which is empty while it is off.
+    /// Runs a new scheduler on the catalog in the Raft state; a catalog that is off starts empty.
     private func execute(_ term: LeaderTerm) async {
         guard !Task.isCancelled else { return }
         let environment = LeaderEnvironment(

@@ -4,7 +4,9 @@ import Model
 import Synchronization
 import ReplicaControl
 
-/// Maintains the table of drains and replica sets that release 0.1 also reads from the Raft state.
+/// Maintains ``LegacyMembership``, the table in the Raft state that release 0.1 also reads.
+///
+/// The table holds the active drains, and the set of valid replicas of each repaired volume.
 extension MasterCore {
     /// The maximum number of replica sets committed per round.
     private static let legacyUpdateLimit = 256
@@ -30,7 +32,9 @@ extension MasterCore {
         change { if $0.leader?.term == term { $0.topology.setDrained(drains) } }
     }
 
-    /// Waits for earlier changes, since each one commits the whole list; returns that list.
+    /// Waits for exclusive access to the list of drains, and returns the term and the list.
+    ///
+    /// Each change commits the whole list, so concurrent changes would overwrite each other.
     private func beginChangeOfDrains() async -> (LeaderTerm, [DirectoryID])? {
         while isLeading, !Task.isCancelled {
             let begun = shared.withLock { shared -> (LeaderTerm, [DirectoryID])? in
@@ -47,11 +51,10 @@ extension MasterCore {
         return nil
     }
 
-    /// Updates the replica sets of release 0.1, so that a stale set is never used to adopt a volume
-    /// into the catalog.
+    /// Keeps the table's replica sets current, because new catalog rows are built from them.
     ///
-    /// A set is deleted once its volume has a committed catalog row. While the catalog is off, the
-    /// set mirrors the row in memory instead.
+    /// A set is deleted once its volume has a committed catalog row. While the catalog is off, rows
+    /// exist only in memory, and the set mirrors the row's members instead.
     func syncLegacyMembership(_ term: LeaderTerm) async {
         while (try? await Task.sleep(for: .seconds(1))) != nil {
             let stale = shared.withLock {
@@ -84,8 +87,8 @@ extension MasterShared {
         var stale: [(VolumeID, [DirectoryID])] = []
         while stale.count < limit, let id = leader?.pendingLegacyUpdates.popFirst() {
             let row = topology.catalog[id]
-            // An adoption in progress still needs the set; its final commit queues the volume
-            // again.
+            // A volume that is still being adopted into the catalog needs its set. The commit that
+            // ends the adoption queues the volume again.
             guard row?.stage != .adopting, topology.legacyMembership.know(id) else { continue }
             let members = topology.catalog.isEnabled ? [] : row?.members.sorted() ?? []
             if members != topology.legacyMembership.members[id] { stale.append((id, members)) }

@@ -2,7 +2,7 @@ import Model
 import Raft
 import Synchronization
 
-/// Fills the location cache from other masters.
+/// Fills the cache of volume locations (``LastKnownLocations``) from other masters.
 ///
 /// SeaweedFS volume servers take up to ten seconds to find new masters, and lookups would fail
 /// meanwhile. A master that is waiting to form a cluster therefore subscribes to the remaining
@@ -11,8 +11,7 @@ extension MasterCore {
     /// The delay before subscribing again, and the interval between checks of pending removals.
     private static let recallPause = Duration.seconds(1)
 
-    /// Subscribes to other masters whenever one of these cases applies, until the task is
-    /// cancelled.
+    /// Fills the cache while this master has no cluster, or began to lead with an empty cache.
     func recallLocations(_ source: any LocationSource) async {
         while !Task.isCancelled {
             let isAlone = topologyID.isEmpty
@@ -105,8 +104,9 @@ final class PendingRemovals: Sendable {
 }
 
 extension MasterShared {
-    /// Caches another master's announcement, and starts a warm-up if no server has reported to this
-    /// leader.
+    /// Caches a location change from another master.
+    ///
+    /// A leader without connected servers thereby learns that some exist, and waits for them.
     fileprivate mutating func recall(
         _ change: LocationChange, _ configuration: MasterConfiguration
     ) {

@@ -2,12 +2,12 @@ import Allocation
 
 /// The period after an election in which the leader waits for known volume servers to reconnect.
 struct WarmUp {
-    /// Servers that disconnected within this many seconds of the last one count as part of the same
-    /// shutdown.
+    /// The maximum time between the disconnects of servers that count as one cluster shutdown.
     private static let shutdownSeconds: UInt64 = 60
 
-    /// How long the warm-up continues after an awaited server reports, since no fixed time suits a
-    /// large cluster.
+    /// How long the warm-up lasts at least after an awaited server reports.
+    ///
+    /// A large cluster thus gets more time for as long as its servers keep arriving.
     private static let extensionTime = Duration.seconds(3)
 
     private var until: ContinuousClock.Instant?
@@ -24,11 +24,11 @@ struct WarmUp {
         self.awaited = awaited
     }
 
-    /// Returns the servers to wait for: those connected to the previous leader, or those that
-    /// stopped last in a full shutdown.
+    /// Returns the servers to wait for, or `nil` if none are known.
     ///
-    /// Falls back to `remembered` if the catalog has no servers, and returns `nil` if that is empty
-    /// too.
+    /// These are the servers that were connected to the previous leader or, after a cluster
+    /// shutdown, those that stopped last. If the catalog has no servers, the addresses in
+    /// `remembered` are used.
     static func servers(in catalog: Catalog, remembered: Set<String>) -> [String: Set<DirectoryID>]?
     {
         let all = catalog.directories.values
@@ -42,7 +42,7 @@ struct WarmUp {
         return servers.isEmpty ? nil : servers
     }
 
-    /// The servers that are known to be missing.
+    /// The addresses of the servers that have not reported yet.
     var awaitedURLs: [String] { awaited?.keys.sorted() ?? [] }
 
     /// Returns whether the server at `url` may still be expected to report.

@@ -16,7 +16,7 @@ struct ClientIdentity: Sendable, Hashable {
 
     /// The client types whose arrival and departure are announced to watchers.
     static let announcedTypes: Set<String> = ["filer", "s3", "broker", "master"]
-    /// The client types that can be listed.
+    /// The client types that the `ListClusterNodes` call returns.
     static let listedTypes: Set<String> = ["filer", "s3", "broker"]
 
     /// Whether `self` and `other` are one client that has connected twice.
@@ -29,15 +29,15 @@ struct ClientIdentity: Sendable, Hashable {
 struct NodeUpdate: Sendable, Hashable {
     var client: ClientIdentity
     var isAdded: Bool
-    /// Unix nanoseconds.
+    /// When the client connected, in Unix nanoseconds.
     var createdAt: Int64
 }
 
-/// The filers of a group, which share locks.
+/// The list of a group's filers, among which SeaweedFS distributes the group's locks.
 struct LockRing: Sendable, Hashable {
     var group: String
     var servers: [String]
-    /// Grows with every change; unix nanoseconds.
+    /// The time of the last change in Unix nanoseconds; strictly increasing.
     var version: Int64
 }
 
@@ -60,7 +60,7 @@ struct Watching: Sendable {
     let end: AsyncStream<Void>
 }
 
-/// The total weight of one client's undelivered events.
+/// The total weight of one client's undelivered events: one per event, plus one per volume id.
 final class Backlog: Sendable {
     private let waiting = Atomic(0)
 
@@ -74,7 +74,6 @@ final class Backlog: Sendable {
 }
 
 extension WatcherEvent {
-    /// The event's share of the queue limit: one, plus one per volume id.
     fileprivate var weight: Int {
         if case .locations(let change) = self {
             return 1 + change.added.count + change.removed.count
@@ -83,8 +82,7 @@ extension WatcherEvent {
     }
 }
 
-/// The subscribed clients; each has its own bounded queue, so a slow client cannot delay the
-/// others.
+/// The subscribed clients; each has its own bounded queue, so a slow one cannot delay the others.
 struct Watchers: Sendable {
     /// The maximum number of clients.
     static let limit = 10_000
@@ -150,7 +148,7 @@ struct Watchers: Sendable {
             number: number, first: first, rest: stream, backlog: watcher.backlog, end: end)
     }
 
-    /// Ends a subscription, and announces the client's departure if it has no other.
+    /// Ends a subscription, and announces the client's departure if that was its last subscription.
     mutating func leave(_ number: UInt64) {
         guard let gone = watchers.removeValue(forKey: number) else { return }
         gone.finish()
@@ -171,7 +169,6 @@ struct Watchers: Sendable {
         watchers = [:]
     }
 
-    /// Sends location changes to all watchers.
     func notify(_ changes: [LocationChange]) {
         for change in changes { notify(.locations(change)) }
     }

@@ -1,13 +1,14 @@
 import Synchronization
 
+/// Manages the subscriptions of watchers: filers, gateways and tools that follow volume locations.
 extension MasterCore {
-    /// The delay before lock rings are rebuilt, which batches the arrivals and departures of
-    /// filers.
+    /// The delay before a changed list of filers (a ``LockRing``) is announced, to batch changes.
     static let ringDelay = Duration.seconds(1)
 
-    /// Subscribes a client to changes; returns `nil` if the client limit is reached.
+    /// Subscribes a client to changes of volume locations; `nil` if there are too many clients.
     ///
-    /// The initial snapshot visits every volume, so it is built outside the lock.
+    /// The client first receives the locations of all volumes. That list is built outside the lock
+    /// of ``SharedState``, which assigns need.
     func watch(_ client: ClientIdentity) -> Watching? {
         let (joined, topology) = change { shared in
             (shared.watchers.join(client, now: UnixTime.nanoseconds), shared.topology)

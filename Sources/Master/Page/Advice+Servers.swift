@@ -125,8 +125,8 @@ extension Advice {
         for server in view.topology.sortedServers {
             for (path, problem) in server.problems.sorted(by: { $0.key < $1.key })
             where !ProblemPlace.isVolumes(path) && !ProblemPlace.isDuplicates(path) {
-                // The catalog, not the server, knows which volumes of a replaced disk are still
-                // missing.
+                // The server's message about a replaced disk may list volumes that were repaired
+                // since. Omit that list if the catalog tracks the disk.
                 let isKnown = view.topology.remembersLostDirectory(path, at: server.url)
                 let text = isKnown ? DirectoryProblem.withoutMissingVolumes(problem) : problem
                 if !text.isEmpty { lines.append("\(server.url), \(path): \(text)") }

@@ -24,12 +24,12 @@ struct Advice {
 
     var remedies: Remedies<Topology> { Remedies(view.topology, view.scheduler, view.conditions) }
 
-    /// Returns the commands that resolve the volume's first issue of this kind.
+    /// Returns the job requests that resolve the volume's first issue of this kind.
     func commands(_ kind: VolumeIssue.Kind, of volume: VolumeHealth) -> [JobRequest] {
         volume.issues.first { $0.kind == kind }.map { remedies.commands(for: $0, of: volume) } ?? []
     }
 
-    /// Returns the resolving commands as `weed` command lines, or `nil` if there are none.
+    /// Returns ``commands(_:of:)`` as `weed` command lines, or `nil` if there are none.
     func remedy(_ kind: VolumeIssue.Kind, of volume: VolumeHealth) -> String? {
         RemedyText(advice: self, id: volume.set.id).text(commands(kind, of: volume))
     }

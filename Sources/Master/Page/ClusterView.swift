@@ -15,7 +15,7 @@ struct LeaderView {
     let foreignClusterRefusal: String?
     /// The rejection messages for servers that claim another server's id or directory.
     let identityConflicts: [String]
-    /// The fingerprint of the key with which this master signs write tokens; 0 if there is no key.
+    /// A short hash of the key with which this master signs write tokens; 0 if there is no key.
     let keyMark: UInt32
     /// The remaining seconds of warm-up, in which a new leader waits for known servers, or `nil`.
     let secondsLeft: Int?
@@ -46,7 +46,7 @@ struct LeaderView {
     }
 }
 
-/// The cluster's health at one moment, from which the report, the page and the metrics are made.
+/// A snapshot of the cluster's health, for `/cluster/report`, the status page and the metrics.
 struct ClusterView {
     /// The volume health and drain progress, which only the leader can compute.
     struct LeaderHealth {

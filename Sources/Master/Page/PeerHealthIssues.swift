@@ -2,8 +2,7 @@ import Pages
 import Raft
 
 extension MasterCore {
-    /// Reports masters that belong to another cluster or are unreachable at their advertised
-    /// address.
+    /// Reports masters that are in another cluster or unreachable at their advertised address.
     var peerHealthIssues: [HealthIssue] {
         let issues = peerIssues
         func reasons(_ kind: PeerIssue.Kind) -> [String] {

@@ -14,7 +14,7 @@ struct DiskRow {
     let garbage: UInt64
     let volumes: Int
 
-    /// Returns the rows of all servers, sorted by address.
+    /// Returns the rows of all servers, sorted by data center, rack and address.
     static func rows(_ topology: Topology) -> [DiskRow] {
         topology.sortedServers.flatMap { server -> [DiskRow] in
             var (counts, garbage) = ([String: Int](), [String: UInt64]())
@@ -39,7 +39,7 @@ struct DiskRow {
 
     var limit: Int { server.maxVolumes[type] ?? 0 }
 
-    /// A short status label, which explains why the server accepts no new volumes, if so.
+    /// A short status label: "available", or the condition that keeps new volumes off the server.
     var state: String {
         if server.isSilent { return "not responding" }
         if server.isInMaintenance { return "in maintenance" }

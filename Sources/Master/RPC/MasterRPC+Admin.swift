@@ -4,6 +4,7 @@ import Synchronization
 import ReplicaControl
 import WireMessages
 
+/// Serves the gRPC calls of admin tools.
 extension MasterRPC {
     // MARK: Collections
 

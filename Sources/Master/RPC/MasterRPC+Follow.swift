@@ -38,8 +38,7 @@ extension MasterRPC {
         }
     }
 
-    /// Calls `leader`, and cancels the call if leadership changes, since a dead host never
-    /// responds.
+    /// Calls `leader`, and cancels the call on a change of leader: a dead host never responds.
     private func callUntilLeaderChanges<R: Sendable>(
         _ leader: PeerAddress, _ ask: @escaping @Sendable (PeerAddress) async throws -> R
     ) async throws -> R {
@@ -92,10 +91,9 @@ extension MasterRPC {
         if isOver { try await other(core.masters.shown(nextLeader())) }
     }
 
-    /// Returns the current or incoming leader.
+    /// Returns the leader, or the target of a leadership transfer in progress.
     ///
-    /// An incoming leader holds streams until it is ready, so clients can be redirected to it
-    /// early.
+    /// The target keeps new streams waiting until it is ready, so clients can be sent there early.
     private func nextLeader() async throws -> PeerAddress {
         guard
             let leader = await core.masters.leader(

@@ -7,6 +7,7 @@ import Synchronization
 import ReplicaControl
 import WireMessages
 
+/// Serves the calls of volume servers: the heartbeat stream, and changes of single replicas.
 extension MasterRPC {
     /// A volume server's id, and the first response that was sent to it.
     private typealias Greeted = (server: String, response: MasterPb_HeartbeatResponse)
@@ -14,7 +15,7 @@ extension MasterRPC {
     /// The result of applying a heartbeat message.
     private enum Applied {
         case ignored
-        /// The server was adopted into this cluster, and must reconnect.
+        /// This cluster has taken over the server, whose own masters are lost; it must reconnect.
         case takenIn
         case taken(Heartbeat, isInSync: Bool)
     }
@@ -28,8 +29,8 @@ extension MasterRPC {
                 try await whileLeading {
                     try await takeHeartbeats(request, response, from: context)
                 } otherwise: { leader in
-                    // A response that names this master is not a redirect, so the server trusts its
-                    // catalog authority. The catalog must therefore be ready.
+                    // A response that names this master is not a redirect, so the server acts on
+                    // the catalog state in it. Wait until that state is known.
                     if leader == core.ownAddress { try await core.awaitCatalog() }
                     try await response.write(core.greeting(leader))
                 }
@@ -68,6 +69,9 @@ extension MasterRPC {
     }
 
     /// Sends another response whenever the list of masters or the catalog authority changes.
+    ///
+    /// The authority identifies the cluster and its last recovery; it is 0 while the catalog is
+    /// off.
     private func sendChanges(
         after greeted: Greeted, on connection: ConnectionID,
         _ response: RPCWriter<MasterPb_HeartbeatResponse>
@@ -105,12 +109,12 @@ extension MasterRPC {
         }
         var messages = request.makeAsyncIterator()
         while let encoded = try await messages.nextEncoded() {
-            // A reload may have removed the server from the white list.
+            // A reload of the security settings may have removed the server from the white list.
             try require(.join, context)
             life.begin()
             defer { life.end() }
-            // Large messages take turns in the intake queue. A write can block on the server, so
-            // only the stream's first response is sent during a turn.
+            // Large messages are applied one at a time across all streams. A write to a slow server
+            // would hold up that queue, so `apply` sends only the stream's first response.
             func apply() async throws -> Applied {
                 try await self.apply(try encoded.decode(), &reader, connection, context, greet)
             }
@@ -213,8 +217,7 @@ extension MasterRPC {
         return .init()
     }
 
-    /// Requires admin permission, unless the call comes from the host that sends `url`'s
-    /// heartbeats.
+    /// Requires admin permission, unless the caller is the host of the volume server at `url`.
     private func admit(_ context: ServerContext, orServerAt url: String) throws {
         let host = core.shared.withLock { $0.topology.server(at: url)?.link.host }
         if host != context.caller.address { try require(.admin, context) }
@@ -248,8 +251,7 @@ extension MasterCore {
         }
     }
 
-    /// Returns an update for a connected server; `leader` is empty, so the server is not
-    /// redirected.
+    /// Returns an update for a connected server, with an empty `leader` to avoid a redirect.
     fileprivate func heartbeatResponse(for server: String) -> MasterPb_HeartbeatResponse {
         var message = greeting(ownAddress)
         message.leader = ""

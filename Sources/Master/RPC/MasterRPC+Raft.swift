@@ -86,8 +86,7 @@ extension MasterRPC {
 
     /// Returns the master addresses that a request may refer to.
     ///
-    /// `id` has the form `host:port.grpcPort`. The port in `address` may be the gRPC or the HTTP
-    /// port.
+    /// `id` has the form `host:port.grpcPort`. `address` may have the gRPC or the HTTP port.
     static func candidates(id: String, address: String) -> [PeerAddress] {
         var found: [PeerAddress] = []
         if let address = PeerAddress(id) { found.append(address) }
@@ -102,7 +101,7 @@ extension MasterRPC {
         return found.reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
     }
 
-    /// Finds a member by its node id (16 hexadecimal digits), or by its address in any form.
+    /// Finds a Raft member by its node id (16 hexadecimal digits), or by its address in any form.
     private func member(_ id: String, _ address: String) throws -> NodeID {
         let raftStatus = core.masters.view.raftStatus
         let membership = raftStatus.membership

@@ -2,6 +2,7 @@ import Access
 import RPC
 import WireMessages
 
+/// Registers the master's gRPC methods, grouped by the permission that they require.
 extension MasterRPC {
     /// The maximum number of list entries in a heartbeat: all volumes, plus one change for each.
     ///

@@ -3,12 +3,14 @@ import RPC
 import Synchronization
 import WireMessages
 
+/// Serves the subscriptions through which filers, tools and other masters follow volume locations.
 extension MasterRPC {
     func keepConnected(
         request: RPCAsyncSequence<MasterPb_KeepConnectedRequest>,
         response: RPCWriter<MasterPb_KeepConnectedResponse>, context: ServerContext
     ) async throws {
-        // The caller is another master that has no leader to ask, so send it the cached locations.
+        // A call flagged as forwarded comes from a master that is filling its location cache. A
+        // follower sends its own cache instead of a redirect.
         if ForwardedCall.isMarked, !core.isLeading {
             let last = core.shared.withLock { $0.topology.previousLocations }
             for change in await ListingExecutor.run({ last.changes }) {

@@ -13,7 +13,6 @@ struct MasterRPC: RPCService {
     static let lookupLimit = 100_000
 
     let core: MasterCore
-    /// The outgoing calls to other servers.
     let peers: RemoteCalls
 
     /// Runs a stream, unless too many are open.
@@ -29,7 +28,9 @@ struct MasterRPC: RPCService {
         try await body()
     }
 
-    /// Checks a permission inside a method, such as for each message of a stream: a reload may revoke it.
+    /// Throws unless the caller has a permission.
+    ///
+    /// Streams call this for each message, because a reload of the security settings may revoke it.
     func require(_ permission: Permission, _ context: ServerContext) throws {
         if let refusal = core.refusal(permission, context.caller) { throw refusal }
     }
@@ -143,7 +144,8 @@ struct MasterRPC: RPCService {
         }
         return .with {
             $0.volumeID = id
-            // SeaweedFS volume servers discard a list of fewer than 10 entries, and then serve nothing.
+            // List every shard number, even without locations: SeaweedFS volume servers discard a
+            // list of fewer than 10 entries, and then serve nothing.
             $0.shardIDLocations = (0..<UInt32(UInt32.bitWidth)).map { shard in
                 .with {
                     $0.shardID = shard
@@ -172,8 +174,7 @@ struct MasterRPC: RPCService {
                 message: "unknown ping target \(request.target.prefix(300)) of type "
                     + "\(request.targetType.prefix(64))")
         }
-        // S3 gateways and brokers cannot be pinged. Like SeaweedFS, report success with a time of
-        // 0.
+        // S3 gateways and brokers cannot be pinged. Like SeaweedFS, report success with time 0.
         let isSilent = MasterCore.unpingableTypes.contains(request.targetType)
         let remote = try await isSilent ? 0 : peers.ping(address, request.targetType)
         return .with {
@@ -188,7 +189,6 @@ extension MasterCore {
     /// `host:port.grpcPort` of this master.
     var longAddress: String { ownAddress.long }
 
-    /// Whether any volume server is connected.
     var hasServers: Bool { shared.withLock { !$0.topology.servers.isEmpty } }
 
     /// Validates and converts a gRPC assign request.

@@ -32,9 +32,10 @@ extension RemoteVolumeServer: VolumeServerPeer {
         return result
     }
 
-    /// Counts the files and deletes of this server's replica that the most complete other replica lacks.
+    /// Counts the files and deletes that this server's replica has and another replica lacks.
     ///
-    /// A thorough comparison stops early, so its count is a lower bound.
+    /// Returns the smallest count over the other replicas. With `isThorough`, the comparison may
+    /// stop before it has found every difference, so the count is a lower bound.
     private func countUniqueFiles(_ comparison: LegacyComparison) async throws(PeerError) -> UInt64
     {
         let own = ReplicaAudit.Replica(address: address, isStale: !comparison.isMember)

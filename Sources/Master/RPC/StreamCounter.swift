@@ -1,6 +1,6 @@
 import Synchronization
 
-/// Limits the open gRPC streams of volume servers and watchers, and numbers the heartbeat streams.
+/// Limits the open gRPC streams of volume servers and clients, and numbers the heartbeat streams.
 final class StreamCounter: Sendable {
     /// The maximum number of open streams.
     static let limit = 20_000

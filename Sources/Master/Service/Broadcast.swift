@@ -13,7 +13,6 @@ final class Broadcast: Sendable {
 
     private let state = Mutex(State())
 
-    /// The number of waiting tasks.
     var count: Int { state.withLock { $0.waiting.count } }
 
     func notifyAll() {

@@ -4,7 +4,9 @@ import Model
 import ReplicaControl
 import Synchronization
 
-/// The baseline for a drain's progress: the most volumes and bytes that this leader saw to move.
+/// The start time and total work of a drain, against which its progress is measured.
+///
+/// The totals are the largest numbers of remaining volumes and bytes that this leader has seen.
 struct DrainProgress: Sendable {
     /// The start time in Unix seconds; `start` is the same instant on the leader's clock.
     let since: UInt64
@@ -72,8 +74,7 @@ extension String {
 }
 
 extension Topology {
-    /// Describes data that a drain does not move, such as unopened volumes and erasure-coded
-    /// shards.
+    /// Describes data that a drain does not move, such as unopened volumes.
     fileprivate func unlistedContent(of drain: DrainHealth, on server: ServerNode) -> [String] {
         var problems: [String] = []
         let counted = Set(drain.volumes.map(\.id))
@@ -96,7 +97,8 @@ extension Topology {
         }
         for (path, problem) in server.problems.sorted(by: { $0.key < $1.key })
         where names?.contains(path) ?? true {
-            // Only problems that hide data block a drain: a full or read-only disk can be emptied.
+            // A problem blocks the drain only if the directory may hold volumes that the server
+            // cannot report. A full or read-only disk can still be emptied.
             if DirectoryProblem.hidesContent(problem, at: path) {
                 problems.append("\(path): \(problem)")
             }
@@ -150,7 +152,7 @@ extension MasterCore {
             }
             marks = [DrainMark.directory(directory.name)]
         }
-        // Record the baseline before the drain starts, because small volumes move immediately.
+        // Record the totals before the drain starts, because small volumes move immediately.
         var progress = DrainProgress(view.conditions)
         for id in view.topology.volumes(on: server.key) {
             guard let set = ReplicaSet(id, in: view.topology),

@@ -2,8 +2,8 @@ import Platform
 
 /// The executor for work that scans all volumes: listings, reports, pages and metrics.
 ///
-/// Such work would delay assigns on an event loop, and heartbeats and jobs on the global executor.
-/// Each task takes its topology snapshot only once it runs.
+/// On an event loop such work would delay assigns, and on the global executor it would delay
+/// heartbeats and jobs. A task takes its topology snapshot when it runs, not when it is queued.
 final class ListingExecutor: TaskExecutor {
     static let shared = ListingExecutor()
 

@@ -10,13 +10,13 @@ public struct MasterConfiguration: Sendable {
     public var port = 9333
     /// The host name or IP address that this master advertises, without a port.
     public var advertisedHost = "127.0.0.1"
-    /// Whether the operator set ``advertisedHost``; if not, the stored address takes precedence.
+    /// Whether the operator set ``advertisedHost``; if not, the last run's address is preferred.
     public var isAdvertisedExplicitly = false
     /// The other masters of the cluster.
     public var peers = PeerList.absent
     /// The initial election timeout and Raft heartbeat interval.
     public var raft = RaftSettings()
-    /// Keeps the catalog off, so that an earlier release can be installed again; no effect once it is on.
+    /// Whether to leave the catalog off to allow a downgrade; ignored once the catalog is on.
     public var holdsUpgrade: Bool {
         get { raft.holdsUpgrade }
         set { raft.holdsUpgrade = newValue }
@@ -49,8 +49,8 @@ public struct MasterConfiguration: Sendable {
     public var metricsGateway: MetricsGateway?
     /// The maximum length of warm-up, in which a new leader waits for volume servers to reconnect.
     ///
-    /// During warm-up, a lookup miss returns 503, and no volumes are created for empty layouts.
-    /// Warm-up ends as soon as every previously connected server has sent a heartbeat.
+    /// During warm-up, a lookup miss returns 503, and assigns create no volumes. Each server that
+    /// reconnects can extend it by a few seconds, and it ends once all known servers are back.
     public var warmUpSeconds = 15
     /// How long an assign waits during warm-up for a server with a suitable volume.
     public var warmUpTimeout = Duration.seconds(3)
@@ -72,13 +72,12 @@ public struct MasterConfiguration: Sendable {
     public var fileSizeLimit: UInt64?
     /// The value of the `Version` field in responses.
     public var version = "4.48"
-    /// Whether a volume server runs in this process; a new cluster then assumes there are no
-    /// others.
+    /// Whether a volume server runs in this process; a new cluster then waits for no other servers.
     public var hasVolumeServer = false
-    /// The number of volume ids to skip when servers report volumes that this cluster did not
-    /// create.
+    /// The range from which the leader draws a number of volume ids to skip.
     ///
-    /// A value of 0 assumes that all such volumes have been reported.
+    /// Ids are skipped when servers report volumes that this cluster did not create, because
+    /// offline servers may hold more of them.
     var unknownVolumeIDs = RescueMargins.unknownVolumeIDs
     /// The seed for choosing volumes and servers; `nil` uses a random seed.
     ///

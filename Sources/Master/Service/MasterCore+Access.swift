@@ -4,7 +4,10 @@ import Pages
 import RPC
 import Raft
 
-/// How a master applies the access policy.
+/// Applies the access policy to gRPC calls.
+///
+/// An unlisted caller is one that the policy does not admit. Earlier releases let such callers
+/// join, assign and lock, so by default only newly created clusters refuse those calls.
 extension MasterCore {
     /// The policy in effect.
     var policy: AccessPolicy { configuration.access.policy }
@@ -20,7 +23,7 @@ extension MasterCore {
             RPCError(code: code, message: policy.refusal(of: caller, on: "master"))
         }
         guard permission.needsEnforcement else { return refused(.permissionDenied) }
-        // Before this master has joined a cluster it cannot tell which default applies.
+        // The default depends on the cluster id, which is unknown until this master has joined.
         guard let isEnforced = isEnforced(policy) else { return refused(.unavailable) }
         unlistedCallers.record(caller, policy, isRefused: isEnforced, logger: logger)
         return isEnforced ? refused(.permissionDenied) : nil
@@ -29,9 +32,9 @@ extension MasterCore {
     /// Returns whether unlisted callers are refused, or `nil` if that depends on an unknown cluster
     /// id.
     ///
-    /// By default, only clusters whose stored id carries the enforcement mark refuse them. The id
-    /// of a predecessor cluster must carry it too: only release 0.2 recorded unmarked predecessors,
-    /// and such a cluster may rely on unlisted callers.
+    /// A cluster counts as new if a flag is set in its id. If it took over the volume servers of a
+    /// lost cluster, the id recorded for that predecessor needs the flag too. Only release 0.2
+    /// recorded it without the flag, and such a cluster may rely on unlisted callers.
     private func isEnforced(_ policy: AccessPolicy) -> Bool? {
         let ifNew = policy.isEnforced(inNewCluster: true)
         guard ifNew != policy.isEnforced(inNewCluster: false) else { return ifNew }
@@ -39,10 +42,10 @@ extension MasterCore {
         return id.isEmpty ? nil : Self.isNew(id) && Self.isNew(consensus.state.predecessor ?? id)
     }
 
-    /// Returns whether the topology id marks a cluster that refuses unlisted callers by default.
+    /// Returns whether a cluster id has the flag that refuses unlisted callers by default.
     private static func isNew(_ id: String) -> Bool { ClusterID(id)?.isMarked == true }
 
-    /// The note about unlisted callers, if there were any.
+    /// The health issue that lists recent unlisted callers, if there were any.
     var accessIssues: [HealthIssue] {
         let policy = policy
         return unlistedCallers.healthIssues(policy, areRefused: isEnforced(policy) != false)

@@ -108,8 +108,8 @@ public final class MasterService: Sendable {
             advertiseIsExplicit: configuration.isAdvertisedExplicitly, peers: configuration.peers
         ) { peers.admits($0) }
         settings.settings = configuration.raft
-        // A marked cluster refuses unlisted callers by default. A cluster taken over from SeaweedFS
-        // may rely on such callers, so it is not marked.
+        // A mark in a new cluster's id makes it enforce the access policy by default. A cluster
+        // taken over from SeaweedFS may have callers that the policy omits, so it gets no mark.
         settings.marksCluster = !SeaweedFSMasterState.isThere(in: configuration.directory)
         settings.isUntouched = { $0.maxVolumeID == 0 }
         do {
@@ -203,8 +203,7 @@ extension MasterCore {
     /// The polling interval of ``watchOwnAddress()``.
     private static let addressSeconds = 2
 
-    /// Starts a task that polls for a non-loopback address to advertise, or returns `nil` if
-    /// unneeded.
+    /// Starts a task that polls for a non-loopback address to advertise; `nil` if none is needed.
     ///
     /// Address detection yields loopback if the master starts before the network is up.
     fileprivate func watchOwnAddress() -> Task<Void, Never>? {

@@ -4,9 +4,9 @@ import Raft
 import Sockets
 import Synchronization
 
-/// Decides who may open a Raft connection, and thereby send any Raft frame.
+/// Decides which hosts may open a Raft connection, and thereby send any Raft message.
 ///
-/// It exists before the master does, because the Raft node is opened first.
+/// The Raft node needs the gate before ``MasterCore`` exists; see ``follow(_:)``.
 final class RaftGate: Sendable {
     private let access: AccessControl
     private let named: Set<String>
@@ -21,13 +21,12 @@ final class RaftGate: Sendable {
         named = Set(configuration.peers.addresses.compactMap { PeerAddress($0)?.host })
     }
 
-    /// Starts admitting the members of this master's cluster.
+    /// Attaches the master, so that the hosts of its Raft members are admitted from now on.
     func follow(_ core: MasterCore) { self.core.withLock { $0.core = core } }
 
     /// Returns whether a host may connect; connections from this machine are always allowed.
     ///
-    /// A certificate is not sufficient, since clients have one too. The TLS layer checks it
-    /// separately.
+    /// A certificate, which the TLS layer checks, is not sufficient, since clients have one too.
     func admits(_ address: String) -> Bool {
         let policy = access.policy
         return policy.grants(.peer, to: Caller(address)) {

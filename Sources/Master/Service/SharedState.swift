@@ -8,12 +8,12 @@ import Synchronization
 struct MasterShared {
     /// `nil` while this master does not lead; the topology is empty then.
     var leader: LeaderState?
-    /// The number of the last leader term.
+    /// The number of times that this process has become the leader.
     var lastLeaderTerm: UInt64 = 0
     /// Increases with every heartbeat, commit and term, so that waiting tasks can detect a change.
     var stateVersion: UInt64 = 0
     var topology: Topology
-    /// The topology of an ended term, until a task frees it; freeing it could stall Raft's thread.
+    /// The topology of an ended term, kept for a background task to free, so as not to stall Raft.
     var discarded: Topology?
     /// The needle keys that were reserved at the start of this master's latest term.
     var firstKeys: (term: Term, keys: Range<NeedleKey>)?
@@ -31,7 +31,7 @@ struct MasterShared {
     /// Whether the periodic vacuum is switched off.
     var isVacuumDisabled = false
     var watchers = Watchers()
-    /// Whether an announcement of new lock rings to the watchers is pending.
+    /// Whether a task is scheduled to announce changed lists of filers (``LockRing``).
     var isRingScheduled = false
     var assigned: UInt64 = 0
     var lookedUp: UInt64 = 0
@@ -50,7 +50,7 @@ final class SharedState: Sendable {
     /// The job executor of the current leader term; `nil` unless this master leads.
     var executor: Executor? { withLock { $0.leader?.environment }.map { Executor($0) } }
 
-    /// Runs `body` under the lock, without publishing its changes.
+    /// Runs `body` under the lock, without the notifications of ``change(_:)``.
     @inline(__always)
     func withLock<T, Failure: Error>(
         _ body: (inout sending MasterShared) throws(Failure) -> sending T
@@ -58,9 +58,9 @@ final class SharedState: Sendable {
         try mutex.withLock(body)
     }
 
-    /// Runs `body` under the lock, and publishes its changes to the scheduler, waiters and watchers.
+    /// Runs `body` under the lock, and notifies the scheduler, waiting tasks and subscribers.
     ///
-    /// Watchers are notified under the lock, so that they all see changes in order.
+    /// Events are queued under the lock, so that every subscriber sees changes in order.
     func change<T>(_ body: (inout MasterShared) throws(Never) -> sending T) -> sending T {
         var hasChanged = false
         defer { if hasChanged { stateChanged.notifyAllCoalescing() } }
@@ -68,7 +68,8 @@ final class SharedState: Sendable {
             let (stateVersion, wasCurrent) = (shared.stateVersion, shared.topology.outdated.isEmpty)
             let result = body(&shared)
             shared.publish()
-            // Only the transition counts: waiters call this method too, and would keep waking each other.
+            // Wake the task that refreshes outdated volumes only when its queue becomes non-empty.
+            // Woken tasks call this method too, and would otherwise keep waking each other.
             if wasCurrent, !shared.topology.outdated.isEmpty { shared.stateVersion += 1 }
             hasChanged = shared.stateVersion != stateVersion
             return result

@@ -1,6 +1,5 @@
 import Platform
 
-/// The wall clock.
 enum UnixTime {
     /// The current time in nanoseconds since the Unix epoch.
     static var nanoseconds: Int64 { Int64(clamping: WallClock.nanoseconds) }

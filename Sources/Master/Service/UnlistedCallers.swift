@@ -2,7 +2,9 @@ import Access
 import Log
 import Pages
 
-/// Tracks callers that the access policy does not list, but that try to join, assign or lock.
+/// Tracks callers that the access policy does not list, for the log and the status page.
+///
+/// It covers attempts to join the cluster, assign file ids or take an admin lock.
 struct UnlistedCallers: Sendable {
     private let recent = RecentCallers()
 
@@ -17,7 +19,7 @@ struct UnlistedCallers: Sendable {
             metadata: ["remote": caller.address])
     }
 
-    /// Returns a note that lists the callers that `policy` still does not admit, if there are any.
+    /// Returns a health issue that lists the recent callers that `policy` still does not admit.
     func healthIssues(_ policy: AccessPolicy, areRefused: Bool) -> [HealthIssue] {
         let callers = recent.all().filter { !policy.admits($0) }.map(\.address)
         guard !callers.isEmpty else { return [] }

@@ -9,9 +9,9 @@ struct DrainTarget: Sendable, Hashable {
     let server: String
     /// The index of the directory; `nil` for the whole server.
     let directory: Int?
-    /// The ids that stand for this target in the Raft state; never empty.
+    /// The ``DrainMark`` keys under which the Raft state records a drain of this target.
     ///
-    /// The target is being drained if the committed list of drains contains any of them.
+    /// The list is never empty. The target is being drained if any of the keys is committed.
     let marks: [DirectoryID]
 
     var mark: DirectoryID { marks[0] }
@@ -56,8 +56,8 @@ extension ServerNode {
 
     /// Whether a drain keeps new volumes off the whole server.
     ///
-    /// The server chooses the directory for a new volume. Draining one directory therefore excludes
-    /// the whole server until it reports that directory as closed.
+    /// The leader cannot choose the directory of a new volume. A drain of one directory therefore
+    /// blocks the whole server until the server confirms that it creates no volumes there.
     var isDrained: Bool {
         guard !drains.isEmpty else { return false }
         return drains.contains { $0.directory == nil } || !drainedDirectories.isSubset(of: closed)

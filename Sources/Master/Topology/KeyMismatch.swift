@@ -1,11 +1,12 @@
 import Model
 
-/// Finds the volume servers that refuse the write tokens of the leader, or of a server that shares a volume with them.
+/// Finds volume servers that would refuse the write tokens of the leader or of a replica's server.
 ///
-/// This needs no failed write, and also covers volumes in compatibility mode, whose servers do not check each other.
+/// The check compares key marks, which are short hashes of the token keys. A server reports the
+/// mark of its signing key, followed by those of the keys that it accepts. This needs no failed
+/// write, and also works in compatibility mode, in which servers do not check each other.
 enum KeyMismatch {
-    /// Returns one message for each such server; `leaderMark` identifies the leader's signing key,
-    /// or is 0 without a key.
+    /// Returns one message for each such server; `leaderMark` is 0 if the leader has no key.
     static func all(in topology: Topology, leaderMark: UInt32) -> [String] {
         let servers = topology.sortedServers.filter { !$0.keyMarks.isEmpty }
         let signers = Dictionary(grouping: servers) { $0.keyMarks[0] }

@@ -5,12 +5,12 @@ import RPC
 import ReplicaControl
 import Synchronization
 
-/// A cache of the volume locations that a leader last announced.
+/// A cache of the volume locations that a leader last announced to its subscribers.
 ///
-/// It serves lookups while there is no leader, and on a new leader if the catalog does not know the
-/// location. It holds one set of volume ids per server.
+/// The cache serves lookups while there is no leader. A new leader also uses it, while waiting for
+/// the first heartbeats (``WarmUp``), for volumes that the catalog cannot locate.
 struct LastKnownLocations: Sendable {
-    /// How long a stale entry is kept at least, if later leaders do not announce its server.
+    /// The minimum time for which an entry from an earlier leader is kept.
     static let memory = Duration.seconds(60)
 
     /// A server has separate entries for its volumes and its erasure-coded shards.
@@ -72,7 +72,6 @@ struct LastKnownLocations: Sendable {
         }
     }
 
-    /// The addresses of all cached servers.
     var urls: Set<String> { Set(servers.keys.map(\.url)) }
 
     /// Returns the cached locations of a volume, or else of its shards, sorted by address.
@@ -84,11 +83,10 @@ struct LastKnownLocations: Sendable {
 }
 
 extension MasterShared {
-    /// Returns the locations of a volume.
+    /// Returns the locations of a volume; an empty `collection` matches any.
     ///
-    /// Without a leader and during warm-up, an unreported volume is looked up in the catalog and
-    /// then in the location cache. An empty `collection` matches any; the cache ignores
-    /// collections.
+    /// If no server has reported the volume during warm-up, or this master is not the leader, the
+    /// locations come from the catalog or else from the cache, which ignores collections.
     func places(of id: VolumeID, collection: String = "") -> [ServerLocation] {
         let places = topology.places(of: id, collection: collection)
         guard places.isEmpty, retryAfter != nil, topology.catalog[id]?.stage != .deleted else {
@@ -98,12 +96,12 @@ extension MasterShared {
             ?? topology.previousLocations.locations(of: id)
     }
 
-    /// Returns the members that may still be reported to a new leader; `nil` if the catalog does
-    /// not know them.
+    /// Returns the locations of a volume's members that a new leader still expects to be reported.
     ///
-    /// A connected server's report about a directory or an address overrides the catalog.
+    /// Returns `nil` if the catalog cannot tell. A member is left out if its server has connected
+    /// and is not opening the volume, or if a server without its directory now has its address.
     private func awaitedMembers(of id: VolumeID, collection: String) -> [ServerLocation]? {
-        // Until the scheduler has started, the catalog may predate a recovery.
+        // Until the scheduler starts, the catalog may be outdated after a `weed raft recover`.
         guard leader?.environment != nil, let members = topology.memberDirectories(of: id) else {
             return nil
         }

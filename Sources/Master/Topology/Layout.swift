@@ -43,12 +43,12 @@ final class AssignTarget: Sendable {
     }
 }
 
-/// A volume that takes new files.
+/// A layout's entry for a volume that accepts new files.
 struct WritableSlot {
     let volume: VolumeID
-    /// Whether at least nine tenths of the limit are used.
+    /// Whether the volume has reached 90% of its size limit.
     var isCrowded: Bool
-    /// Bytes below the size limit, less what was assigned since the last report.
+    /// The bytes left below the size limit, minus an estimate for recently assigned files.
     var remaining: Int64
     /// The average file size in bytes; 0 for an empty volume.
     var averageFile: Int64
@@ -64,14 +64,16 @@ struct AssignRun {
     let position: Int
     /// The clock tick in which the run began.
     let time: UInt64
-    /// The number of files left in the run; small, so that even a short burst reaches several
-    /// servers.
+    /// The number of files left in the run; kept small so that a burst reaches several servers.
     var files: Int64 = 128
     /// The number of bytes left in the run, based on estimated file sizes.
     var bytes: Int64 = 4 << 20
 }
 
-/// The volumes that share a ``LayoutKey``, and the writable subset from which assigns pick.
+/// The volumes with the same collection, replication, TTL and disk type.
+///
+/// An assign picks one of the writable volumes. When few of them have room, the leader creates a
+/// batch of new ones, which is called a growth.
 struct Layout {
     let key: LayoutKey
     /// The writable volumes, unordered.
@@ -84,11 +86,11 @@ struct Layout {
     private var averageFile = Layout.assumedFileBytes
     /// The number of writable volumes that are nearly full.
     private(set) var crowded = 0
-    /// Whether files were assigned since the periodic check last requested growth.
+    /// Whether files were assigned since the leader's periodic check last grew this layout.
     var isUsed = false
-    /// The peak number of volumes with room, capped at the size of one growth.
+    /// The peak of ``roomy``, which a growth restores; at most the default size of a growth.
     var peakVolumesWithRoom = 0
-    /// Whether growth was requested since the last periodic check.
+    /// Whether assigns must not request another early growth until the next periodic check.
     var isGrowthPaused = false
     /// When the number of volumes with room fell below half of its peak.
     var shortageStart: ContinuousClock.Instant?
@@ -140,7 +142,7 @@ struct Layout {
             peakVolumesWithRoom, min(roomy, GrowthRule.volumes(copies: key.replication.copies)))
     }
 
-    /// Lowers the growth target, so that a deleted volume is not replaced.
+    /// Lowers ``peakVolumesWithRoom``, so that a growth does not replace a deleted volume.
     mutating func lowerGrowthTarget() { peakVolumesWithRoom = max(0, peakVolumesWithRoom - 1) }
 
     mutating func removeWritable(_ volume: VolumeID) {
@@ -180,12 +182,12 @@ struct Layout {
         slots[first].remaining >= slots[second].remaining ? first : second
     }
 
-    /// The number of matches that ends a search; more than one growth creates, since those volumes
-    /// are adjacent.
+    /// The number of matching volumes after which ``search(random:on:)`` stops scanning.
+    ///
+    /// The volumes of one growth are adjacent in ``slots``, so the number exceeds a default growth.
     private static let choices = 8
 
-    /// Calls `candidate` up to `tries` times, and returns whichever of its first two results has
-    /// more room.
+    /// Samples `candidate` up to `tries` times to get two positions, and returns the roomier one.
     func probe(tries: Int, _ candidate: () -> Int?) -> Int? {
         var found: Int?
         for _ in 0..<(slots.isEmpty ? 0 : tries) {
@@ -219,8 +221,7 @@ struct Layout {
         return roomier(first, second)
     }
 
-    /// Assigns `count` files of about `bytes` each to a volume; 0 selects the volume's average
-    /// size.
+    /// Records an assign of `count` files of about `bytes` each; 0 bytes means the average size.
     ///
     /// Call this in place: copying a layout costs as much as the rest of an assign.
     mutating func assign(
@@ -231,8 +232,7 @@ struct Layout {
         return (slots[position].volume, wantsRoom)
     }
 
-    /// Deducts the estimated size of assigned files from the volume's room and from the current
-    /// run.
+    /// Deducts the estimated size of assigned files from the volume's room and from the run.
     mutating func charge(_ position: Int, count: UInt64, bytes: UInt64) {
         let usual = slots[position].averageFile
         let each = bytes > 0 ? Int64(clamping: bytes) : usual > 0 ? usual : averageFile
@@ -249,8 +249,9 @@ struct Layout {
 
 /// Decides how many volumes one growth creates.
 enum GrowthRule {
-    /// Returns the default count, capped at a share of the `free` slots that shrinks with the
-    /// number of other layouts.
+    /// Returns the default count, reduced to leave capacity for the `others` other layouts.
+    ///
+    /// `free` is the number of replicas that the cluster still has room for.
     static func volumes(copies: Int, free: Int, others: Int = 0) -> Int {
         max(1, min(volumes(copies: copies), free / (4 + others) / copies))
     }

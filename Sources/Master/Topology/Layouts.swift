@@ -1,6 +1,8 @@
 import Model
 
-/// All layouts, addressed by index; the index of a layout is reused once it has no volumes.
+/// Every ``Layout`` (a group of volumes with equal settings), addressed by index.
+///
+/// The index of a layout is reused once the layout has no volumes.
 struct Layouts: RandomAccessCollection, MutableCollection {
     private var all: [Layout] = []
     private var indexes: [LayoutKey: Int] = [:]
@@ -11,8 +13,7 @@ struct Layouts: RandomAccessCollection, MutableCollection {
     var startIndex: Int { 0 }
     var endIndex: Int { all.count }
 
-    // The accessors yield in place, because copying a layout costs as much as the rest of an
-    // assign.
+    // The accessors yield in place: copying a layout costs as much as the rest of an assign.
     subscript(index: Int) -> Layout {
         _read { yield all[index] }
         _modify { yield &all[index] }
@@ -27,8 +28,7 @@ struct Layouts: RandomAccessCollection, MutableCollection {
         return lastUsed
     }
 
-    /// Adds a volume to the layout for `key`, which is created if needed, and returns the layout's
-    /// index.
+    /// Adds a volume to the layout for `key`, creating it if needed; returns the layout's index.
     mutating func add(_ id: VolumeID, to key: LayoutKey) -> Int {
         let index = indexes[key] ?? unused.popLast() ?? all.count
         if index == all.count {
@@ -46,7 +46,7 @@ struct Layouts: RandomAccessCollection, MutableCollection {
         guard all[index].volumeCount == 0 else { return }
         let key = all[index].key
         indexes[key] = nil
-        // Reset the layout, so that growth does not replace its former volumes.
+        // Reset the layout's counters, or the leader would create volumes to refill it.
         all[index] = Layout(key: key)
         lastUsed = nil
         unused.append(index)

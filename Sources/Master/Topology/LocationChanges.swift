@@ -23,7 +23,9 @@ struct LocationChange: Sendable, Hashable {
     var areShards = false
 }
 
-/// An ordered buffer of location changes that merges consecutive changes of the same server.
+/// The location changes that have yet to be sent to subscribed clients, in order.
+///
+/// Consecutive changes of the same server are merged.
 struct LocationChanges: Sendable {
     private(set) var list: [LocationChange] = []
 
@@ -43,8 +45,8 @@ struct LocationChanges: Sendable {
 
     /// Records that volumes are no longer available on a server.
     ///
-    /// Additions and removals are never merged, because receivers let an addition override a
-    /// removal in the same change.
+    /// A removal is never merged with an addition: if one change both adds and removes a volume,
+    /// clients keep the volume, even if the removal came later.
     mutating func removed(
         _ ids: [VolumeID], at server: ServerLocation, areShards: Bool = false
     ) {

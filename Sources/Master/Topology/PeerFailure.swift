@@ -6,8 +6,7 @@ struct PeerFailure {
     let peer: ConnectedServer
     let reason: String
 
-    /// Returns all reported failures, except those of unresponsive servers, which are reported
-    /// separately.
+    /// Returns the failures between responsive servers; unresponsive servers are a separate issue.
     static func all(in topology: Topology) -> [PeerFailure] {
         topology.connectedServers.filter { !$0.isSilent }.flatMap { server in
             server.peerFailures.sorted { $0.key < $1.key }.compactMap { url, reason in
@@ -19,8 +18,8 @@ struct PeerFailure {
 
     /// Returns, for each failing pair, the server involved in more failures, with a description.
     ///
-    /// New replicated volumes avoid these servers; otherwise growth would fill every slot with
-    /// unwritable volumes.
+    /// New replicated volumes avoid these servers. A volume on such a pair would be unwritable, so
+    /// the leader would keep creating more until the servers were full.
     static func serversToAvoid(in topology: Topology) -> [ServerKey: String] {
         let failures = all(in: topology)
         var counts: [ServerKey: Int] = [:]

@@ -8,17 +8,16 @@ struct PlacementCandidate: Sendable, Hashable {
     var url: String
     var dataCenter: String
     var rack: String
-    /// The number of free volume slots.
+    /// The number of free slots, that is, of further volumes that the server can hold.
     var free: Int
     /// Whether the server matches the request's `dataNode`.
     var isNamed = false
     /// The server's status for error messages; if empty, the number of free slots is shown.
     var state = ""
-    /// The number of volumes that the current growth has placed on the server.
+    /// The number of volumes that this ``Placement`` has already put on the server.
     var taken = 0
 
-    /// The selection weight; it drops eightfold with each volume placed, to spread a growth over
-    /// all servers.
+    /// The selection weight; it drops eightfold per volume placed, to spread a batch of volumes.
     fileprivate var weight: Int { free > 0 ? max(1, free >> min(3 * taken, 60)) : 0 }
 
     /// The server's line in a ``PlacementRefusal``.
@@ -187,8 +186,7 @@ struct Placement {
         return nil
     }
 
-    /// Returns one line for each unsuitable data center, and for each unsuitable rack in the
-    /// others.
+    /// Returns one line per unsuitable data center, and per unsuitable rack of a suitable one.
     private func reasons() -> [String] {
         var lines: [String] = []
         for center in centers.indices {

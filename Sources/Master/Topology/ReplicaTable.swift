@@ -60,7 +60,7 @@ struct ReplicaTable {
     private var positions: [VolumeID: UInt32] = [:]
     /// The cached profiles, from least to most recently used.
     private var profiles: [Profile] = []
-    /// The wrapping sum of the replicas' ``ListedReplica/digest``.
+    /// The wrapping sum of the replicas' hashes, with which the leader verifies delta heartbeats.
     private(set) var digest: UInt64 = 0
 
     var count: Int { rows.count }

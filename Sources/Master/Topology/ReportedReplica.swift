@@ -7,7 +7,7 @@ struct ReportedReplica: Equatable {
     var status: ReplicaStatus?
     /// Whether the replica appeared while its server was connected and is not yet a member.
     var isNew = false
-    /// Whether the server reports an explicit mark as the only reason for being read-only.
+    /// Whether the replica is read-only solely because an operator or a tool marked it so.
     var isMarked = false
 
     var listed: ListedReplica { ListedReplica(info: info, status: status, isMarked: isMarked) }
@@ -17,7 +17,7 @@ struct ReportedReplica: Equatable {
 struct ReplicaChanges {
     /// The volumes that the scheduler must check.
     var significant: Set<VolumeID> = []
-    /// The volumes with minor changes, such as their size, which only need a refresh.
+    /// The volumes with minor changes, such as their size, which the scheduler need not check.
     var resized: [VolumeID] = []
 }
 
@@ -50,7 +50,7 @@ extension ServerNode {
         for info in heartbeat.changed { take(listed(info), isFirst: isFirst, &changes) }
         if let list = heartbeat.volumes {
             let index = heartbeat.listIndex ?? VolumeListIndex(list)
-            // The entries of a split heartbeat were applied by its middle parts.
+            // If the heartbeat was split into parts, earlier parts have applied the list's entries.
             if case .whole = heartbeat.part {
                 for info in index.distinct { take(listed(info), isFirst: isFirst, &changes) }
             }
@@ -98,8 +98,7 @@ extension ServerNode {
         }
     }
 
-    /// Finishes a full list whose entries are already stored, and returns the known volumes missing
-    /// from it.
+    /// Finishes applying a full volume list, and returns the known volumes missing from it.
     private mutating func endList(_ list: VolumeListIndex, _ changes: inout ReplicaChanges)
         -> [VolumeID]
     {

@@ -24,8 +24,7 @@ struct ServerNode {
     var drains: [DrainTarget] = []
     /// The ids of the directories that the server reports as closed to new volumes.
     private(set) var closed: Set<String> = []
-    /// Whether the first volume list is still being applied, so that missing volumes may yet
-    /// appear.
+    /// Whether the first volume list is still being applied, so that more volumes may appear.
     var isLoading = false
     /// Whether the server is shutting down; it then reports no volumes.
     private(set) var isLeaving = false
@@ -35,7 +34,7 @@ struct ServerNode {
     var silentSeconds = 0
     /// Whether a heartbeat is queued on the master; that wait does not count as silence.
     var hasWaitingHeartbeat = false
-    /// The catalog authority of the last response on its stream; `nil` before the first.
+    /// The ``Catalog/authority`` last sent to the server, which needs it to accept directives.
     var sentAuthority: UInt64?
     /// The scheduler's view of the server; `nil` once the server is shutting down.
     private(set) var facts: ConnectedServer?
@@ -43,12 +42,12 @@ struct ServerNode {
     private var areFactsStale = true
     /// The ids of ``disks`` in the catalog.
     private var diskIDs: [DirectoryID?] = []
-    /// The server's reasons for not listing volumes that it has or had.
+    /// Why the server does not serve certain volumes that it has or had.
     private(set) var absences: [VolumeID: Absence] = [:]
     private var absenceDigest: UInt64 = 0
-    /// Volumes that it stopped listing without giving a reason; see ``Absence/removed``.
+    /// The volumes that the server stopped listing without a reason; see ``Absence/removed``.
     var removed: Set<VolumeID> = []
-    /// The maximum number of volumes, by disk type.
+    /// The number of slots, each of which holds one volume, by disk type.
     private(set) var maxVolumes: [String: Int] = [:]
     /// The maximum number of volumes per directory, by ``VolumeInfo/diskID``.
     private(set) var directorySlots: [UInt32: DirectorySlots] = [:]
@@ -69,14 +68,13 @@ struct ServerNode {
     private(set) var problems: [String: String] = [:]
     /// The errors in replicating to other servers, by peer address.
     private(set) var peerFailures: [String: String] = [:]
-    /// The `TokenKeys.marks` that identify the server's write token keys; empty if not reported.
+    /// Short hashes of the server's write token keys (`TokenKeys.marks`); empty if not reported.
     private(set) var keyMarks: [UInt32] = []
     /// Whether the server's last reload of its security settings failed.
     private(set) var hasFailedReload = false
     /// Whether an operator has closed the server to new volumes.
     private(set) var isInMaintenance = false
-    /// Whether the server has reported this cluster's id, so that its volumes belong to this
-    /// cluster.
+    /// Whether the server has reported this cluster's id as its own.
     private(set) var isKnown = false
     var link: ServerLink
     /// The server's addresses for assign responses.
@@ -90,10 +88,11 @@ struct ServerNode {
     static let defaultRack = "DefaultRack"
     /// The cap on the number of slots that a server reports for one disk type.
     static let slotLimit = 1 << 24
-    /// The volume count at which placement stops; the margin keeps incoming volumes within the
-    /// heartbeat limit.
+    /// The volume count at which a server gets no new volumes.
+    ///
+    /// The margin keeps volumes in transit below the limit at which heartbeats are rejected.
     static let placementLimit = Topology.serverVolumeLimit - 64
-    /// Seconds without a heartbeat, three intervals, after which its volumes are not assigned.
+    /// The seconds without a heartbeat (three intervals) after which a server gets no new files.
     static let silenceLimit = 15
     /// The maximum length of a directory path in the catalog, in bytes.
     private static let pathBytes = 4096
@@ -114,7 +113,7 @@ struct ServerNode {
 
     var isSilent: Bool { silentSeconds >= ServerNode.silenceLimit }
 
-    /// The names under which the catalog knows its directories.
+    /// The names under which the catalog knows the server's directories.
     var directoryNames: [String] { directories.isEmpty ? [id] : directories.sorted() }
 
     /// The server's addresses for lookup responses.
@@ -123,9 +122,7 @@ struct ServerNode {
             url: url, publicURL: publicURL, dataCenter: dataCenter, grpcPort: grpcPort)
     }
 
-    /// Applies all of a heartbeat except its volumes.
-    ///
-    /// Returns whether an address, the data center or the rack changed.
+    /// Applies a heartbeat's server fields; returns whether the address or location changed.
     mutating func update(_ heartbeat: Heartbeat) -> Bool {
         let server = heartbeat.server
         let center = server.dataCenter.isEmpty ? ServerNode.defaultDataCenter : server.dataCenter
@@ -176,8 +173,7 @@ struct ServerNode {
     }
 
     private mutating func setSlots(_ reported: [String: Int]) {
-        // From SeaweedFS, 0 means "not known yet"; from weed, it means that the disk accepts no
-        // volumes.
+        // A count of 0 means "not known yet" from SeaweedFS, but "no volumes" from weed.
         var slots: [String: Int] = [:]
         for (type, count) in reported {
             let type = LayoutKey.canonical(type)
@@ -298,8 +294,9 @@ struct ServerNode {
         absences[id] ?? (isLoading ? .opening : removed.contains(id) ? .removed : nil)
     }
 
-    /// The digest of all replicas and absences; it equals the server's unless a heartbeat was
-    /// missed or misread.
+    /// A checksum of ``volumes`` and ``absences``.
+    ///
+    /// The server sends its own checksum, which differs only if a heartbeat was missed or misread.
     var digest: UInt64 { volumes.digest &+ absenceDigest }
 
     /// Sets or clears a volume's absence, and returns the previous value.

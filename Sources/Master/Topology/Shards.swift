@@ -36,7 +36,7 @@ struct ShardInfo: Sendable, Hashable {
 
 /// The shards that a server holds.
 struct HeldShards: Sendable {
-    /// The number of data shards per volume in SeaweedFS; this many shards occupy one volume slot.
+    /// The number of data shards per volume in SeaweedFS; this many shards count as one volume.
     private static let dataShards = 10
 
     private struct Place: Hashable {
@@ -56,7 +56,6 @@ struct HeldShards: Sendable {
     /// The number of entries: one per volume and directory.
     var entries: Int { places.count }
 
-    /// The distinct collections of the shards.
     var collections: [String] { ExactName.distinct(places.values.map(\.collection)) }
 
     func collection(of id: VolumeID) -> String? {
@@ -66,7 +65,7 @@ struct HeldShards: Sendable {
     /// The total number of shards.
     var count: Int { volumes.values.reduce(0) { $0 + $1.nonzeroBitCount } }
 
-    /// Returns the number of volume slots that the shards occupy on a disk type.
+    /// Returns how many volumes the shards on a disk type count as, against the server's maximum.
     func slots(_ diskType: String) -> Int {
         if places.isEmpty { return 0 }
         let shards = places.values.lazy.filter { LayoutKey.canonical($0.diskType) == diskType }
@@ -118,7 +117,7 @@ extension Topology {
     /// A server and the volumes of which it holds shards.
     typealias ShardPlace = (server: ServerLocation, volumes: Set<VolumeID>)
 
-    /// Updates the shard index for a server, and records the changes for watchers.
+    /// Updates ``shardLocations`` for a server, and queues the changes for subscribed clients.
     mutating func setShards(of key: ServerKey, from old: ShardPlace, to new: ShardPlace) {
         if old.volumes.isEmpty, new.volumes.isEmpty { return }
         let gone = old.volumes.subtracting(new.volumes)
@@ -134,8 +133,7 @@ extension Topology {
         changes.added((isMoved ? new.volumes : come).sorted(), at: new.server, areShards: true)
     }
 
-    /// Rejects shards that exceed the per-server or cluster limit, or have an invalid collection
-    /// name.
+    /// Rejects shards that exceed the server or cluster limit, or have an invalid collection name.
     func checkShards(_ heartbeat: Heartbeat) throws(HeartbeatRefusal) {
         let reported = (heartbeat.shards ?? []) + heartbeat.addedShards
         if reported.isEmpty { return }

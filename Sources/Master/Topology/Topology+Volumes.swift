@@ -3,8 +3,9 @@ import Cluster
 import Model
 import ReplicaControl
 
+/// Queries for the locations of volumes, and for servers and their capacity.
 extension Topology {
-    /// The layouts that have volumes, in display order.
+    /// Each ``Layout`` (a group of volumes with equal settings) that has volumes, in display order.
     var shownLayouts: [Layout] { layouts.shown }
 
     /// Returns the reported state of a volume's replicas, ordered by server address.
@@ -29,10 +30,10 @@ extension Topology {
             ? "volume id \(id) is temporarily unavailable: no connected server serves it" : nil
     }
 
-    /// Returns whether a volume exists although it is not in the catalog.
+    /// Returns whether a volume exists but has not been adopted into the catalog yet.
     ///
-    /// Either a connected server has it but has not opened it, or the catalog is off and only a
-    /// previous leader knew its servers.
+    /// Either a connected server has the volume's files but has not opened them, or the catalog is
+    /// off and only a previous leader knew the volume's servers.
     private func isAwaitingAdoption(_ id: VolumeID) -> Bool {
         let closed: [Absence?] = [.opening, .unmounted, .failed]
         if servers.values.indices.contains(where: {
@@ -71,8 +72,7 @@ extension Topology {
         servers.index(forKey: key).map { servers.values[$0].location }
     }
 
-    /// Returns the assign targets for `keys`, omitting servers that are disconnected or shutting
-    /// down.
+    /// Returns the upload addresses of the given servers, omitting disconnected and stopping ones.
     func targets(_ keys: ServerList) -> [AssignTarget] {
         keys.compactMap { key in
             guard let index = servers.index(forKey: key), !servers.values[index].isLeaving else {
@@ -121,7 +121,7 @@ extension Topology {
         servers.index(forKey: key).map { matches(servers.values[$0], constraint) } ?? false
     }
 
-    /// The total and free slots of the cluster.
+    /// The number of replicas that the cluster can hold in total, and still has room for.
     var slots: (max: Int, free: Int) {
         var total = (max: 0, free: 0)
         for server in servers.values {
@@ -132,7 +132,7 @@ extension Topology {
         return total
     }
 
-    /// Free slots of one disk type.
+    /// Returns the number of further replicas that fit on disks of one type.
     func free(_ diskType: String) -> Int {
         servers.values.reduce(0) { $0 + $1.free(diskType) }
     }

@@ -10,14 +10,12 @@ import ReplicaControl
 struct Topology {
     /// The size in bytes at which a volume stops accepting new files.
     let volumeSizeLimit: UInt64
-    /// The largest committed volume id; volumes above it are not writable.
-    ///
-    /// See ``MasterState/maxVolumeID``.
+    /// The largest volume id that Raft has committed; volumes with larger ids are not writable.
     private(set) var acceptedVolumeID: VolumeID
     /// The committed catalog; while the catalog is off, its rows exist only in this leader's
     /// memory.
     var catalog = Catalog()
-    /// The drains, and the replica sets that an earlier release committed.
+    /// The drains, and the lists of valid replicas that release 0.1 committed instead of a catalog.
     var legacyMembership = LegacyMembership()
 
     private(set) var servers = ServerTable()
@@ -38,7 +36,9 @@ struct Topology {
     /// Racks ever seen, by data center: an empty rack stays visible.
     private(set) var racks: [String: Set<String>] = [:]
 
-    /// The live volumes that have an open replica; ``refresh(_:)`` derives them.
+    /// The volumes that clients can use and that have an open replica.
+    ///
+    /// To refresh a volume (``refresh(_:)``) is to recompute its entry from reports and catalog.
     var volumes = VolumeTable<VolumeEntry>()
     var layouts = Layouts()
     /// The jobs that keep new files off volumes.
@@ -48,19 +48,19 @@ struct Topology {
     var previousLocations = LastKnownLocations()
     /// The locations announced in this term; they become ``previousLocations`` when it ends.
     var announcedLocations = LastKnownLocations()
-    /// The location changes not yet sent to watchers.
+    /// The location changes not yet sent to subscribed clients (``Watchers``).
     var changes = LocationChanges()
     /// The changed volumes not yet passed to the scheduler.
     var dirty: [VolumeID] = []
-    /// See ``Scheduler/isAwaitingSweep``.
+    /// Whether the scheduler has yet to start its pass over all volumes.
     var isAwaitingSweep = false
-    /// See ``Conditions/isWarmingUp``.
+    /// Whether a new leader is still waiting for the known servers to reconnect (``WarmUp``).
     var isWarmingUp = false {
         didSet { if !isWarmingUp, oldValue { updateSoon(exchange(&withheld, with: []).sorted()) } }
     }
     /// The volumes whose unlisted replicas are withheld from lookups until the warm-up ends.
     var withheld: Set<VolumeID> = []
-    /// Volumes that have yet to be refreshed after a change of a whole server.
+    /// The volumes that await a refresh, because a change affected too many for one batch.
     private(set) var outdated: [VolumeID] = []
 
     /// The maximum number of volumes refreshed in one batch under the lock.
@@ -88,7 +88,7 @@ struct Topology {
         self = empty
     }
 
-    /// Raises ``acceptedVolumeID``, and refreshes the volumes that it now covers.
+    /// Raises ``acceptedVolumeID`` to `id`, and refreshes the volumes that are now within it.
     mutating func accept(_ id: VolumeID) {
         guard id > acceptedVolumeID else { return }
         let waiting = unacceptedVolumes.filter { $0 <= id }
@@ -116,8 +116,8 @@ struct Topology {
             return takeReplicas(heartbeat, at: known, isFirst: false, updatesAll: false)
         }
         for key in try checkIdentity(heartbeat.server, on: link.connection) { disconnect(key) }
-        // If the directories changed, old replicas would map to the wrong ones until their part is
-        // applied.
+        // Replicas refer to directories by index. If the directories changed, drop the old record,
+        // or its replicas would point to the wrong directories until all parts are applied.
         if case .first = heartbeat.part, let key = serverKey(heartbeat.server.id),
             servers[key]?.disks != heartbeat.server.disks, isFirst
         {
@@ -163,11 +163,9 @@ struct Topology {
         for id in changed.resized { refresh(id) }
     }
 
-    /// Adds a second to every server's silence, and returns the servers that just reached the
-    /// limit.
+    /// Increments each server's `silentSeconds`, and returns the servers that just became silent.
     ///
-    /// Counting instead of reading a clock keeps a pause of this process from marking servers as
-    /// silent.
+    /// Counting instead of reading a clock keeps a pause of this process from silencing servers.
     mutating func countSilentSecond() -> [ServerKey] {
         connectedServers.map(\.key).filter { key in
             guard let index = servers.index(forKey: key), !servers.values[index].hasWaitingHeartbeat
@@ -177,7 +175,7 @@ struct Topology {
         }
     }
 
-    /// Stops assigning to a server that has fallen silent; returns its address, unless it has reported since.
+    /// Stops assigns to a silent server, and returns its address; `nil` if it has reported since.
     mutating func noteSilence(of key: ServerKey) -> String? {
         guard updateFacts(of: key) else { return nil }
         updateSoon(volumes(on: key))
@@ -222,7 +220,7 @@ struct Topology {
         updateSoon(ids)
     }
 
-    /// Returns the digest of the replicas recorded for a server.
+    /// Returns the checksum of the replicas recorded for a server; see ``ServerNode/digest``.
     func digest(of id: String) -> UInt64? {
         serverKey(id).flatMap(servers.index(forKey:)).map { servers.values[$0].digest }
     }
@@ -254,7 +252,7 @@ struct Topology {
         return nextServerKey
     }
 
-    /// Tells the watchers that clients reach a server's volumes at another address.
+    /// Queues the location changes that move a server's volumes to its new address.
     private mutating func relocate(_ key: ServerKey, from old: ServerLocation) {
         guard let new = servers[key]?.location, new != old else { return }
         let listed = volumes(on: key).filter { volumes[$0]?.lookup.contains(key) == true }
@@ -293,8 +291,7 @@ struct Topology {
         racks[server.dataCenter, default: []].insert(server.rack)
     }
 
-    /// Updates a volume's entry in ``replicaServers``: drops servers without a replica, and adds
-    /// `key`.
+    /// Adds `key` to a volume's ``replicaServers``, and drops the servers without a replica.
     private mutating func indexReplicas(_ id: VolumeID, adding key: ServerKey?) {
         let old = replicaServers[id] ?? ServerList()
         func hasReplica(_ key: ServerKey) -> Bool {

@@ -5,8 +5,7 @@ import ReplicaControl
 
 /// Why a volume takes no new files.
 enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
-    // Larger cases are indirect to keep the enum small, since most volumes of a large cluster are
-    // full.
+    // Most volumes of a large cluster store `full`, so larger cases are indirect to save memory.
     case full(size: UInt64, limit: UInt64)
     indirect case readOnly(server: String, why: String)
     case missingReplicas(have: [String], want: Int)
@@ -67,7 +66,7 @@ extension Topology {
         for member in members.dropFirst() {
             let one = LayoutKey(first.info)
             var other = LayoutKey(member.info)
-            // With epochs, activation sets each member's replication, so a difference is ignored.
+            // Ignore differing replication settings: starting an epoch sets them on every member.
             if set.row.mode == .epochs { other.replication = one.replication }
             guard one != other else { continue }
             return .replicasDiffer(

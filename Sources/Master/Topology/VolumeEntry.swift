@@ -7,13 +7,13 @@ import ReplicaControl
 /// replicas.
 struct VolumeEntry {
     let id: VolumeID
-    /// Whether the volume is listed with surplus replicas that may differ.
+    /// Whether the volume has more replicas than it needs, and their content may differ.
     var isDisputed = false
-    /// See ``VolumeHealth/hasNoIssue(_:in:)``.
+    /// Whether the volume had no health issue when this entry was computed.
     var isHealthy = false
-    /// Index of its layout.
+    /// The index of the volume's ``Layout``, the group of volumes with the same settings.
     var layout: Int
-    /// The servers whose replicas are omitted from listings for tools.
+    /// The servers with replicas left behind by jobs, which listings for admin tools omit.
     var hidden: [ServerKey] = []
     /// The servers that a lookup returns, in order.
     var lookup = ServerList()
@@ -22,7 +22,7 @@ struct VolumeEntry {
 }
 
 extension Topology {
-    /// Refreshes volumes, and has the scheduler check them.
+    /// Recomputes the entries of volumes, and queues the volumes for a check by the scheduler.
     mutating func update(_ ids: [VolumeID]) {
         for id in ids {
             let set = refresh(id)
@@ -30,7 +30,7 @@ extension Topology {
         }
     }
 
-    /// Derives a volume's lookup, layout and writability from its replicas, and tells the watchers.
+    /// Recomputes a volume's entry from its replicas, and queues location changes for subscribers.
     @discardableResult
     mutating func refresh(_ id: VolumeID) -> ReplicaSet? {
         guard replicaServers[id] != nil || volumes[id] != nil else { return nil }
@@ -60,7 +60,8 @@ extension Topology {
             entry.layout = layouts.add(id, to: key)
         }
         var lookup = ServerList(set.lookup.map(\.server.key))
-        // An unlisted replica may be stale, so it is withheld while a member may still report.
+        // An unlisted replica may be stale, so a new leader omits it from lookups while it is still
+        // waiting for a member's server to reconnect.
         if isWarmingUp, set.members.isEmpty, !lookup.isEmpty, set.hasUnreportedMember {
             withheld.insert(id)
             lookup = ServerList()
@@ -81,7 +82,9 @@ extension Topology {
         }
     }
 
-    /// Clears `isNew` on members; otherwise a replica that a job drops would be admitted again.
+    /// Clears `isNew` on replicas that have become members.
+    ///
+    /// Otherwise a replica that a job later removes would look new, and be admitted again.
     private mutating func settleNewReplicas(of set: ReplicaSet) {
         for member in set.members
         where member.isNew && catalog[set.id]?[member.directory] == .member {
