@@ -19,9 +19,9 @@ package struct KeyWindows {
     private var isRefilling = false
     private var usedSinceRefill: UInt64 = 0
     private var lastRefill: ContinuousClock.Instant?
-    /// The largest key that a volume has reported.
+    /// The largest key that a volume server has reported as in use.
     ///
-    /// A window whose reservation was in flight during that report may start below it.
+    /// A window that was being reserved when the report arrived may start below this key.
     private var maxReportedKey: NeedleKey = 0
 
     package init() {}
@@ -47,9 +47,8 @@ package struct KeyWindows {
         return first
     }
 
-    /// Returns whether the caller should reserve the next window.
-    ///
-    /// Only one refill runs at a time.
+    /// Returns whether the caller should now reserve the next window; one such refill runs at a
+    /// time.
     package mutating func startRefill() -> Bool {
         guard !isRefilling, standby == nil, UInt64(current.count) * 2 <= currentSize else {
             return false
@@ -92,7 +91,7 @@ package struct KeyWindows {
     /// Returns whether a window reserved for a single request starts above every reported key.
     package func isUsable(_ window: Range<NeedleKey>) -> Bool { window.lowerBound > maxReportedKey }
 
-    /// Discards all keys up to and including one that a volume has reported.
+    /// Discards all keys up to and including `key`, which a volume server has reported as in use.
     package mutating func skip(through key: NeedleKey) {
         maxReportedKey = max(maxReportedKey, key)
         current = KeyWindows.cut(current, through: key)

@@ -3,7 +3,7 @@ internal import ReplicaControl
 
 /// Identifies a data directory, or a whole server whose directories have no persistent ids.
 ///
-/// It is a 64-bit hash of the id, so that a million of them fit into a snapshot.
+/// It is a 64-bit hash of the persistent id, so that a million of them fit into a Raft snapshot.
 package struct DirectoryID: Sendable, Hashable, Comparable {
     package let bits: UInt64
 
@@ -15,14 +15,13 @@ package struct DirectoryID: Sendable, Hashable, Comparable {
     package static func < (one: DirectoryID, other: DirectoryID) -> Bool { one.bits < other.bits }
 }
 
-/// The record of valid replicas that predates the catalog, kept for volumes that were repaired.
+/// The valid replicas of each repaired volume, as masters recorded them before the catalog existed.
 ///
-/// A replaced server may return with its old disk, and nothing on that disk shows that it is stale.
-/// The masters therefore commit the new replica set before the volume accepts writes on it.
+/// A server whose replica was replaced may return with its old disk, and nothing on that disk shows
+/// that it is stale. The masters therefore commit the new set of replicas before writes resume.
 package struct LegacyMembership: Sendable, Hashable {
-    /// The maximum number of directory entries.
-    ///
-    /// Beyond it, the lowest volume ids are evicted.
+    /// The maximum number of directories in ``members``; beyond it, the lowest volume ids are
+    /// evicted.
     package static let limit = 1 << 20
     /// The maximum number of volumes with a pending copy, and of directories for each.
     package static let expectedLimit = 256
@@ -32,11 +31,10 @@ package struct LegacyMembership: Sendable, Hashable {
     /// Storing drains as a volume's entry lets masters of earlier releases preserve them.
     package static let drained: VolumeID = .max
 
-    /// The directories with a valid replica of each volume.
-    ///
-    /// Each list is sorted and non-empty.
+    /// The directories with a valid replica of each volume, as sorted, non-empty lists.
     package private(set) var members: [VolumeID: [DirectoryID]] = [:]
-    /// The targets of pending copies, which are not valid until ``set(_:of:)`` lists them.
+    /// The directories that each volume is being copied to, invalid until ``set(_:of:)`` lists
+    /// them.
     package private(set) var expected: [VolumeID: [DirectoryID]] = [:]
     private var count = 0
 
@@ -45,9 +43,7 @@ package struct LegacyMembership: Sendable, Hashable {
     /// Returns whether the volume has an entry.
     package func know(_ id: VolumeID) -> Bool { members[id] != nil || expected[id] != nil }
 
-    /// Returns whether the replica in a directory is valid.
-    ///
-    /// Without an entry, every replica is.
+    /// Returns whether the replica in a directory is valid; always true if the volume has no entry.
     package func include(_ directory: DirectoryID, of id: VolumeID) -> Bool {
         members[id].map { $0.contains(directory) } ?? (expected[id]?.contains(directory) != true)
     }
@@ -63,9 +59,7 @@ package struct LegacyMembership: Sendable, Hashable {
         }
     }
 
-    /// Replaces the volume's valid directories.
-    ///
-    /// An empty sequence removes its entry.
+    /// Replaces the volume's valid directories; an empty sequence removes the volume's entry.
     package mutating func set(_ legacyMembership: some Sequence<DirectoryID>, of id: VolumeID) {
         expected[id] = nil
         let all = Set(legacyMembership).sorted().prefix(LegacyMembership.limit)

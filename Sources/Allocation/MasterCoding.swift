@@ -95,9 +95,9 @@ extension MasterCommand {
         return out.bytes
     }
 
-    /// Reads a log entry.
+    /// Decodes a Raft log entry.
     ///
-    /// An unknown kind is an error, never skipped: skipping would fork the state.
+    /// An unknown command is an error: skipping it would make this master diverge from the others.
     package init(decoding bytes: [UInt8]) throws(MasterCodingError) {
         var input = ByteReader(bytes, faults: MasterFaults())
         let version = try input.integer(UInt8.self)
@@ -170,7 +170,7 @@ extension MasterState {
     /// The catalog's part of a snapshot.
     package var pages: [UInt64: [UInt8]] { catalog.encodedPages }
 
-    /// Reads a snapshot.
+    /// Decodes ``encoded`` and ``pages``.
     package init(decoding bytes: [UInt8], pages: [UInt64: [UInt8]] = [:]) throws(MasterCodingError)
     {
         var input = ByteReader(bytes, faults: MasterFaults())

@@ -15,13 +15,12 @@ package struct RequestID: Sendable, Hashable {
 ///
 /// Anything that depends on randomness or time is decided before the command is proposed.
 package enum MasterCommand: Sendable, Hashable {
-    /// Takes over the volume servers of the cluster with this topology id, whose masters are lost.
+    /// Makes this cluster the successor of a cluster that lost its masters, given by its id.
     ///
-    /// Only the first such command has an effect.
+    /// This cluster then takes over those volume servers. Only the first such command has an
+    /// effect.
     case succeed(String)
-    /// Allocates the next `count` volume ids.
-    ///
-    /// The ids are computed when the command is applied.
+    /// Allocates the next `count` volume ids, which are computed when the command is applied.
     case allocateVolumeIDs(count: UInt32, request: RequestID)
     /// Records a volume id that a volume server reported, so that it is never allocated.
     case raiseMaxVolumeID(VolumeID)
@@ -29,9 +28,8 @@ package enum MasterCommand: Sendable, Hashable {
     case reserveKeys(count: UInt64)
     /// Records a needle key that a volume server reported, so that it is never reserved.
     case raiseKeyCeiling(NeedleKey)
-    /// Restricts a volume's valid replicas to these directories.
-    ///
-    /// An empty list lifts the restriction.
+    /// Restricts a volume's valid replicas to these directories; an empty list lifts the
+    /// restriction.
     case setLegacyMembers(VolumeID, [DirectoryID])
     /// Clears all of ``LegacyMembership``.
     case clearLegacyMembers
@@ -51,7 +49,7 @@ package enum MasterCommand: Sendable, Hashable {
 
 /// The result of applying a ``MasterCommand``.
 package enum MasterResult: Sendable, Hashable {
-    /// The topology id of the cluster whose volume servers were taken over.
+    /// The id of the cluster whose volume servers were taken over.
     case predecessor(String)
     /// The ids allocated exclusively to the proposer.
     case volumeIDs(Range<VolumeID>)
@@ -63,7 +61,7 @@ package enum MasterResult: Sendable, Hashable {
     case keyCeiling(NeedleKey)
     /// The change to ``LegacyMembership`` was applied.
     case legacyMembersSet
-    /// The catalog is on, with the proposed authority.
+    /// The catalog is now replicated by Raft.
     case catalogEnabled
     /// The outcome of each change, in order.
     case catalogChanged([CatalogOutcome])

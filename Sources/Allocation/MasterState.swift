@@ -13,7 +13,7 @@ package struct MasterState: Sendable, Hashable {
         package var ids: Range<VolumeID> { first..<first + count }
     }
 
-    /// The maximum length of a topology id, in bytes.
+    /// The maximum length of a topology id (SeaweedFS's name for the cluster id), in bytes.
     package static let topologyIDBytes = 64
     /// The number of recent allocations kept to deduplicate retried proposals.
     package static let rememberedAllocations = 256
@@ -31,20 +31,17 @@ package struct MasterState: Sendable, Hashable {
     /// range above the limit is too large for sequential allocation to use up.
     package static let reportedKeyLimit: NeedleKey = 1 << 63
 
-    /// The topology id of a cluster that lost its masters, and whose volume servers this one took
-    /// over.
+    /// The id of a cluster that lost its masters, and whose volume servers this cluster took over.
     package private(set) var predecessor: String?
     /// The largest volume id given out or reported; 0 when there is none.
     package private(set) var maxVolumeID: VolumeID = 0
-    /// The lowest needle key that has not been reserved.
-    ///
-    /// Key 0 is never assigned.
+    /// The lowest needle key that has not been reserved; key 0 is never assigned.
     package private(set) var keyCeiling: NeedleKey = 1
     /// The last allocations, oldest first.
     package private(set) var allocations: [Allocation] = []
     /// The active drains, and the record of valid replicas that predates the catalog.
     package private(set) var legacyMembership = LegacyMembership()
-    /// Every volume with its replicas; empty until it is turned on.
+    /// Every volume with its replicas; empty until ``MasterCommand/enableCatalog(authority:)``.
     package private(set) var catalog = Catalog()
 
     package init() {}
@@ -71,9 +68,7 @@ package struct MasterState: Sendable, Hashable {
         self.catalog = catalog
     }
 
-    /// Applies a committed command.
-    ///
-    /// A refused command leaves the state unchanged.
+    /// Applies a committed command; a refused command leaves the state unchanged.
     package mutating func apply(_ command: MasterCommand) -> MasterResult {
         switch command {
         case .succeed(let id): succeed(id)

@@ -8,10 +8,10 @@ package struct ImageVersion: Hashable, Sendable {
     let writtenAt: UInt64
     let isChunked: Bool
 
-    /// `writtenAt` distinguishes overwrites that have the same checksum.
+    /// Creates a version, in which `writtenAt` distinguishes overwrites with the same checksum.
     ///
-    /// A chunk can be overwritten without changing its manifest, so results for chunked files
-    /// expire.
+    /// `isChunked` means that the file is a manifest of separately stored chunks. Overwriting a
+    /// chunk does not change the manifest's version, so cached results for such a file must expire.
     package init(file: FileID, checksum: UInt32, writtenAt: UInt64, isChunked: Bool) {
         self.file = file
         self.checksum = checksum

@@ -3,13 +3,11 @@
 /// The limits that worker processes enforce are static constants.
 struct ImageLimits: Sendable {
     static let sourcePixels = 100_000_000
-    /// The maximum size of a resized image.
-    ///
-    /// It does not apply to rotation on upload.
+    /// The maximum size of a resized image; rotation on upload is exempt.
     static let resultPixels = 16_000_000
     static let sourceBytes = 256 << 20
     static let resultBytes = 64 << 20
-    /// The writable memory of one worker, the source included.
+    /// The limit on a worker's writable memory, including its copy of the source image.
     static let workerBytes = 768 << 20
 
     /// The number of tasks after which a worker is replaced, to contain leaks in decoders.
@@ -28,8 +26,6 @@ struct ImageLimits: Sendable {
     /// The cache lifetime of failures, including a missing libvips, and of results for chunked
     /// files.
     var shortLifetime = Duration.seconds(60)
-    /// The memory limit for large results that are cached or in use.
-    ///
-    /// No task starts beyond it.
+    /// The total size of large results, cached or in use, at which no further task starts.
     var liveResultBytes = 192 << 20
 }

@@ -2,7 +2,7 @@ internal import Log
 internal import Metrics
 import Synchronization
 
-/// Counts outcomes, and logs each kind of failure once for a file.
+/// Counts the outcomes of image tasks, and logs each kind of failure once per file.
 final class ImageOutcomeLog: Sendable {
     /// The size at which the set of logged failures is cleared.
     private static let maxRemembered = 4096

@@ -137,7 +137,6 @@ package final class ImageProcessor: Sendable {
         for waiter in waiters { waiter(outcome) }
     }
 
-    /// Writes the metrics of images.
     package func write(to text: inout MetricsText) {
         let (hits, bytes, queued, running) = state.withLock {
             ($0.cacheHits, $0.cache.bytes, $0.queue.count, $0.running)

@@ -1,6 +1,6 @@
 package import Bytes
 
-/// An operation that a worker performs on an image.
+/// An operation that a worker process performs on an image.
 package enum ImageTask: Hashable, Sendable {
     /// Crops and scales the image, and encodes it in the given format.
     case resize(Resize, ImageFormat)
@@ -8,11 +8,9 @@ package enum ImageTask: Hashable, Sendable {
     case fixOrientation
 }
 
-/// Where the bytes of an image come from.
-///
-/// They are read only when a worker is ready for them.
+/// The input of an image task, which is read only when a worker is ready for it.
 package struct ImageSource: Sendable {
-    /// Receives the next bytes, at least one, on any thread.
+    /// Receives the next non-empty piece of the image, on any thread.
     package typealias Delivery = @Sendable (Result<ByteBuffer, any Error>) -> Void
 
     /// The name used in log messages.
@@ -34,7 +32,8 @@ package struct ImageSource: Sendable {
 /// An image that a worker made.
 package struct EncodedImage: Sendable {
     package let bytes: ByteBuffer
-    /// The CRC-32C of the task and the output, which can differ between versions of libvips.
+    /// The CRC-32C of the task and of `bytes`, since a task's output can vary with libvips's
+    /// version.
     package let checksum: UInt32
 }
 
@@ -68,7 +67,6 @@ package struct ImageFailure: Error, Sendable, Equatable {
 
 /// The result of an image task.
 package enum ImageOutcome: Sendable {
-    /// The image was changed.
     case changed(EncodedImage)
     /// There was nothing to change.
     case unchanged

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Glibc
 
-/// One end of a pipe between a server and a worker.
+/// One end of a pipe between a volume server and an image worker process.
 ///
 /// Deadlines work only if the descriptor is non-blocking.
 struct Pipe: Sendable {

@@ -1,10 +1,8 @@
 /// The resize and crop parameters of a read request.
 package struct Resize: Hashable, Sendable {
-    /// How an image is brought to a given width and height.
+    /// How an image is scaled to the box given by the requested width and height.
     enum Mode: Int32 {
-        /// Stretched to the box.
-        ///
-        /// A square box is handled like `fill`.
+        /// Stretched to the box, except that a square box is handled like `fill`.
         case standard
         /// Scaled to lie inside the box.
         case fit
@@ -33,13 +31,12 @@ package struct Resize: Hashable, Sendable {
     /// The requested size, with 0 for an unspecified dimension.
     var width: Int32 = 0, height: Int32 = 0
     var mode = Mode.standard
-    /// The requested crop region.
-    ///
-    /// `isValid` is false if there is none.
+    /// The requested crop region, or an invalid region if there is none.
     var crop = Region()
 
-    /// Returns the plan for an image whose upright size is `source`, or `nil` if it needs no
-    /// change.
+    /// Returns the plan for an image, or `nil` if it needs no change.
+    ///
+    /// `source` is the image's size after its EXIF orientation is applied.
     func plan(for source: ImageSize) -> Plan? {
         let isCropped = crop.isValid && crop.x2 <= source.width && crop.y2 <= source.height
         var plan = Plan(crop: isCropped ? crop : nil, size: isCropped ? crop.size : source)
@@ -85,7 +82,7 @@ extension Resize {
         guard self != Resize() else { return nil }
     }
 
-    /// Returns whether `name` is one of the parameters that can trigger a resize or crop.
+    /// Returns whether `name` is among the parameters of which a resize or crop needs at least one.
     private static func isRequired(_ name: String) -> Bool {
         name == "width" || name == "height" || name == "crop_x2"
     }

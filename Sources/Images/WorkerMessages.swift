@@ -1,7 +1,8 @@
 internal import Bytes
 
-// A task is four messages: the request, the reply `ready`, the source, and the final reply. Both sides
-// are the same program, so there are no versions.
+// The server and an image worker process exchange four messages per task: the request, the reply
+// `ready`, the source image, and the final reply. Both run the same binary, so the protocol has no
+// versions.
 
 /// Announces a task and the length of its source.
 struct WorkerRequest: Equatable, Sendable {
@@ -41,9 +42,7 @@ extension WorkerRequest {
     }
 }
 
-/// The head of a reply.
-///
-/// An image follows if the status is `changed`, otherwise a message.
+/// The header of a reply, followed by an image if the status is `changed` and otherwise by text.
 struct WorkerReply {
     enum Status: Int32 {
         case ready, changed, unchanged, invalid, tooLarge
@@ -67,7 +66,7 @@ struct WorkerReply {
 }
 
 extension WorkerReply {
-    /// Decodes and validates a reply, which is untrusted because the worker has decoded user data.
+    /// Decodes and validates a reply, since a malicious image may have compromised the worker.
     init?(_ bytes: ByteBuffer) {
         var bytes = bytes
         guard let code: Int32 = bytes.readInteger(), let length: Int32 = bytes.readInteger(),

@@ -4,10 +4,9 @@ internal import Glibc
 internal import Platform
 import Synchronization
 
-/// One worker process, as the server sees it.
+/// The server's handle on an image worker process, which is killed when the handle is released.
 ///
-/// It is killed when the last reference is dropped.
-/// Used by one task at a time. Every method blocks, for at most the timeout.
+/// One task uses it at a time. Its methods block, and each pipe transfer is limited by `timeout`.
 final class WorkerProcess: Sendable {
     private let pid: pid_t
     private let input: Pipe

@@ -3,15 +3,13 @@ internal import Metrics
 internal import Platform
 import Synchronization
 
-/// The worker processes of a server.
-///
-/// The caller runs at most `count` tasks at a time.
+/// A server's image worker processes, on which the caller runs at most `count` tasks at a time.
 final class Workers: Sendable {
     /// The size of the pieces in which a source is streamed to a worker.
     private static let pieceBytes: UInt64 = 1 << 20
-    /// The size above which results are tracked.
+    /// The size above which a result counts towards ``ImageLimits/liveResultBytes``.
     ///
-    /// An ordinary download buffers this much anyway.
+    /// A smaller result takes no more memory than the buffer of an ordinary download.
     private static let largeResultBytes = 256 << 10
 
     private struct SourceTimedOut: Error {}
@@ -60,9 +58,7 @@ final class Workers: Sendable {
         }
     }
 
-    /// Runs one task on a worker.
-    ///
-    /// If this throws, the worker is released and thereby killed.
+    /// Runs one task on a worker, which is released and thereby killed if this throws.
     private func exchange(
         _ request: WorkerRequest, _ source: ImageSource
     ) async throws -> ImageOutcome {
@@ -77,9 +73,7 @@ final class Workers: Sendable {
         return outcome
     }
 
-    /// Returns an idle or new worker that has accepted `request`.
-    ///
-    /// This call blocks.
+    /// Blocks until an idle or new worker has accepted `request`, and returns that worker.
     private func worker(accepting request: WorkerRequest) throws(ImageFailure) -> WorkerProcess {
         // An idle worker may have been killed or stopped, so on failure retry with a new one.
         if let worker = idle.withLock({ $0.popLast() }), (try? worker.begin(request)) != nil {
@@ -109,9 +103,7 @@ final class Workers: Sendable {
         }
     }
 
-    /// The total size of the large results still in use.
-    ///
-    /// Reading it releases the unused ones.
+    /// The total size of the large results still in use; the getter frees the unused results.
     private var liveResultBytes: Int {
         largeResults.withLock { results in
             for i in results.indices.reversed() where results[i].isUnique() {

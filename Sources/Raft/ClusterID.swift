@@ -15,13 +15,12 @@ public struct ClusterID: Sendable, Hashable, CustomStringConvertible {
         low = generator.next() & 0x3FFF_FFFF_FFFF_FFFF | 0x8000_0000_0000_0000
     }
 
-    /// This id as a version 8 UUID.
+    /// This id as a version 8 UUID, which marks a cluster that refuses unlisted callers by default.
     ///
-    /// The version serves as a flag set by the master that creates the cluster. It reaches every
-    /// member as part of the id, and earlier releases store it unchanged.
+    /// The master that creates the cluster sets the mark. As part of the id it reaches every
+    /// master, and earlier releases store it unchanged.
     package var marked: ClusterID { ClusterID(high: high & ~0xF000 | 0x8000, low: low) }
 
-    /// Whether this id carries the flag; see ``marked``.
     package var isMarked: Bool { self == marked }
 
     /// Parses a UUID string, or returns `nil` if it is malformed.

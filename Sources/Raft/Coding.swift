@@ -169,7 +169,7 @@ extension Genesis {
     /// Version of the encoding, its first byte.
     private static let version: UInt8 = 1
 
-    /// The payload of an ``EntryType/genesis`` entry.
+    /// The payload of a cluster's first log entry, of type ``EntryType/genesis``.
     public var encoded: [UInt8] {
         var out = RaftEncoder()
         out.put(Genesis.version)

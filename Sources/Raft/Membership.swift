@@ -1,6 +1,6 @@
 import Model
 
-/// One master of a cluster, as the log records it.
+/// One master of a cluster, as the Raft log records it.
 public struct Member: Sendable, Hashable {
     /// A member's role in the cluster.
     public enum Role: UInt8, Sendable {
@@ -14,7 +14,7 @@ public struct Member: Sendable, Hashable {
     public var id: NodeID
     /// Whether the member is a voter or a learner.
     public var role: Role
-    /// The last announced `host:port` of the member's HTTP server, never used to identify it.
+    /// The last announced `host:port` of the member's HTTP server; only ``id`` identifies a member.
     public var address: String
     /// A counter that keeps a stale address announcement from overwriting a newer one.
     ///

@@ -1,6 +1,6 @@
 /// A Raft protocol message.
 ///
-/// The sender persists the state that a message promises before sending it; see ``Ready``.
+/// A vote or acknowledgement is sent only once the state behind it is durable; see ``Ready``.
 public struct Message: Sendable, Hashable {
     /// The sender.
     public var from: NodeID

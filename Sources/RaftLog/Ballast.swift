@@ -1,7 +1,7 @@
 import Glibc
 import Platform
 
-/// A file that reserves disk space, and is deleted when the disk fills up.
+/// A file that reserves disk space for the Raft log, and is deleted when the disk fills up.
 struct Ballast: Sendable {
     static let bytes: UInt64 = 4 << 20
     private let path, directory: String
@@ -14,8 +14,9 @@ struct Ballast: Sendable {
 
     /// Creates or grows the file, ignoring errors.
     ///
-    /// The size grows with `pageBytes`, because the next snapshot may rewrite every page. It is
-    /// capped at a quarter of the free space, so that the ballast itself does not fill the disk.
+    /// The file grows with `pageBytes`, the size of the snapshot's pages, because the next snapshot
+    /// may rewrite them all. It is capped at a quarter of the free space, so as not to fill the
+    /// disk.
     func make(for pageBytes: Int = 0) {
         let held = held
         let steps = 1 + (UInt64(pageBytes) + Self.bytes / 2) / Self.bytes

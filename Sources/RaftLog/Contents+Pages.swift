@@ -3,19 +3,18 @@ import Glibc
 import LMDB
 import Platform
 
-/// Where a page of the snapshot is stored, and its checksum.
+/// The location and checksum of a page, one separately stored piece of a Raft snapshot.
 ///
-/// Every page has two slots. A new version goes to the one that the stored snapshot does not use, so
-/// pages can be written in many small transactions before one transaction switches to all of them.
+/// Every page has two slots. A new version is staged in the slot that the stored snapshot does not
+/// use, so pages can be written in many small transactions before a final one switches to them all.
 struct PageReference: Equatable {
-    /// The key in the `sm` table: twice the page's number, plus the slot.
+    /// The key in the state machine table, `sm`: twice the page's number, plus the slot.
     var key: UInt64
     var crc: UInt32
 
     var number: UInt64 { key >> 1 }
 }
 
-// The pages of snapshots.
 extension Contents {
     /// The approximate number of bytes written by one call of ``stagePages(of:from:_:_:)``.
     static let stagingBytes = 4 << 20
@@ -43,7 +42,9 @@ extension Contents {
         return pages
     }
 
-    /// Writes some changed pages of a snapshot that is not saved yet; returns the number to continue from.
+    /// Stages some of the changed pages of a snapshot that is not saved yet.
+    ///
+    /// Returns the page number to continue from, or `nil` when all are staged.
     func stagePages(
         of snapshot: Snapshot, from first: UInt64, _ txn: borrowing WriteTransaction,
         _ refuse: inout ErrorCarrier

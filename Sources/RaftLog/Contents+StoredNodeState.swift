@@ -1,6 +1,7 @@
 import Raft
 import LMDB
 
+// Stores the node's cluster and its `Phase`, its progress towards Raft membership.
 extension Contents {
     func nodeState(
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
@@ -60,7 +61,8 @@ extension StoredNodeState {
 
 // Phase transitions, none of which can be undone.
 extension Contents {
-    /// Writes the genesis as entry 1 and enters the pledged phase; see ``RaftLog/pledge(_:)``.
+    /// Commits the node to founding a cluster by writing its first entry; see
+    /// ``RaftLog/pledge(_:)``.
     func pledge(
         _ genesis: Genesis, of node: NodeID, _ txn: borrowing WriteTransaction,
         _ refuse: inout ErrorCarrier

@@ -4,11 +4,11 @@ import LMDB
 extension Contents {
     /// Upgrades a version 1 log, written by a single master, in one durable transaction.
     ///
-    /// Version 1 had no membership, phases or snapshots. Its `sm` table held one record, `state`:
-    /// applied index (8 bytes), CRC (4) and the state. That record becomes a snapshot with this
-    /// node as the only member and an empty address.
+    /// Version 1 had no membership, bootstrap state or snapshots. Its state machine table held one
+    /// record, `state`: applied index (8 bytes), CRC (4) and the state. That record becomes a
+    /// snapshot with this node as the only Raft member and an empty address.
     ///
-    /// A log with a cluster id but no entries gets a genesis entry for that cluster. An
+    /// A log with a cluster id but no entries gets a first entry (`Genesis`) for that cluster. An
     /// inconsistent log is refused and left unchanged.
     func upgrade() throws(RaftLogError) {
         try transact { (txn, refuse) throws(LMDBError) in
@@ -80,7 +80,7 @@ extension Contents {
         unsafe try txn.delete(key.span.bytes, in: tables.state)
     }
 
-    /// Deletes the cluster id, because `pledge` requires a blank node.
+    /// Deletes the cluster id, because `pledge` writes a first entry only for a node without one.
     private func forgetCluster(_ txn: borrowing WriteTransaction) throws(LMDBError) {
         let key = Array(Schema.Meta.clusterID.rawValue.utf8)
         unsafe try txn.delete(key.span.bytes, in: tables.meta)

@@ -18,15 +18,15 @@ extension Contents {
         }
     }
 
-    /// Returns the id and the stored phase of the node that owns the log.
+    /// Returns the id and the bootstrap state of the node that owns the log.
     func owner() throws(RaftLogError) -> (node: NodeID, nodeState: StoredNodeState) {
         try inspect { (txn, refuse) throws(LMDBError) in
             (try nodeID(txn, &refuse), try nodeState(txn, &refuse))
         }
     }
 
-    /// Reads the whole log, and verifies its checksums, its ordering and the records that refer to
-    /// it.
+    /// Reads the whole Raft log, and verifies its checksums, its ordering, and its consistency with
+    /// the hard state and the snapshot.
     func image() throws(RaftLogError) -> LogImage {
         try inspect { (txn, refuse) throws(LMDBError) in try image(txn, &refuse) }
     }
@@ -177,7 +177,7 @@ extension Contents {
         return nil
     }
 
-    /// Returns why data of this cluster and epoch cannot be in the node's log, or `nil` if it can.
+    /// Returns why data with this cluster id and recovery epoch cannot be in the log, or `nil`.
     static func rejectionReason(to identity: ClusterIdentity, in nodeState: StoredNodeState)
         -> String?
     {

@@ -6,11 +6,11 @@ private struct Tail {
     var nodeState: StoredNodeState
     var hardState: HardState
     var link: Schema.Link
-    /// Whether an installed snapshot lists this node as a member.
+    /// Whether an installed snapshot names this node as a Raft member.
     var isNamed = false
 }
 
-// Writing the core's batches.
+// Writes the batches of changes that `RaftCore` produces.
 extension Contents {
     /// Applies batches in order; see ``RaftLog/persist(_:)``.
     func persist(
@@ -22,7 +22,7 @@ extension Contents {
             nodeState: try nodeState(txn.reading, &refuse), hardState: before,
             link: try last(txn.reading, &refuse))
         for batch in batches { try apply(batch, to: &tail, of: node, txn, &refuse) }
-        // Write even an unchanged hard state, because the core uses such writes to measure the
+        // Write even an unchanged hard state, because `RaftCore` times such writes to test the
         // disk.
         if tail.hardState != before || batches.contains(where: { $0.hardState != nil }) {
             try putHardState(tail.hardState, txn)
@@ -70,7 +70,8 @@ extension Contents {
         }
     }
 
-    /// Returns whether the committed entries make a pledged or joining node a member.
+    /// Returns whether the committed entries show that this founding or joining node is now a
+    /// member.
     private func isMember(
         _ node: NodeID, _ tail: Tail, since commit: LogIndex,
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
@@ -210,7 +211,7 @@ extension Contents {
         return try entry(index, txn, &refuse)?.entry.term
     }
 
-    /// The maximum number of entries removed in one round of compaction.
+    /// The maximum number of entries that log compaction removes in one transaction.
     static let compactionBatch: UInt64 = 8192
 
     /// Removes entries that the snapshot covers, up to an index.

@@ -1,7 +1,7 @@
 import Raft
 import LMDB
 
-/// Reads and writes the records of ``Schema`` within LMDB transactions.
+/// Reads and writes the records of the Raft database (see ``Schema``) within LMDB transactions.
 struct Contents {
     let environment: Environment
     let tables: RaftLog.Tables
@@ -58,7 +58,7 @@ struct Contents {
     }
 }
 
-// Records of `meta` and `sm`.
+// The records of the `meta` and `sm` (state machine) tables.
 extension Contents {
     func fields(
         _ name: Schema.Meta, count: ClosedRange<Int>, _ txn: borrowing ReadTransaction,
@@ -163,7 +163,7 @@ extension Contents {
         }
     }
 
-    /// The index of the snapshot, 0 without one; does not verify its state.
+    /// Returns the snapshot's index, or 0 if there is no snapshot, without verifying the checksum.
     func snapshotIndex(_ txn: borrowing ReadTransaction) throws(LMDBError) -> LogIndex {
         let key = Array(Schema.snapshotKey.utf8)
         return unsafe try txn.withValue(for: key.span.bytes, in: tables.state) { value in
@@ -203,7 +203,7 @@ extension Contents {
     }
 }
 
-// Records of `log`.
+// The records of the `log` table.
 extension Contents {
     /// Returns the verified entry at `index`, or `nil` if there is none.
     func entry(

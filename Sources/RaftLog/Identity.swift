@@ -2,7 +2,7 @@ import Raft
 import Glibc
 import Platform
 
-/// The text file `IDENTITY`, which identifies the directory's node even if the log is lost.
+/// The text file `IDENTITY`, which names a directory's master even if its Raft log is lost.
 ///
 /// ```
 /// node 0123456789abcdef

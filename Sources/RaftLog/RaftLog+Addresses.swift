@@ -2,6 +2,7 @@ import Model
 import Raft
 import LMDB
 
+// Stores this node's advertised address, and address hints: places where masters may be reachable.
 extension RaftLog {
     /// The maximum number of nodes with address hints.
     public static let maxHintedNodes = 64

@@ -62,7 +62,8 @@ extension RaftLog {
     public func sizes() throws(RaftLogError) -> LogSizes {
         do throws(LMDBError) {
             let whole = try environment.statistics()
-            // Use the path, because opening and closing the file would drop LMDB's locks.
+            // Call `stat` on the path, because opening and closing the file would drop LMDB's
+            // locks.
             var status = stat()
             let isFound = unsafe stat(environment.path, &status) == 0
             return LogSizes(

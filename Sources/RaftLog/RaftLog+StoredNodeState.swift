@@ -1,8 +1,9 @@
 public import Raft
 import LMDB
 
+// Records the node's `Phase`, its progress from an empty directory to Raft membership.
 extension RaftLog {
-    /// Permanently commits the node to a new cluster by writing its genesis as entry 1.
+    /// Pledges the node permanently to a new cluster by writing `genesis` as the first log entry.
     ///
     /// The call is idempotent. It throws if the node has pledged to another genesis, is joining a
     /// cluster, or is not a voter in `genesis`.
@@ -32,11 +33,11 @@ extension RaftLog {
         }
     }
 
-    /// Records that a blank node is joining an existing cluster.
+    /// Records that the node is joining an existing cluster.
     ///
     /// The call does nothing if the node already has this identity. It throws if the node was
-    /// removed or has another cluster or epoch, except that a joining node with an empty log may
-    /// move to a higher epoch.
+    /// removed or has another cluster id or recovery epoch, except that a joining node with an
+    /// empty log may move to a higher epoch.
     public func markJoining(_ identity: ClusterIdentity) throws(RaftLogError) {
         let contents = contents
         try change { (txn, refuse) throws(LMDBError) in
@@ -44,7 +45,7 @@ extension RaftLog {
         }
     }
 
-    /// Records that entry `index` removed this node, which then never campaigns again.
+    /// Records that entry `index` removed this node from its cluster, so it never campaigns again.
     ///
     /// Repeated calls keep the first index.
     public func markRemoved(at index: LogIndex) throws(RaftLogError) {
@@ -54,7 +55,7 @@ extension RaftLog {
         }
     }
 
-    /// Commits a phase transition, then updates `IDENTITY` if the cluster has changed.
+    /// Commits a phase transition, then updates the `IDENTITY` file if the cluster id has changed.
     private func change(
         _ body: (borrowing WriteTransaction, inout Contents.ErrorCarrier) throws(LMDBError) ->
             StoredNodeState

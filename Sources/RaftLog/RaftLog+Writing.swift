@@ -4,7 +4,8 @@ import LMDB
 extension RaftLog {
     /// Writes batches in order, in one durable transaction.
     ///
-    /// A pledged or joining node becomes a member once the committed entries show it as one.
+    /// If this node is still founding or joining its cluster, and the committed entries show that
+    /// it has succeeded, the same transaction records that the node is now a Raft member.
     ///
     /// The call throws, and writes nothing, if a batch would:
     ///
@@ -24,9 +25,9 @@ extension RaftLog {
 
     /// Stores a snapshot, compacts the log up to `index`, and returns the first remaining index.
     ///
-    /// The snapshot is durable before any entry is removed, and each transaction removes a bounded
-    /// number. The call throws if the snapshot matches no entry's index and term, is older than the
-    /// stored one, or belongs to another cluster.
+    /// The snapshot is durable before any entry is removed, and entries are removed in bounded
+    /// transactions. The call throws if `snapshot` matches no entry's index and term, is older than
+    /// the stored snapshot, or belongs to another cluster.
     @discardableResult
     public func saveSnapshot(
         _ snapshot: Snapshot, compactTo index: LogIndex
@@ -47,9 +48,11 @@ extension RaftLog {
         }
     }
 
-    /// Writes a bounded number of a snapshot's changed pages ahead of ``save(_:)``.
+    /// Writes part of a large snapshot in advance, so that ``save(_:)`` is a short transaction.
     ///
-    /// Returns the page number to continue from, `nil` at the end. The stored snapshot stays as it is.
+    /// Changed pages (pieces of the state) go to spare slots, leaving the stored snapshot intact;
+    /// see ``PageReference``. Returns the page number to continue from, or `nil` when all are
+    /// written.
     func stagePages(of snapshot: Snapshot, from first: UInt64) throws(RaftLogError) -> UInt64? {
         try checkSize(of: snapshot)
         let contents = contents
@@ -66,7 +69,7 @@ extension RaftLog {
         }
     }
 
-    /// One bounded round of compaction.
+    /// Removes a bounded number of entries up to `index`, and returns the first remaining index.
     func compactOnce(
         to index: LogIndex
     ) throws(RaftLogError) -> (first: LogIndex, isDone: Bool) {

@@ -8,12 +8,12 @@ import Synchronization
 ///
 /// - The directory's lock is taken before anything in it is opened; one process owns it.
 /// - A write is durable when its call returns. A transaction that fails leaves no changes.
-/// - Opening verifies all records. A record that fails its checksum is never truncated.
+/// - Opening verifies all records. A bad checksum is an error; the log is not truncated to fix it.
 /// - Calls block and may come from any thread. Writes are serialized.
 public final class RaftLog: Sendable {
     /// The maximum size of an entry's payload.
     public static let maxPayloadBytes = 1 << 20
-    /// The maximum size of a snapshot's state, excluding its pages.
+    /// The maximum size of `Snapshot.state`, which excludes `Snapshot.pages`.
     public static let maxStateBytes = 16 << 20
     /// The maximum number of entries in a batch.
     public static let maxBatchEntries = 4096
@@ -81,7 +81,7 @@ public final class RaftLog: Sendable {
         let current = Identity(node: owner.0, cluster: owner.1.identity?.cluster, created: created)
         if let identity { try Self.compare(identity, current, directory) }
         if version != nil { _ = try contents.image() }
-        // This also repairs `IDENTITY` after a crash between writing the log and writing the file.
+        // This also repairs the `IDENTITY` file after a crash that updated only the log.
         if identity != current, opening != .inspection { try current.store(directory, disk) }
         self.directory = directory
         self.environment = environment
@@ -91,7 +91,7 @@ public final class RaftLog: Sendable {
         self.lock = Mutex(lock)
     }
 
-    /// Phase, cluster and epoch as last made durable.
+    /// The node's cluster and its progress towards Raft membership, as last made durable.
     public var nodeState: StoredNodeState { cachedState.withLock { $0 } }
 
     /// The cluster the node belongs to, `nil` until that is known.
@@ -100,7 +100,7 @@ public final class RaftLog: Sendable {
     /// The node id as 16 hexadecimal digits.
     public var nodeName: String { Hexadecimal.text(nodeID) }
 
-    /// Updates the cached phase and identity after a transaction.
+    /// Updates the cached ``nodeState`` after a transaction.
     func adopt(_ nodeState: StoredNodeState) { cachedState.withLock { $0 = nodeState } }
 
     /// Rewrites `IDENTITY` with the current cluster id.

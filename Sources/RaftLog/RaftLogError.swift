@@ -5,7 +5,7 @@ public import Platform
 public enum RaftLogError: Error, Sendable, Equatable, CustomStringConvertible {
     /// The directory is locked; `process` is the id of the locking process, if known.
     case inUse(directory: String, process: Int?)
-    /// The directory has an `IDENTITY` file, but its log is missing or truncated.
+    /// The `IDENTITY` file shows that a master ran here, but its log is missing or truncated.
     case lostLog(node: String, cluster: String, detail: String)
     /// `IDENTITY` and the log name different nodes or clusters.
     case mixed(directory: String, field: String, identity: String, log: String)
@@ -29,8 +29,7 @@ public enum RaftLogError: Error, Sendable, Equatable, CustomStringConvertible {
     case diskFull(path: String)
     /// LMDB failed.
     ///
-    /// Unless the error concerns readers, the node must stop, because the state on disk is
-    /// uncertain.
+    /// Unless only a read transaction failed, the node must stop: the state on disk is uncertain.
     case database(LMDBError)
     /// An operation on another file in the directory failed.
     case disk(DiskError)

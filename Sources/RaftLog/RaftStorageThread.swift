@@ -2,10 +2,10 @@ public import Raft
 import Platform
 import Synchronization
 
-/// The thread that writes a log, grouping the batches queued during one commit into the next.
+/// The thread that writes the Raft log, committing the queued batches together.
 ///
 /// - Completions run on this thread, exactly once and in the order of the calls.
-/// - If the disk is full, the thread deletes the ballast file, compacts the log and retries once.
+/// - If the disk is full, the thread frees reserved space, compacts the log and retries once.
 /// - Any other failure, or a failed retry, is fatal: all later calls fail with the same error. The
 ///   node must then stop without sending the messages that waited for the write.
 public final class RaftStorageThread: Sendable {
@@ -80,7 +80,7 @@ public final class RaftStorageThread: Sendable {
         }
         run(
             { log throws(RaftLogError) in
-                // A leader's snapshot may have been installed between the rounds.
+                // A newer snapshot from the leader may have been installed between the steps.
                 let isStale = snapshot.pages.isEmpty ? false : try log.supersedes(snapshot)
                 if !isStale { try log.save(snapshot) }
                 return try log.compactOnce(to: index)

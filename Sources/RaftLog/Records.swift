@@ -1,10 +1,10 @@
 public import Raft
 
-/// A node's persisted phase and cluster identity.
+/// A master's persisted bootstrap state.
 public struct StoredNodeState: Sendable, Hashable {
-    /// The node's progress towards membership.
+    /// The node's progress towards Raft membership.
     public var phase: Phase
-    /// The cluster's id and epoch, or `nil` while the node is blank.
+    /// The cluster's id and recovery epoch, or `nil` until the node has chosen a cluster.
     public var identity: ClusterIdentity?
     /// The index of the entry that removed the node; set only in ``Phase/removed``.
     public var removedAt: LogIndex?

@@ -19,14 +19,14 @@ import Platform
 /// CRC, so the entries form a chain. The `meta` table holds:
 ///
 /// - `version` (4) and `node_id` (8).
-/// - `phase`: phase 1, index of the removal 8.
-/// - `cluster_id` (16) and `epoch` (8), both absent while the node is blank.
+/// - `phase`: bootstrap `Phase` 1, index of the entry that removed this node 8.
+/// - `cluster_id` (16) and the recovery `epoch` (8), both absent until the node has a cluster.
 /// - `hard_state`: term 8, vote 8, commit 8.
 /// - `first_index`: index 8, then term 8 and crc 4 of the preceding entry.
 /// - `advertise`: version 8, date 8, source 1, address.
 enum Schema {
     static let version: UInt32 = 2
-    /// The version while `sm` has pages, which keeps release 0.1 from opening the log.
+    /// The version while the state machine table, `sm`, has pages; release 0.1 refuses to open it.
     static let pagedVersion: UInt32 = 3
     /// The version of the earlier single-master format; see ``Contents/upgrade()``.
     static let singleMasterVersion: UInt32 = 1

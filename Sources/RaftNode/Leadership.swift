@@ -10,7 +10,7 @@ public struct Leadership: Sendable, Hashable {
     public var term: Term = 0
     /// Whether the term began with a leadership transfer.
     public var isHandover = false
-    /// The leader and its published address, if known.
+    /// The leader, if known, with the address to give to clients.
     public var leader: Member?
     /// The address at which this node reaches the leader.
     public var leaderRoute: String?
@@ -35,11 +35,11 @@ public struct Leadership: Sendable, Hashable {
     public var timing = RaftTiming()
     /// Whether this node keeps up with the leader's commit index; always true for a leader.
     public var isCurrent = false
-    /// Why this node stopped serving, such as removal, a stale epoch or a storage failure.
+    /// Why this node stopped serving, such as removal from the cluster or a storage failure.
     public var stopped: String?
     /// The `host:port` that this node advertises.
     public var advertise = ""
-    /// On a leader, a message for each member that blocks the upgrade to the newest format.
+    /// On a leader, a message for each master that blocks upgrading the replicated state's format.
     public var upgradeBlockers: [String] = []
 
     /// Creates the initial status of a node.

@@ -1,9 +1,10 @@
 import Raft
 import Synchronization
 
-/// The peer issues and the departure callback, shared between the driver and other threads.
+/// The state about other masters that ``Driver`` shares with other threads.
 final class PeerWatch: Sendable {
     let issues = Mutex<[PeerIssue]>([])
-    /// See ``RaftNode/onDeparture(_:)``.
+    /// Called when this node stops in order to join another cluster; see
+    /// ``RaftNode/onDeparture(_:)``.
     let depart = Mutex<(@Sendable (Departure) -> Void)?>(nil)
 }

@@ -1,7 +1,7 @@
 public import Raft
 import Sockets
 
-/// The client with which commands send membership requests to a running master.
+/// The client with which command-line tools send Raft membership requests to a running master.
 public enum RaftAdminClient {
     /// The timeout for listing the members.
     public static let timeout = Duration.seconds(15)

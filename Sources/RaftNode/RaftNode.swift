@@ -27,7 +27,7 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         public var settings = RaftSettings()
         /// Returns whether a host may connect as a master and change the membership.
         public var admits: @Sendable (_ remoteHost: String) -> Bool
-        /// Whether a cluster that this node creates gets a flag in its id; see `ClusterID.marked`.
+        /// Whether a new cluster's id is marked to refuse unlisted callers; see `ClusterID.marked`.
         public var marksCluster = false
         /// Returns whether a state has never allocated an id; if `nil`, any command counts as an
         /// allocation.
@@ -102,7 +102,7 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         driver.accept(connection, firstBytes: firstBytes)
     }
 
-    /// Starts bootstrap, once the master's port is bound.
+    /// Starts creating, joining or resuming a cluster, once the master's port is bound.
     public func bound(host: String, port: Int) {
         let configuration = configuration
         driver.post(.call { $0.bound(host: host, port: port, configuration) })
@@ -163,8 +163,8 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
     /// Sets the handler that runs on the node's thread when the node stops in order to join another
     /// cluster.
     ///
-    /// This happens only to a sole member that has allocated nothing. The owner must shut the node
-    /// down, reset its directory and open a new node.
+    /// This happens only to a cluster's sole member that has allocated no ids. The caller must then
+    /// shut the node down, reset its directory and open a new node.
     public func onDeparture(_ body: @escaping @Sendable (Departure) -> Void) {
         watch.depart.withLock { $0 = body }
     }
@@ -210,8 +210,8 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
 
     /// Shuts the node down; further calls do nothing.
     ///
-    /// A leader first spends up to `grace` transferring leadership, and keeps publishing its
-    /// successor. Without a quorum it gives up after an election timeout.
+    /// A leader first spends up to `grace` transferring leadership, or one election timeout if it
+    /// has no quorum. After shutdown, ``leadership`` still names the new leader.
     public func shutdown(grace: Duration) async {
         guard !hasEnded.exchange(true, ordering: .relaxed) else { return }
         let limit = Milliseconds(max(0, grace / .milliseconds(1)))

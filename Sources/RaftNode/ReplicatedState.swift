@@ -14,9 +14,10 @@ public protocol ReplicatedState: Sendable {
     init(decoding bytes: [UInt8], pages: [UInt64: [UInt8]]) throws
     /// The encoded state, excluding ``pages``.
     var encoded: [UInt8] { get }
-    /// The bulk of a large state, within the limits of `Snapshot`; only changed pages are written again.
+    /// The bulk of a large state as numbered pieces, of which only the changed ones are rewritten.
     ///
-    /// It is read on the thread that sends heartbeats, so the pages should already be encoded.
+    /// The limits of `Snapshot` apply. The getter runs on the thread that sends Raft heartbeats, so
+    /// the pages should be kept encoded.
     var pages: [UInt64: [UInt8]] { get }
     /// Applies one committed command.
     ///

@@ -3,7 +3,7 @@ internal import ReplicaControl
 
 /// One write of the catalog.
 package enum CatalogChange: Sendable, Hashable {
-    /// Stores a row with the next revision, if the stored one still has this row's revision.
+    /// Stores a row and increments its revision, if the stored row has the same revision.
     case put(VolumeRow)
     /// Removes a row, if it still has this revision.
     case drop(VolumeID, revision: UInt64)
@@ -36,8 +36,9 @@ package struct Catalog: Sendable, Hashable {
     /// Directories are hashed into 2^10 pages, numbered above the volume pages.
     private static let firstDirectoryPage: UInt64 = 1 << 32
 
-    /// A hash of the cluster's id and epoch, which changes with a recovery; 0 while the catalog is
-    /// off.
+    /// Identifies the masters that own the catalog; 0 while the catalog is not enabled.
+    ///
+    /// It is a hash of the cluster's id and recovery epoch, so `weed raft recover` changes it.
     package private(set) var authority: UInt64 = 0
     package private(set) var directories: [DirectoryID: DirectoryRow] = [:]
     package private(set) var volumeCount = 0
@@ -49,9 +50,8 @@ package struct Catalog: Sendable, Hashable {
 
     package init() {}
 
-    /// Whether the catalog is replicated by Raft.
-    ///
-    /// Until then, each leader keeps its own in memory.
+    /// Whether the catalog is replicated by Raft; until then, each leader keeps a catalog in
+    /// memory.
     package var isEnabled: Bool { authority != 0 }
 
     package subscript(id: VolumeID) -> VolumeRow? {
@@ -122,8 +122,9 @@ package struct Catalog: Sendable, Hashable {
 
     /// Enables the catalog, or takes it over after `weed raft recover` or `weed raft adopt`.
     ///
-    /// A recovered log may lack the latest commits. Pending deletions and non-member roles are
-    /// therefore discarded, and every volume is adopted again, waiting for its recorded members.
+    /// A recovered Raft log may lack the latest commits, so the rows may be stale. Rows of volumes
+    /// that are deleted or being created are dropped, and the others restart adoption; see
+    /// ``VolumeRow/restartAdoption()``.
     package mutating func enable(authority new: UInt64) {
         guard new != 0, new != authority else { return }
         authority = new
@@ -144,14 +145,12 @@ package struct Catalog: Sendable, Hashable {
         volumePages = volumePages.filter { pages[$0] != nil }
     }
 
-    /// The authority of a cluster's id and epoch; never 0.
+    /// Returns the nonzero ``authority`` for a cluster's id and recovery epoch.
     package static func authority(cluster: String, epoch: UInt64) -> UInt64 {
         max(1, DirectoryID("\(cluster)/\(epoch)").bits)
     }
 
-    /// Stores or removes a row without checking its revision.
-    ///
-    /// Returns `false` if there is no room.
+    /// Stores or removes a row without checking its revision; returns `false` if there is no room.
     @discardableResult
     private mutating func store(
         _ row: VolumeRow?, as id: VolumeID, replacing old: VolumeRow?
@@ -186,16 +185,17 @@ package struct Catalog: Sendable, Hashable {
 
     private static func page(of id: DirectoryID) -> UInt64 { firstDirectoryPage + id.bits % 1024 }
 
+    /// Returns the number of the row's replicas that count towards ``replicaLimit``.
     private static func weight(_ row: VolumeRow) -> Int {
         row.replicas.count { $0.role != .retired }
     }
 }
 
 extension Catalog {
-    /// The pages of a snapshot, by number; they share their bytes with the catalog.
+    /// The encoded pages by number, for a Raft snapshot; the bytes are shared, not copied.
     package var encodedPages: [UInt64: [UInt8]] { pages.bytes }
 
-    /// Reads ``encodedPages``.
+    /// Restores a catalog from ``encodedPages``.
     init(authority: UInt64, pages encoded: [UInt64: [UInt8]]) throws(MasterCodingError) {
         self.authority = authority
         for (number, bytes) in encoded {
@@ -227,8 +227,10 @@ extension Catalog {
 }
 
 extension VolumeRow {
-    /// Resets the row to the adopting stage, so that its replicas are compared before being
+    /// Treats the volume as newly discovered, so that its replicas are compared before being
     /// trusted.
+    ///
+    /// Only members and retired replicas stay listed.
     package mutating func restartAdoption() {
         replicas.removeAll { $0.role != .member && $0.role != .retired }
         (stage, mode, isResizing, hasDiverged) = (.adopting, .compatibility, false, false)

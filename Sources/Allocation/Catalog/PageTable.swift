@@ -1,7 +1,7 @@
-/// The catalog's pages by number, in groups of 256.
+/// The catalog's pages of rows (``RowPage``) by number, in groups of 256.
 ///
-/// The leader keeps a snapshot of the catalog, so every commit triggers copy-on-write. Grouping
-/// limits that copy to one group and the list of groups.
+/// The leader keeps a copy of the catalog, so every commit triggers copy-on-write. With groups, a
+/// commit copies one group and the list of groups instead of the whole table.
 struct PageTable: Sendable, Hashable {
     private var groups: [UInt64: [UInt64: RowPage]] = [:]
 
@@ -18,7 +18,6 @@ struct PageTable: Sendable, Hashable {
         body(&groups[number >> 8, default: [:]][number, default: RowPage()])
     }
 
-    /// The bytes of each page.
     var bytes: [UInt64: [UInt8]] {
         Dictionary(uniqueKeysWithValues: groups.values.joined().map { ($0.key, $0.value.bytes) })
     }

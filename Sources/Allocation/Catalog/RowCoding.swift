@@ -1,9 +1,7 @@
 import Model
 import ReplicaControl
 
-/// Encodes catalog rows, using variable-length integers.
-///
-/// The layout is in `docs/reference/format.md`.
+/// Encodes catalog rows in the layout described in `docs/reference/format.md`.
 struct RowWriter {
     private(set) var bytes: [UInt8] = []
 
@@ -85,9 +83,7 @@ struct RowWriter {
     }
 }
 
-/// Decodes the output of ``RowWriter``.
-///
-/// Malformed input throws and never traps.
+/// Decodes the output of ``RowWriter``; malformed input throws and never traps.
 struct RowReader {
     private let bytes: [UInt8]
     private(set) var position: Int
@@ -213,9 +209,9 @@ extension VolumeRow {
 }
 
 extension CatalogChange {
-    /// The maximum encoded size of the changes in one command.
+    /// The maximum encoded size of the changes in one ``MasterCommand``.
     ///
-    /// A log entry can hold 1 MiB, but smaller entries are applied sooner.
+    /// A Raft log entry can hold 1 MiB, but smaller entries are applied sooner.
     package static let batchBytes = 128 << 10
 
     /// The number of bytes that this change adds to a command.

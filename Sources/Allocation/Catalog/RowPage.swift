@@ -1,6 +1,6 @@
-/// A page of encoded catalog rows, sorted by key.
+/// A page of encoded catalog rows, sorted by key (a volume id or directory id).
 ///
-/// The bytes are already in snapshot format, so taking a snapshot needs no encoding or copying.
+/// Raft snapshots store these same bytes, so taking one needs no encoding or copying.
 struct RowPage: Sendable, Hashable {
     /// The maximum size of a page, which must fit into one network frame.
     static let byteLimit = 8 << 20
@@ -46,20 +46,21 @@ struct RowPage: Sendable, Hashable {
         return page
     }
 
-    /// A reader at the beginning of the row at a position.
     func reader(at position: Int) -> RowReader { RowReader(bytes, at: start(position)) }
 
-    /// A reader at the beginning of the row with a key.
+    /// Returns a reader at the start of the row with this key, or `nil` if there is no such row.
     func reader(for key: UInt64) -> RowReader? {
-        // Most volume pages have no gaps, so try direct indexing first. A binary search costs a
-        // cache miss per step.
+        // A volume page usually holds 256 consecutive ids, so try the key's low byte as the
+        // position first. A binary search costs a cache miss per step.
         let guess = Int(truncatingIfNeeded: key & 0xFF)
         if guess < keys.count, keys[guess] == key { return reader(at: guess) }
         let position = position(from: key)
         return position < keys.count && keys[position] == key ? reader(at: position) : nil
     }
 
-    /// Stores a row, or removes it; returns the bytes added, or `nil` if they exceed `room` or the page's limit.
+    /// Stores a row, or removes it if `row` is `nil`.
+    ///
+    /// Returns the growth in bytes, or `nil` if that would exceed `room` or ``byteLimit``.
     mutating func set(_ row: [UInt8]?, for key: UInt64, room: Int) -> Int? {
         let position = position(from: key)
         let exists = position < keys.count && keys[position] == key
@@ -88,9 +89,7 @@ struct RowPage: Sendable, Hashable {
 }
 
 extension [UInt64] {
-    /// Returns the index of the first element that is at least `key`.
-    ///
-    /// The array must be sorted.
+    /// Returns the index of the first element that is at least `key`; the array must be sorted.
     func position(from key: UInt64) -> Int {
         var (low, high) = (0, count)
         while low < high {

@@ -10,7 +10,7 @@ package struct CatalogReplica: Sendable, Hashable {
         case joining = 1
         /// A former member that may have missed changes.
         case excluded = 2
-        /// A replica that is being deleted after the members were verified.
+        /// A surplus replica, which is being deleted now that the members have been verified.
         case redundant = 3
         /// A deleted replica, remembered so that it is known to be stale if a restored disk has it.
         case retired = 4
@@ -27,12 +27,11 @@ package struct CatalogReplica: Sendable, Hashable {
 
 /// The catalog's record of one volume: its settings, epochs and replicas.
 package struct VolumeRow: Sendable, Hashable {
+    /// The volume's place in its life cycle.
     package enum Stage: UInt8, Sendable, CaseIterable {
         /// The replicas are being created, and have not accepted any write.
         case creating = 0
-        /// The volume was discovered on servers.
-        ///
-        /// Every replica that appears becomes a member.
+        /// The volume was discovered on servers, and every replica that appears becomes a member.
         case adopting = 1
         case established = 2
         /// A tombstone, which keeps a returning server from resurrecting the deleted volume.
@@ -54,17 +53,16 @@ package struct VolumeRow: Sendable, Hashable {
     package var mode: VolumeMode
     /// The newest epoch that a leader has started.
     package var epoch: Epoch = 0
-    /// The epoch in which the members were committed.
+    /// The epoch in which the current set of members was committed.
     package var memberEpoch: Epoch = 0
     /// Whether the replication setting changed, so that replicas are added without the repair
     /// delay.
     package var isResizing = false
-    /// Whether the members differ, which keeps the volume in compatibility mode until a merge.
+    /// Whether the members' contents differ, which forces compatibility mode until they are merged.
     package var hasDiverged = false
     /// The listed replicas, at most one per directory.
     package var replicas: [CatalogReplica] = []
 
-    /// A row without replicas.
     package init(_ info: VolumeInfo, stage: Stage, mode: VolumeMode) {
         id = info.id
         collection = info.collection
@@ -75,10 +73,8 @@ package struct VolumeRow: Sendable, Hashable {
         self.mode = mode
     }
 
-    /// The directories of the members.
     package var members: [DirectoryID] { directories(.member) }
 
-    /// Returns the directories whose replicas have the given role.
     package func directories(_ role: CatalogReplica.Role) -> [DirectoryID] {
         replicas.compactMap { $0.role == role ? $0.directory : nil }
     }
@@ -103,9 +99,7 @@ package struct VolumeRow: Sendable, Hashable {
 /// The catalog's record of a data directory, or of a server without persistent directory ids.
 package struct DirectoryRow: Sendable, Hashable {
     package var id: DirectoryID
-    /// The directory's persistent id as reported by its server.
-    ///
-    /// `id` is its hash.
+    /// The directory's persistent id as reported by its server, of which `id` is the hash.
     package var name: String
     /// The server's persistent id.
     package var serverID: String

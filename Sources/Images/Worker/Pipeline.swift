@@ -7,9 +7,7 @@ struct Pipeline {
     private let format: ImageFormat
     private let header: VipsImage
 
-    /// Reads the header.
-    ///
-    /// The decoder is chosen by content, not by file name.
+    /// Reads the image's header, choosing the decoder by content rather than by file name.
     init(_ source: VipsBlob) throws(ImageFailure) {
         guard let format = ImageFormat(signature: unsafe Array(source.bytes.prefix(12))) else {
             throw ImageFailure(.invalid, "it is not a JPEG, PNG, GIF or WebP file")
@@ -71,7 +69,8 @@ struct Pipeline {
             "width=\(plan.size.width)", "height=\(plan.size.height)",
             plan.fills ? "crop=centre" : "size=force",
         ]
-        // The thumbnail operations convert CMYK with a built-in profile before they look at the image's own.
+        // Convert CMYK first, because libvips's thumbnail operations would use a built-in profile
+        // instead of the embedded one.
         let convertsFirst = toSRGB && isCMYK
         if toSRGB, !convertsFirst { options.append("export_profile=srgb") }
         func thumbnail(of image: VipsImage) throws(ImageFailure) -> VipsImage {
@@ -118,9 +117,8 @@ struct Pipeline {
         return try image.save(as: .jpeg, ["Q=90", "subsample_mode=on"])
     }
 
-    /// Returns the image with its orientation applied.
-    ///
-    /// It is held in memory only if it needs rotating.
+    /// Returns the image with its orientation applied, buffered in memory only if it needs
+    /// rotating.
     private func upright() throws(ImageFailure) -> VipsImage {
         let access = isUpright ? "access=sequential" : "access=random"
         return try source.load(format.name + "load_buffer", [Pipeline.strictness, access])

@@ -21,9 +21,7 @@ internal import CImages
         return unsafe UnsafeMutableRawBufferPointer(start: start, count: length)
     }
 
-    /// Runs an operation that makes an image of these bytes.
-    ///
-    /// Pixels are decoded when they are needed.
+    /// Runs a libvips load operation on these bytes; pixels are decoded lazily.
     func load(_ operation: String, _ options: [String]) throws(ImageFailure) -> VipsImage {
         defer { withExtendedLifetime(self) {} }
         return unsafe VipsImage(try call(operation, "buffer", handle, options, output: "out"))

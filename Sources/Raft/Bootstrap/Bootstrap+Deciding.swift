@@ -1,5 +1,7 @@
 import Model
 
+// Decides whether this node creates, joins or resumes a cluster. A blank node belongs to no cluster
+// yet, and a pledged node has durably agreed to found one; see `Phase`.
 extension Bootstrap {
     /// Logs the startup messages, and stops a node that was removed or has lost its log.
     mutating func begin(_ stored: StoredBootstrapState, now: Milliseconds) {
@@ -57,8 +59,9 @@ extension Bootstrap {
         if met != lastMet.nodes { lastMet = (met, now) }
         if foundClusters.count > 1 { return }
         if let found = foundCluster {
-            // A lone master may be about to move to the cluster of a peer that is still being
-            // dialed. It could no longer move once this node has joined it, so wait.
+            // The sole member of a cluster may abandon it for a peer's cluster, but not once this
+            // node has joined. So wait for the peers that are still being dialed; see
+            // `departure(now:)`.
             let isLone = respondingListed.contains {
                 $0.hello.members.count == 1 && !$0.hello.peers.isEmpty
             }
@@ -80,11 +83,11 @@ extension Bootstrap {
         missingPeers.isEmpty && respondingListed.isEmpty && !isUnsureAlone
     }
 
-    /// Returns whether to wait for a third master, because two have met through a name that may
+    /// Returns whether to wait for a third master, because two have met through a DNS name that may
     /// soon resolve to more.
     ///
-    /// Three masters do not wait: forming two such groups would take six, more than a cluster
-    /// usually has.
+    /// Without the wait, four masters could form two clusters of two. Three masters do not wait,
+    /// since two groups of three would take more masters than a cluster usually has.
     func isPairUnsettled(_ now: Milliseconds) -> Bool {
         lastMet.nodes.count == 2 && now < lastMet.since + settings.pairDelay
             && (names.contains { $0.isGroup } || isUnsureAlone)
@@ -128,8 +131,8 @@ extension Bootstrap {
         var members = [Member(id: me, role: .voter, address: advertise)]
         let listed = respondingListed.filter { !mayBeShared($0.contact.address) } + respondingListed
         for (contact, hello) in listed where !members.contains(where: { $0.id == hello.node }) {
-            // Prefer the address from `-peers` to one that the peer may have guessed, unless the
-            // address from `-peers` works only on this machine.
+            // Prefer the dialed address to the advertised one, which may be autodetected, unless
+            // the dialed address works only on this machine.
             let isKnown =
                 settings.peers.addresses.contains(hello.advertise)
                 || names.contains { $0.isGroup } && !HostPort.isOnlyHere(hello.advertise)

@@ -24,18 +24,19 @@ public struct Departure: Sendable, Hashable {
     public var isListed: Bool
 }
 
+// Detects foreign masters, which belong to another cluster, and reports them or joins them.
 extension Bootstrap {
     /// How long a master of another cluster must be connected before this node moves there.
     private static let departureDelay: Milliseconds = 1000
     /// The longer delay that applies when the other master is also alone and may move here.
     ///
-    /// If two lone masters list each other, the one with the smaller id waits.
+    /// If two lone masters have each other in `-peers`, the one with the smaller id waits longer.
     private static let departureGrace: Milliseconds = 5000
 
     /// Returns the cluster that this lone master should move to, if any.
     ///
-    /// The driver must check that no volume id has been allocated. It then stops this node and
-    /// restarts with a blank directory.
+    /// Before moving, the caller must check that no volume id has been allocated. It then stops
+    /// this node and restarts it with an empty directory.
     public func departure(now: Milliseconds) -> Departure? {
         guard mayDepart, stopReason == nil, phase == .member, membership.members.count == 1,
             !hellos.contains(where: { $0.identity?.cluster == identity?.cluster })
@@ -50,7 +51,7 @@ extension Bootstrap {
         for visitor in inboundPeers {
             let hello = visitor.hello
             guard hello.phase == .member, let cluster = hello.identity?.cluster else { continue }
-            // A lone master that lists this node may move here itself, so give it time.
+            // A lone master with this node in its `-peers` may join this cluster, so wait longer.
             let delay =
                 hello.members.count == 1 ? 2 * Bootstrap.departureGrace : Bootstrap.departureDelay
             let isExpected = hello.peers.contains(hello.dialedAs) && now >= visitor.since + delay
@@ -76,7 +77,7 @@ extension Bootstrap {
         return found.count > 1 ? found.sorted() : found
     }
 
-    /// The non-members in `-peers` that keep rejecting connections, so their cluster is unknown.
+    /// The masters in `-peers` that are not Raft members here and keep rejecting connections.
     private var rejectingPeers: [(address: String, node: NodeID)] {
         contacts.compactMap { contact in
             guard let rejection = contact.rejection, contact.isListed, phase == .member,
@@ -107,7 +108,8 @@ extension Bootstrap {
         ]
     }
 
-    /// The warnings about nodes of other clusters, or of an earlier epoch of this cluster.
+    /// The warnings about nodes of other clusters, or nodes that missed a forced recovery of this
+    /// one.
     var foreignLines: [RepeatedLogLine] {
         var lines: [RepeatedLogLine] = []
         var named: [NodeID] = []

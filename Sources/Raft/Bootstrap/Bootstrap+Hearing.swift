@@ -1,3 +1,4 @@
+// Handles connection events: handshakes from other masters, rejections and failures.
 extension Bootstrap {
     /// Handles a ``Hello``, either a connection's handshake or a later update.
     ///
@@ -59,8 +60,10 @@ extension Bootstrap {
         settle(now)
     }
 
-    /// Handles a peer with this node's id: either this process, or one that runs on a copy of its
-    /// directory.
+    /// Handles a peer with this node's id.
+    ///
+    /// The random per-process id `boot` tells whether the peer is this process or runs on a copy of
+    /// this node's directory.
     private mutating func handleOwnID(
         _ boot: UInt64, dialedAs: String, address: String?
     ) {
@@ -117,7 +120,8 @@ extension Bootstrap {
         for address in known.isEmpty ? missing : known { actions.append(.dialNow(address)) }
     }
 
-    /// Reacts to a peer of another cluster, or of a newer epoch of this cluster.
+    /// Reacts to a peer of another cluster, or to one that has been through a later forced
+    /// recovery.
     private mutating func heed(_ hello: Hello, at address: String) {
         guard let identity, let theirs = hello.identity, persisting == nil else { return }
         if theirs.cluster != identity.cluster {
@@ -133,8 +137,8 @@ extension Bootstrap {
 
     /// Stops serving if a leader's ``Hello`` says that this node was removed.
     ///
-    /// The notice may predate this node's joining, if it came on another connection or from a
-    /// deposed leader. It is ignored if its index is already committed here or its term is stale.
+    /// A notice from a slower connection or a deposed leader may predate this node's joining. It is
+    /// therefore ignored if its index is already committed here or its term is stale.
     mutating func checkRemovalNotice() {
         guard phase == .member, let status else { return }
         for hello in hellos where hello.phase == .member && hello.identity == identity {
@@ -145,9 +149,9 @@ extension Bootstrap {
         }
     }
 
-    /// Stops serving if the core reports this node's removal and the leader confirms it.
+    /// Stops serving if ``RaftCore`` reports this node's removal and the leader confirms it.
     ///
-    /// Both may be stale while a join request is in progress, so the check waits for the request.
+    /// The check is skipped during a join request, which may be adding this node again.
     mutating func checkRemovalInLog(_ now: Milliseconds) {
         guard let status, let index = status.removedAt, isCounted(in: status.term) == false,
             phase != .joining || (joining.asked == nil && now >= joining.nextAt)
@@ -155,11 +159,11 @@ extension Bootstrap {
         removed(at: index)
     }
 
-    /// Returns whether the leader lists this node as a member, or `nil` if no leader of `term` or
-    /// later is connected.
+    /// Returns whether the leader counts this node as a Raft member, or `nil` if no leader of
+    /// `term` or later is connected.
     ///
-    /// The log alone cannot tell. A node that was removed before it learned that it had joined asks
-    /// to join again, and replays the removal before the second addition.
+    /// The local log cannot tell: a node that was added, removed and added again replays its
+    /// removal before it reaches the second addition.
     func isCounted(in term: Term) -> Bool? {
         hellos.first { hello in
             hello.phase == .member && hello.identity == identity && hello.term >= term
@@ -167,8 +171,10 @@ extension Bootstrap {
         }.map { hello in hello.members.contains { $0.id == me } }
     }
 
-    /// Stops serving if another cluster expects a member at this address, and this node is an
-    /// unused lone master that may not move there.
+    /// Stops serving if another cluster expects one of its members at this node's address.
+    ///
+    /// This applies only to a sole member that has allocated no ids and, because of `-peers=none`,
+    /// may not join the other cluster.
     private mutating func checkAddressClaim(_ hello: Hello) {
         guard phase == .member || phase == .pledged, membership.members.count == 1,
             !hasAllocated, !mayDepart, let claim = Bootstrap.claim(in: hello, against: me)
@@ -176,7 +182,7 @@ extension Bootstrap {
         stopServing(BootstrapMessages.claimed(claim, hello, mine: name, isFenced: true))
     }
 
-    /// Returns the member, other than `node`, that the sender expected at the address it dialed.
+    /// Returns the member, other than `node`, that `hello`'s sender expected at the dialed address.
     static func claim(in hello: Hello, against node: NodeID) -> Member? {
         guard hello.phase == .member, !hello.dialedAs.isEmpty else { return nil }
         return hello.members.first { $0.address == hello.dialedAs && $0.id != node }

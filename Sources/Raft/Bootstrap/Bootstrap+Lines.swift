@@ -1,7 +1,9 @@
+// Builds the status messages ("lines") for each `Phase` of bootstrap. A blank node belongs to no
+// cluster yet, and a pledged node has durably agreed to found one.
 extension Bootstrap {
     /// The prefix of a connection failure whose reason came from the peer.
     public static let saying = "remote error: "
-    /// The prefix of a connection failure caused by a failed name lookup.
+    /// The prefix of a connection failure caused by a failed DNS lookup.
     public static let lookupFailure = "name lookup: "
     /// The connection failure for an address where no process listens.
     public static let refusal = "refused"
@@ -25,7 +27,7 @@ extension Bootstrap {
     /// Returns the status messages of a blank node that is listed in its own `-peers`.
     private func formingLines(_ now: Milliseconds) -> [RepeatedLogLine] {
         if let line = severalClustersLine { return [line] }
-        // A name that was expanded counts once for each of its addresses.
+        // A DNS name whose addresses are dialed individually counts once per address.
         let expanded = names.filter { !$0.addresses.isEmpty }.map(\.entry)
         let listed = contacts.filter { $0.isListed && !expanded.contains($0.address) }
         let missing = missingPeers.filter { !expanded.contains($0.address) }

@@ -1,10 +1,10 @@
+// Builds the status messages ("lines") of a node that is a Raft member.
 extension Bootstrap {
     /// Returns whether there is an inbound or outbound connection to a node of this cluster.
     func isReachable(_ node: NodeID) -> Bool {
         hellos.contains { $0.node == node && $0.identity == identity }
     }
 
-    /// Returns the status messages of a member.
     func memberLines(_ now: Milliseconds) -> [RepeatedLogLine] {
         var lines: [RepeatedLogLine] = []
         if let line = noQuorumLine { lines.append(line) }
@@ -53,7 +53,7 @@ extension Bootstrap {
                 isOther ? "a different node responded" : contact?.failure ?? "no response yet"
             return "\(address): \(reason)"
         }
-        // Do not suggest recovery while name lookups fail, because the others may be running.
+        // Do not suggest forced recovery while DNS fails, since the other masters may be running.
         let isLookup = contacts.contains { $0.failure?.hasPrefix(Bootstrap.lookupFailure) == true }
         let text =
             "no quorum: \(reachable)/\(voters.count) reachable "
@@ -62,7 +62,7 @@ extension Bootstrap {
         return RepeatedLogLine(subject: "quorum", text: text)
     }
 
-    /// The errors about unreachable members whose recorded address leads to this node.
+    /// The errors about unreachable members whose address in the Raft log leads to this node.
     private var sharedAddressLines: [RepeatedLogLine] {
         membership.members.filter { $0.id != me && isOwn($0.address) && !isReachable($0.id) }.map {
             RepeatedLogLine(
@@ -94,7 +94,7 @@ extension Bootstrap {
         }
     }
 
-    /// Warns once per membership if the number of voters is even.
+    /// Warns once per set of voters if their number is even.
     mutating func warnAboutEvenVoters(_ now: Milliseconds) {
         let voters = membership.voters
         if voters != lastVoters {

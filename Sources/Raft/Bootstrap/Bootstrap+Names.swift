@@ -1,6 +1,6 @@
 import Model
 
-/// A host name in `-peers`, with the results of its lookups.
+/// A host name in `-peers`, with the results of its DNS lookups.
 struct ListedName: Sendable, Hashable {
     /// `name:port`.
     let entry: String
@@ -21,11 +21,11 @@ struct ListedName: Sendable, Hashable {
 // dials every address of a name, and samples a possible load balancer, which means opening new
 // connections to see which master responds.
 extension Bootstrap {
-    /// The maximum number of contacts for `-peers`; the rest are reserved for members.
+    /// The maximum number of dialed addresses from `-peers`, which leaves room for Raft members.
     private static let listedLimit = 48
     /// The interval between samples of an entry that may be a load balancer.
     private static let sampleInterval: Milliseconds = 500
-    /// The interval between samples of the address that a lone member advertises.
+    /// The interval at which the sole member of a cluster samples its own advertised address.
     private static let ownSampleInterval: Milliseconds = 2000
     /// How long to keep reporting another master that responded at this node's address.
     private static let addressConflictRetention: Milliseconds = 30_000
@@ -66,7 +66,7 @@ extension Bootstrap {
     /// ``sampled(_:now:)``.
     ///
     /// A persistent connection through a load balancer stays with one master, which may be this
-    /// node or another blank one.
+    /// node or another that has no cluster yet.
     public mutating func takeDueSamples(now: Milliseconds) -> [String] {
         guard stopReason == nil, now >= sampleAt else { return [] }
         sampleAt = now + Bootstrap.sampleInterval
@@ -111,7 +111,7 @@ extension Bootstrap {
         settle(now)
     }
 
-    /// Whether this is a lone member whose `-ip`, also in `-peers`, may be a load balancer's.
+    /// Whether this node is a sole member whose `-ip`, also in `-peers`, may be a load balancer's.
     private var mayShareOwnAddress: Bool {
         guard phase == .member, membership.members.count == 1,
             settings.peers.addresses.contains(advertise),
@@ -124,7 +124,7 @@ extension Bootstrap {
         settings.machineHosts.contains { host == $0 || host.hasPrefix($0 + ".") }
     }
 
-    /// Marks the contacts that `-peers` stands for, and adds those that are missing.
+    /// Updates ``Contact/isListed`` from the addresses behind `-peers`, and adds missing contacts.
     private mutating func relist() {
         var listed: [String] = []
         for address in settings.peers.addresses + discovered + names.flatMap(\.addresses)
@@ -193,7 +193,8 @@ extension Bootstrap {
             let isHostName =
                 name.entry == advertise || contact(at: name.entry)?.hello?.advertise == name.entry
             if entries.count > 1, isHostName { return true }
-            // Ignoring the address is safe in a longer list, where each entry must still respond.
+            // With three or more entries, each entry must still respond at some address, so a
+            // failed extra address can be ignored.
             if entries.count > 2, silent.failure == Bootstrap.refusal { return true }
             if entries.count > 2, silent.failure != nil, masters(at: name).count == 1 {
                 return true

@@ -1,7 +1,6 @@
+// Sends and retries this node's requests to join a Raft cluster or to record a new address.
 extension Bootstrap {
-    /// Persists the decision to join a cluster.
-    ///
-    /// The choice of cluster is permanent.
+    /// Persists the decision to join a cluster, which is permanent.
     mutating func join(_ identity: ClusterIdentity, at address: String) {
         guard persisting == nil else { return }
         persisting = .joining
@@ -11,7 +10,7 @@ extension Bootstrap {
             if joiningVia.count > PeerList.limit { joiningVia.removeFirst() }
         }
         actions.append(.persistJoining(identity, via: joiningVia))
-        // Keep the addresses of all members, because the one that was found may go down.
+        // Store the addresses of all members, because the master at `address` may go down.
         let known = hints
         for hello in hellos where hello.identity?.cluster == identity.cluster {
             for member in hello.members where member.id != me && hints.count < PeerList.limit {

@@ -2,12 +2,12 @@ import Model
 
 /// The state machine by which a master finds its peers and creates, joins or resumes a cluster.
 ///
-/// It performs no I/O. The driver reports events and carries out the result of ``takeActions()``.
-/// ``Phase`` describes the stages.
+/// It performs no I/O. Its owner, the driver in `RaftNode`, reports events and carries out the
+/// result of ``takeActions()``. ``Phase`` describes the node's progress.
 ///
 /// Three rules prevent one set of masters from forming two clusters:
 ///
-/// - Every address in `-peers` must respond, be blank and have met the same nodes.
+/// - Every address in `-peers` must respond, belong to no cluster, and have met the same nodes.
 /// - A node pledges to (durably accepts) at most one ``Genesis``, the cluster's first log entry.
 /// - The cluster can do nothing until a majority of its members have pledged.
 public struct Bootstrap: Sendable {
@@ -33,14 +33,15 @@ public struct Bootstrap: Sendable {
     /// The addresses found to lead to this process, in addition to those in the settings.
     var ownNames: [String] = []
     var names: [ListedName]
-    /// The addresses of members found by sampling an entry of `-peers`.
+    /// The addresses of members found behind a load balancer; see ``takeDueSamples(now:)``.
     var discovered: [String] = []
     var sampleAt: Milliseconds = 0
     /// The nodes met through `-peers`, and when that set last changed.
     var lastMet: (nodes: [NodeID], since: Milliseconds) = ([], 0)
     var hints: [AddressHint]
     var joiningVia: [String]
-    /// This node's recorded address, while it is probed for a process with a copy of the directory.
+    /// This node's address in the Raft log, while it is being dialed at startup to detect another
+    /// process that runs on a copy of this node's directory.
     var probe: String?
     var probeUntil: Milliseconds
 
@@ -50,11 +51,11 @@ public struct Bootstrap: Sendable {
     var isCoreStarted = false
     var joining = RetryState()
     var announcing = RetryState()
-    /// The most recent unknown host whose master was rejected.
+    /// The last host whose connection this node rejected because it is not a known master.
     var unknownPeer: (host: String, until: Milliseconds)?
     /// How long to keep reporting a rejected host.
     static let unknownPeerRetention: Milliseconds = 10_000
-    /// Another master that responded at the address this one advertises.
+    /// Another master that responded at this node's advertised address.
     var addressConflict: (node: NodeID, until: Milliseconds)?
     var lines = RepeatedLogLines()
     var lastVoters: [NodeID] = []

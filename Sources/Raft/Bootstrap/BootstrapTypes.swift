@@ -1,4 +1,4 @@
-/// The flags and timeouts of ``Bootstrap``.
+/// The flags and timeouts of ``Bootstrap``, by which a master creates or joins a Raft cluster.
 public struct BootstrapSettings: Sendable, Hashable {
     /// The value of `-peers`.
     public var peers: PeerList
@@ -9,25 +9,26 @@ public struct BootstrapSettings: Sendable, Hashable {
     /// A wildcard bind includes `localhost:port` and `127.0.0.1:port`. Other addresses of this
     /// process are discovered by dialing.
     public var ownAddresses: [String]
-    /// The entries of ``peers`` that the driver looks up; see ``Bootstrap/takeDueLookups(now:)``.
+    /// The entries of ``peers`` that are host names and need a DNS lookup.
     public var names: [String] = []
     /// The addresses and the short host name of this machine, in lower case.
     public var machineHosts: [String] = []
-    /// How long two masters behind one name wait for a third before they create a cluster.
+    /// How long two masters that met through one DNS name wait before they create a cluster, in
+    /// case the name soon resolves to more masters.
     public var pairDelay: Milliseconds = 5000
-    /// The directory's name, for messages.
+    /// The name of the master's directory (`-mdir`), for messages.
     public var directory: String
-    /// The interval at which a status message is logged again.
+    /// The interval at which a status line, such as "no quorum", is logged again.
     public var lineInterval: Milliseconds = 5000
-    /// How long a condition must last before its status message is first logged.
+    /// How long a condition must last before its status line is first logged.
     public var lineDelay: Milliseconds = 1000
-    /// The timeout of a join or readdress request.
+    /// The timeout of a request to join the cluster or to record a new address.
     public var requestTimeout: Milliseconds = 2000
     /// The delay before a request is resent after a `retry` response.
     public var retryPause: Milliseconds = 200
-    /// How long a member probes its own recorded address before starting its core.
+    /// How long a restarted node probes its own recorded address before it takes part in Raft.
     ///
-    /// The probe detects another process that runs on a copy of the directory.
+    /// The probe detects another process that runs on a copy of this node's directory.
     public var probeWait: Milliseconds = 300
     /// The maximum number of consecutive redirects.
     public var redirectLimit = 5
@@ -62,17 +63,17 @@ public struct AddressHint: Sendable, Hashable {
 public struct StoredBootstrapState: Sendable, Hashable {
     /// The node's id.
     public var node: NodeID
-    /// The last persisted phase.
+    /// The node's last persisted step towards Raft membership.
     public var phase: Phase
-    /// The cluster chosen; `nil` while blank.
+    /// The cluster that the node has chosen, if any.
     public var identity: ClusterIdentity?
-    /// The first entry that this node pledged to, if it is a founding member.
+    /// The cluster's first log entry, if this node is a founding member.
     public var genesis: Genesis?
     /// The latest membership in the log.
     public var membership: Membership
     /// Addresses of a cluster that is being joined.
     public var joiningVia: [String]
-    /// The address hints from the `addr` table.
+    /// The addresses at which other masters were seen.
     public var hints: [AddressHint]
     /// The index of the entry that removed this node, in ``Phase/removed``.
     public var removedAt: LogIndex
@@ -129,12 +130,12 @@ public struct BootstrapLine: Sendable, Hashable {
 }
 
 extension Bootstrap {
-    /// An action for the driver to carry out.
+    /// An action for the owner of the ``Bootstrap`` to carry out.
     public enum Action: Sendable, Hashable {
-        /// Persist ``Phase/pledged``, the identity, entry 1 and term 1, then call
-        /// ``Bootstrap/persisted(_:now:)`` with `.pledge`.
+        /// Persist this node's pledge to found a cluster, which it makes at most once.
         ///
-        /// A directory pledges at most once.
+        /// Write ``Phase/pledged``, the identity, entry 1 and term 1, then call
+        /// ``Bootstrap/persisted(_:now:)`` with `.pledge`.
         case persistPledge(Genesis)
         /// Persist ``Phase/joining``, the cluster's identity and its addresses, then call
         /// `persisted(.joining)`.
@@ -147,8 +148,8 @@ extension Bootstrap {
         case persistHints([AddressHint])
         /// Load the log into a ``RaftCore`` and accept messages from nodes of this cluster.
         ///
-        /// The action is repeated if the cluster being joined changes its epoch while the log is
-        /// still empty.
+        /// The action is repeated if the cluster being joined undergoes a forced recovery while
+        /// this node's log is still empty.
         case startCore(ClusterIdentity)
         /// Send the request, and pass the response to ``Bootstrap/handleJoinResponse(_:from:now:)``.
         case join(at: String, JoinRequest)
@@ -168,7 +169,7 @@ extension Bootstrap {
         case quiet(message: String)
     }
 
-    /// The writes whose completion the driver reports.
+    /// The writes whose completion is reported to ``Bootstrap/persisted(_:now:)``.
     public enum Persisted: Sendable, Hashable {
         /// ``Action/persistPledge(_:)``.
         case pledge

@@ -22,7 +22,8 @@ struct Contact: Sendable, Hashable {
 struct Rejection: Sendable, Hashable {
     /// How long rejections must last to be reported, and how long the last one is remembered.
     ///
-    /// A master that has just started rejects its peers until it has looked up their names.
+    /// Brief rejections are normal: a starting master rejects peers until it has resolved their
+    /// names.
     static let delay: Milliseconds = 5000
 
     var node: NodeID
@@ -81,6 +82,7 @@ struct RetryState: Sendable, Hashable {
     }
 }
 
+// Tracks the addresses of other masters, and chooses which ones to dial.
 extension Bootstrap {
     /// The maximum number of addresses dialed at a time.
     static let contactLimit = 64
@@ -119,8 +121,8 @@ extension Bootstrap {
 
     /// Returns the candidate addresses of a node, best first.
     ///
-    /// The order is: connected addresses, the address it advertises, the address in the log,
-    /// addresses reported by peers, and stored hints.
+    /// The order is: connected addresses, the address that the node advertises, the address in the
+    /// Raft log, addresses reported by peers, and each stored ``AddressHint``.
     public func addresses(of node: NodeID) -> [String] {
         var found: [String] = []
         func add(_ address: String) {
@@ -149,10 +151,11 @@ extension Bootstrap {
         return found
     }
 
-    /// Returns the address to publish for a node, which may differ from the one this node dials.
+    /// Returns the address that others are told for a node, which may differ from the one dialed
+    /// here.
     ///
-    /// All masters should publish the same address, so this is the node's latest announcement or
-    /// else the address in the log. A loopback address is replaced only if the node is on another
+    /// All masters should give the same address, so this is the node's latest announcement or else
+    /// its address in the Raft log. Loopback addresses are avoided if the node is on another
     /// machine.
     public func told(_ node: NodeID) -> String? {
         if node == me { return advertise }
@@ -169,7 +172,7 @@ extension Bootstrap {
         return known.first { !HostPort.isOnlyHere($0) } ?? known.first
     }
 
-    /// Addresses the driver keeps connections to, dialing again after a pause when one fails.
+    /// The addresses to stay connected to.
     public var dialTargets: [String] {
         isEnded ? [] : contacts.filter { !$0.isSelf }.map(\.address)
     }
@@ -211,8 +214,8 @@ extension Bootstrap {
             guard !address.isEmpty, visitor.connection.rejectionReason(to: address) == nil else {
                 continue
             }
-            // A blank node waits for its own dial to fail, because the peer may have resolved the
-            // name wrongly.
+            // A node without a cluster trusts the address only after failing to dial it, because
+            // the peer may have resolved the name wrongly.
             let contact = contacts.first { $0.address == address }
             if phase == .blank, contact?.failure == nil { continue }
             isMe(address)

@@ -1,16 +1,16 @@
 /// The command and snapshot formats that a master can read.
 ///
-/// The value is encoded in the upper half of the boot id, ``Hello/boot``, because release 0.1
-/// rejects a handshake with an added field. That release picks all 64 bits at random, and is
-/// mistaken for a later one once in 300 million starts.
+/// Release 0.1 rejects a handshake with an added field, so the value travels in the upper half of
+/// the boot id, the random process id in ``Hello/boot``. Release 0.1 picks all 64 bits at random,
+/// so once in 300 million starts it hits `marker` and is mistaken for a later release.
 public struct FormatSupport: Sendable, Hashable {
     private static let marker: UInt64 = 0xD35_7464
-    /// The highest level that can be encoded.
+    /// The highest ``level`` that can be encoded.
     public static let levelLimit: UInt8 = 7
 
     /// The newest supported format of the state machine; 0 for release 0.1.
     public var level: UInt8
-    /// Whether the operator keeps the cluster from upgrading to a newer format.
+    /// Whether `-holdUpgrade` keeps the cluster from upgrading to a newer format.
     public var holdsUpgrade: Bool
 
     /// Creates a value that supports formats up to `level`.

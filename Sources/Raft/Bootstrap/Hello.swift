@@ -2,12 +2,12 @@
 public enum Phase: UInt8, Sendable, Hashable {
     /// The node belongs to no cluster yet.
     case blank = 1
-    /// The node has durably and permanently accepted the ``Genesis`` of a new cluster, and has seen
-    /// no later entry committed.
+    /// The node has durably and permanently agreed to found a cluster by storing its first log
+    /// entry, the ``Genesis``, and has seen no later entry committed.
     case pledged = 2
     /// The node has durably chosen an existing cluster and waits to be added.
     case joining = 3
-    /// The node has become a member.
+    /// The node has become a Raft member.
     case member = 4
     /// The node was removed from its cluster.
     case removed = 5
@@ -48,7 +48,7 @@ public struct Hello: Sendable, Hashable {
     public var met: [NodeID]
     /// The first log entry, which a pledged sender offers to the other founding members.
     public var genesis: Genesis?
-    /// The index at which the *receiver* was removed, if the sender knows of a removal.
+    /// The log index at which this message's recipient was removed from the cluster, if known.
     public var removedYouAt: LogIndex?
 
     /// Creates a handshake without cluster or peer information.

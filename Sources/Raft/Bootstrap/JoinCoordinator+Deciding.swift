@@ -1,9 +1,10 @@
+// Drives the pending Raft membership requests, and judges which masters are alive.
 extension JoinCoordinator {
     /// The outcome of advancing a request.
     enum Step {
         /// The request is finished with this response.
         case done(JoinResponse)
-        /// The request waits for a probe, a commit or a timer.
+        /// The request waits for a commit, a timer, or a probe of which node is at an address.
         case wait
         /// The request needs this change to be proposed.
         case change(MembershipChange)
@@ -12,7 +13,7 @@ extension JoinCoordinator {
     /// Advances every pending request as far as possible.
     mutating func work(_ now: Milliseconds) {
         guard let status = current else {
-            // Until the core runs, there is no leader to redirect to.
+            // Until `RaftCore` reports a status, there is no leader to redirect to.
             expire(now, reason: "this master has not joined a cluster yet")
             return
         }
@@ -79,7 +80,8 @@ extension JoinCoordinator {
             self.pending = nil
         } else if now >= pending.until {
             self.pending = nil
-            // The change may have been lost, and the probe results may be stale by now.
+            // The change may have been lost. Probe again before retrying, since another node may be
+            // at the address by now.
             for position in jobs.indices where jobs[position].wants == pending.change {
                 jobs[position].probe = .wanted
             }

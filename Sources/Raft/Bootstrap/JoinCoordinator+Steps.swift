@@ -1,5 +1,7 @@
 import Model
 
+// The leader's next step for each kind of Raft membership request. Before recording an address, the
+// leader probes it: it connects to find out which node is there.
 extension JoinCoordinator {
     mutating func step(
         _ job: inout JoinTask, _ status: RaftStatus, _ now: Milliseconds
@@ -204,8 +206,8 @@ extension JoinCoordinator {
             return .done(.refused(reason: "there is no other voter"))
         }
         guard let asked = job.transferAt else {
-            // The core refuses a transfer during a membership change or to a lagging voter. On slow
-            // disks both can last for seconds, so wait.
+            // `RaftCore` refuses a transfer while a membership change is pending or the target
+            // lags. On slow disks either can last for seconds, so wait.
             guard status.commit >= status.membershipIndex else { return .wait }
             let successors = status.progress.filter {
                 job.node == 0 ? status.membership.isVoter($0.id) : $0.id == job.node

@@ -8,11 +8,11 @@ public enum ProbeResult: Sendable, Hashable {
     case failed(reason: String)
 }
 
-/// Handles requests to add, remove or readdress members, and to transfer leadership.
+/// Handles requests to add, remove or readdress Raft members, and to transfer leadership.
 ///
-/// The leader proposes one change at a time; other nodes redirect to it. Completion is read from
-/// the core's status, so a request can safely be repeated, even at another leader. The type
-/// performs no I/O: the driver carries out its actions.
+/// The leader proposes one change at a time; other nodes redirect to it. A request is complete when
+/// the status of ``RaftCore`` shows its effect, so it can safely be repeated, even at another
+/// leader. The type performs no I/O: its owner, the driver, carries out its actions.
 public struct JoinCoordinator: Sendable {
     /// An action for the driver to carry out.
     public enum Action: Sendable, Hashable {
@@ -44,7 +44,7 @@ public struct JoinCoordinator: Sendable {
     static let probeTimeout: Milliseconds = 2000
     /// The number of response timeouts for which a member must be silent before it is replaced.
     static let replacementTimeouts: Milliseconds = 10
-    /// The smallest increase of an address version that is rejected as implausible.
+    /// The smallest increase of ``Member/addressVersion`` that is rejected as implausible.
     static let versionJumpLimit: UInt64 = 1 << 32
     /// The interval between log messages about a lagging learner or a member that lost entries.
     static let learnerInterval: Milliseconds = 30_000
@@ -53,7 +53,6 @@ public struct JoinCoordinator: Sendable {
     public var formatLevel: UInt8 = 0
 
     let me: NodeID
-    /// The timeouts of the last status.
     var timing: RaftTiming { current?.timing ?? RaftTiming() }
     /// ``baseTimeout`` plus an allowance for slow disks and networks.
     var requestTimeout: Milliseconds { JoinCoordinator.baseTimeout + timing.extraWait }
@@ -72,17 +71,17 @@ public struct JoinCoordinator: Sendable {
     /// The proposed change that is not committed yet, and its deadline.
     var pending: (change: MembershipChange, until: Milliseconds)?
     var learners: [Learner] = []
-    /// Members that lost entries.
+    /// The members that have lost log entries they had acknowledged.
     var regressed: [Learner] = []
     var actions: [Action] = []
 
-    /// A member with a problem, and when to log the problem next.
+    /// A learner or regressed member, and when to log its problem next.
     struct Learner: Sendable, Hashable {
         var id: NodeID
         var reportAt: Milliseconds
     }
 
-    /// Creates the request handler of a node.
+    /// Creates the coordinator of a node.
     public init(node: NodeID) { me = node }
 
     /// Handles a join request; the response carries the same `id`.

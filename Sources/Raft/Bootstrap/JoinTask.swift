@@ -1,22 +1,23 @@
-/// A membership request in progress in ``JoinCoordinator``.
+/// A Raft membership request in progress in ``JoinCoordinator``.
 struct JoinTask: Sendable, Hashable {
     enum Kind: Sendable, Hashable {
         case join, add, remove, transfer
         case readdress(version: UInt64)
     }
 
+    /// The state of a connection attempt that finds out which node is at an address.
     enum Probe: Sendable, Hashable {
         case wanted
         case sent(Milliseconds)
         case done(ProbeResult)
     }
 
-    /// The id that the driver uses to route the response.
+    /// The request id, by which the response is routed.
     let id: UInt64
     var kind: Kind
-    /// The node concerned; 0 for a transfer to any voter, or for an addition not probed yet.
+    /// The node concerned; 0 for a transfer to any voter, or until an added address is probed.
     var node: NodeID
-    /// The boot id of the requesting process.
+    /// The random id of the requesting process; see ``Hello/boot``.
     let boot: UInt64
     var address: String
     /// The deadline for the response.

@@ -1,4 +1,4 @@
-/// A node's request to become a member, repeated until its log shows the addition.
+/// A node's request to become a Raft member, repeated until its log shows the addition.
 public struct JoinRequest: Sendable, Hashable {
     /// The sender's node id.
     public var node: NodeID
@@ -6,7 +6,7 @@ public struct JoinRequest: Sendable, Hashable {
     public var boot: UInt64
     /// The sender's `host:port`, which the leader verifies by dialing it.
     public var address: String
-    /// The version of ``address``.
+    /// The version of ``address``; see ``Member/addressVersion``.
     public var addressVersion: UInt64
     /// The cluster that the sender has durably chosen.
     public var identity: ClusterIdentity
@@ -65,7 +65,7 @@ public enum JoinResponse: Sendable, Hashable {
 
 /// A membership request from `weed raft` or the shell, which may be sent to any master.
 public enum AdminRequest: Sendable, Hashable {
-    /// Adds the blank master at `host:port`.
+    /// Adds the master at `host:port`, which must not belong to another cluster.
     case add(address: String)
     /// Removes a member.
     case remove(NodeID)

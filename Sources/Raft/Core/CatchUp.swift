@@ -1,7 +1,7 @@
 /// Tracks whether a follower keeps up with the leader's commit index.
 ///
-/// A follower always trails by an entry or two, so the measure is the time it takes to reach a
-/// sampled commit index.
+/// Under load a follower always trails by an entry or two. So it takes the leader's commit index as
+/// a target, and counts as current if it reaches the target within ``RaftTiming/stall``.
 struct CatchUp: Sendable {
     private var target: (index: LogIndex, since: Milliseconds)?
     private var metLastTarget = false

@@ -1,11 +1,12 @@
-/// The in-memory log, which holds the entries since the last compaction.
+/// The in-memory Raft log, which holds the entries since the last log compaction.
 struct EntryLog: Sendable {
-    /// The index and term of the entry before the first one held; 0 if nothing was compacted.
+    /// The base, which is the last compacted entry; index and term are 0 if nothing was compacted.
     private(set) var baseIndex: LogIndex
     private(set) var baseTerm: Term
     /// `entries[i].index == baseIndex + 1 + i`.
     private var entries: [Entry] = []
-    /// The prefix sums of `Entry.cost`, with one element for the base and one for each entry.
+    /// The prefix sums of the entries' sizes (`Entry.cost`), with an extra first element for the
+    /// base.
     private var totals = [0]
 
     init(baseIndex: LogIndex = 0, baseTerm: Term = 0) {

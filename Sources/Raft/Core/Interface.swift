@@ -79,10 +79,10 @@ public enum MembershipChange: Sendable, Hashable {
     case readdress(id: NodeID, address: String, version: UInt64)
 }
 
-/// The work that the core has accumulated since the last call of ``RaftCore/ready()``.
+/// The work that has accumulated since the last call of ``RaftCore/ready()``.
 ///
-/// The driver must hold back ``sendAfterPersist`` until ``persist`` and all earlier batches are
-/// durable.
+/// The caller, known as the driver, must hold back ``sendAfterPersist`` until ``persist`` and all
+/// earlier batches are durable.
 public struct Ready: Sendable, Hashable {
     /// The batch to write, and then acknowledge with ``RaftCore/persisted(_:now:)``.
     public var persist: PersistBatch?
@@ -147,7 +147,7 @@ public struct RaftStatus: Sendable, Hashable {
     public var successor: NodeID?
     /// The indexes of the last committed, applied, appended and persisted entries.
     public var commit, applied, lastIndex, durableIndex: LogIndex
-    /// The cluster's id and epoch, or `nil` if the node belongs to no cluster yet.
+    /// The cluster's id and recovery epoch, or `nil` if the node belongs to no cluster yet.
     public var identity: ClusterIdentity?
     /// The latest membership in the log, committed or not.
     public var membership: Membership
@@ -163,7 +163,8 @@ public struct RaftStatus: Sendable, Hashable {
     public var timing = RaftTiming()
     /// Whether this node keeps up with the leader's commit index; always true for a leader.
     public var isCurrent = false
-    /// Whether this leader hands over because a quorum of the others writes much faster.
+    /// Whether this leader is giving up leadership because a quorum of followers has much faster
+    /// disks.
     public var isOutpaced = false
 
     /// One follower, as its leader sees it.

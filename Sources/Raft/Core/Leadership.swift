@@ -4,7 +4,7 @@ struct Leadership: Sendable {
     var peers: [Peer] = []
     /// The first entry of this leader's term.
     var termStart: LogIndex = 0
-    /// The total `Entry.cost` of the uncommitted entries.
+    /// The total size of the uncommitted entries.
     var uncommittedBytes = 0
     var heartbeatDue: Milliseconds = 0
     /// Whether the heartbeat interval is capped at its default; see `capHeartbeatInterval`.
@@ -17,7 +17,7 @@ struct Leadership: Sendable {
     /// Whether the followers commit entries much faster than this node writes them.
     var isOutpaced = false
 
-    /// The heartbeat rounds that a quorum has yet to acknowledge, with their send times.
+    /// The rounds (one heartbeat to each follower) that a quorum has yet to acknowledge.
     var rounds: [(sequence: UInt64, sent: Milliseconds)] = []
     /// The number of the latest heartbeat round.
     var sequence: UInt64 = 0
@@ -39,7 +39,7 @@ struct Leadership: Sendable {
 
     /// The maximum number of unacknowledged rounds tracked.
     static let roundLimit = 64
-    /// The number of heartbeat rounds after which an append is sent even if it is empty.
+    /// The interval, in rounds, at which followers get an append even if there are no new entries.
     static let roundsPerAppend: UInt64 = 4
 
     func position(of id: NodeID) -> Int? { peers.firstIndex { $0.id == id } }
@@ -78,6 +78,7 @@ struct Leadership: Sendable {
         return sent
     }
 
+    /// Moves the timestamps forward, so that a process pause of length `gap` causes no timeouts.
     mutating func shift(by gap: Milliseconds, now: Milliseconds, timeout: Milliseconds) {
         for position in peers.indices {
             peers[position].alive = min(peers[position].alive + gap, now)

@@ -1,4 +1,4 @@
-/// The successive memberships over the range of the in-memory log.
+/// The successive Raft memberships (sets of voters and learners) in the in-memory log.
 struct MembershipHistory: Sendable {
     /// A membership and the index of the entry or snapshot that set it.
     struct Record: Sendable, Hashable {
@@ -7,7 +7,7 @@ struct MembershipHistory: Sendable {
         var membership: Membership
     }
 
-    /// The records in index order; never empty, because the first describes the log's base.
+    /// The records in index order; the first always exists, and applies at the start of the log.
     private(set) var records: [Record]
 
     init(_ base: Record = Record(index: 0, identity: nil, membership: Membership())) {
@@ -17,7 +17,6 @@ struct MembershipHistory: Sendable {
     /// The membership in effect, committed or not.
     var latest: Record { records[records.count - 1] }
 
-    /// The membership before ``latest``.
     var previous: Record? { records.count > 1 ? records[records.count - 2] : nil }
 
     /// Returns the membership that was in effect at `index`.

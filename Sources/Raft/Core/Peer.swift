@@ -28,13 +28,13 @@ struct Peer: Sendable {
     var snapshotSince: Milliseconds = 0
     /// When the follower last responded; initially, when tracking began.
     var alive: Milliseconds
-    /// The last time at which the follower advanced, was up to date or was down; detects stalls.
+    /// When the follower last advanced, was up to date or was down; an old value indicates a stall.
     var advancedAt: Milliseconds
     /// Whether the follower has responded in this term.
     var isHeard = false
     /// The last heartbeat round that the follower acknowledged.
     var sequence: UInt64 = 0
-    /// The heartbeat round at which ``match`` became known.
+    /// The last heartbeat round that had been sent when ``match`` advanced.
     var matchedIn: UInt64 = 0
     var hasRegressed = false
 
@@ -54,7 +54,7 @@ struct Peer: Sendable {
 
     /// Handles a successful append up to `index`.
     ///
-    /// `base` is the base index of the leader's log, and `round` the last heartbeat round sent.
+    /// `base` is the leader's last compacted index, and `round` the last heartbeat round sent.
     mutating func acknowledged(_ index: LogIndex, base: LogIndex, round: UInt64) {
         guard index >= match else { return }
         if index > match { matchedIn = round }

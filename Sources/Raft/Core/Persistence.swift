@@ -1,4 +1,4 @@
-/// Tracks which changes to the log and hard state are unsubmitted, being written, or durable.
+/// Tracks which changes to the Raft log and ``HardState`` are unsubmitted, in flight, or durable.
 struct Persistence: Sendable {
     /// A batch that was submitted to storage and is not acknowledged yet.
     struct Outstanding: Sendable {
@@ -85,8 +85,8 @@ struct Persistence: Sendable {
 
     /// Marks a batch and all earlier ones as durable, and returns any snapshot that became durable.
     ///
-    /// Entries that a later batch truncates do not count as durable, even if the log has the same
-    /// index and term again (the ABA problem).
+    /// Entries that a later batch truncates do not count as durable, even if the same entries have
+    /// been appended again: the truncation will first remove them from the disk.
     mutating func acknowledge(_ number: UInt64, log: EntryLog, now: Milliseconds) -> Snapshot? {
         guard let position = outstanding.lastIndex(where: { $0.number <= number }),
             number <= lastNumber

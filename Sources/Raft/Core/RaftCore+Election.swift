@@ -23,8 +23,8 @@ extension RaftCore {
         return now - leaderHeard < settings.electionTimeout
     }
 
-    /// Returns whether a candidate was removed: it is in neither the committed nor the latest
-    /// membership, and its log is behind this node's.
+    /// Returns whether a candidate was removed from the cluster: it is in neither the committed nor
+    /// the latest membership, and its log is behind this node's.
     func isRemovedCandidate(_ node: NodeID, lastIndex: LogIndex, lastTerm: Term) -> Bool {
         let committed = history.asOf(commit)
         return committed.index > 0 && committed.membership[node] == nil
@@ -168,8 +168,8 @@ extension RaftCore {
         electionDeadline = min(electionDeadline, self.now + random.number(from: 20, to: 101))
     }
 
-    /// Handles a removal notice by no longer campaigning, unless this node has a membership at
-    /// least as recent.
+    /// Stops campaigning on notice that entry `index` removed this node from the cluster, unless
+    /// this node's membership is at least as recent as that entry.
     mutating func handleRemovalNotice(at index: LogIndex) {
         let latest = history.latest
         guard role != .leader, latest.index > 0, index > latest.index else { return }

@@ -1,3 +1,4 @@
+// The follower's side of log replication: appends, heartbeats and snapshots from the leader.
 extension RaftCore {
     mutating func append(
         from leader: NodeID, previousIndex: LogIndex, previousTerm: Term, commit: LogIndex,
@@ -57,8 +58,10 @@ extension RaftCore {
         }
     }
 
-    /// Compares genesis entries by content, since those of two clusters have the same index and
-    /// term.
+    /// Throws if two genesis entries differ.
+    ///
+    /// Every cluster's log starts with one at index 1 and term 1, so only the content tells them
+    /// apart.
     private func checkSame(_ known: Entry, _ entry: Entry) throws(RaftCodingError) {
         guard entry.type != EntryType.genesis.rawValue || known == entry else {
             throw .invalid(
@@ -136,7 +139,6 @@ extension RaftCore {
         acknowledge(snapshot.index, to: leader)
     }
 
-    /// Advances the commit index.
     mutating func setCommit(_ index: LogIndex) {
         guard index > commit else { return }
         let old = commit

@@ -89,9 +89,9 @@ extension RaftCore {
         return false
     }
 
-    /// Caps the heartbeat interval at its default after a member has timed out.
+    /// Caps the heartbeat interval at its default after a follower's election timer has expired.
     ///
-    /// The member's timeout may be too short for this leader's interval, as during an upgrade.
+    /// The follower's timeout may be too short for this leader's interval, as during an upgrade.
     mutating func capHeartbeatInterval() {
         guard !leadership.isHeartbeatCapped else { return }
         leadership.isHeartbeatCapped = true
@@ -173,8 +173,9 @@ extension RaftCore {
 
     /// Commits the highest entry of this term that a quorum has stored (Raft paper, 5.4.2).
     ///
-    /// A follower that has lost entries before is counted only if the other live voters are no
-    /// quorum. Without that exception, the cluster could not even commit the follower's removal.
+    /// A follower that has lost acknowledged entries counts only if the other live voters cannot
+    /// form a quorum. Without that exception, the cluster could not even commit the follower's
+    /// removal.
     mutating func advanceCommit() {
         let membership = history.latest.membership
         let voters = leadership.peers.filter { membership.isVoter($0.id) }

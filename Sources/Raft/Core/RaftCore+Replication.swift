@@ -67,7 +67,8 @@ extension RaftCore {
         return entries
     }
 
-    /// Asks the driver for a snapshot for a live follower whose next entries were compacted.
+    /// Requests a snapshot, through ``Ready``, for a live follower whose next entries were
+    /// compacted.
     private mutating func requestSnapshot(for peer: inout Peer) {
         guard peer.isHeard, isAlive(peer) else { return }
         peer.flow = .snapshot
@@ -85,7 +86,8 @@ extension RaftCore {
         send(.snapshot(snapshot), to: peer)
     }
 
-    /// Reports that messages to a follower were dropped, so that the leader probes its log again.
+    /// Reports that messages to a follower were dropped, so that the leader resends from its match
+    /// index.
     public mutating func unreachable(_ id: NodeID) {
         guard role == .leader, let position = leadership.position(of: id) else { return }
         leadership.peers[position].probe()

@@ -6,8 +6,9 @@
 public struct RaftCore: Sendable {
     let id: NodeID
     let settings: RaftSettings
-    /// The cluster's recovery epoch; a membership from an earlier epoch does not let this node
-    /// campaign.
+    /// The recovery epoch, which increases with each `weed raft recover`.
+    ///
+    /// A membership from an earlier epoch does not let this node campaign.
     let epoch: UInt64
     var random: SplitMix64
     /// The latest time passed to any call.
@@ -109,8 +110,9 @@ public struct RaftCore: Sendable {
         if isAlone, mayCampaign { campaign(isTransfer: false) }
     }
 
-    /// Rebuilds the log and its memberships, keeping entries that the snapshot covers for lagging
-    /// followers.
+    /// Rebuilds the log and its memberships.
+    ///
+    /// Entries that the snapshot covers are kept, because lagging followers may need them.
     private static func restore(
         _ image: LogImage
     ) throws(RaftCodingError) -> (EntryLog, MembershipHistory) {

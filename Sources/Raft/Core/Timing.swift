@@ -9,7 +9,9 @@ public struct RaftTiming: Sendable, Hashable {
     public var sync: Milliseconds = 0
     /// How long the disk has been busy with the current write; 0 when there is none.
     public var pendingWrite: Milliseconds = 0
-    /// The slowest recent round trip to a quorum; on a follower, half the lateness of heartbeats.
+    /// The slowest recent round trip to a quorum.
+    ///
+    /// A follower estimates it as half the time by which the leader's heartbeats are late.
     public var network: Milliseconds = 0
     /// The slowest recent commit while this node was leader; reset when a new leader is known.
     public var commit: Milliseconds = 0
@@ -27,7 +29,7 @@ public struct RaftTiming: Sendable, Hashable {
     /// Whether the current log write has been pending for at least ``stall``.
     public var isDiskStalled: Bool { pendingWrite >= RaftTiming.stall }
 
-    /// The time a successor has to take over: it stores the last entries, then its vote.
+    /// The timeout of a leadership transfer, whose target must store the last entries and its vote.
     public var transferTimeout: Milliseconds { responseTimeout + 3 * commit }
 
     /// The time to add to a wait for an election or a few commits; 0 on fast disks and networks.
@@ -107,7 +109,8 @@ extension RaftCore {
 
     /// The wait between elections while no leader is known.
     ///
-    /// A long configured timeout only serves to keep a leader stable, so it does not apply here.
+    /// A long configured timeout exists to avoid deposing a leader, so it does not apply without
+    /// one.
     var retryTimeout: Milliseconds {
         let timeout = max(settings.shortTimeout, measuredTimeout)
         return max(timeout, min(timeout << delays.failedElections, 3 * settings.delayLimit))
@@ -121,10 +124,10 @@ extension RaftCore {
         return max(configured, 3 * delays.network.value)
     }
 
-    /// Whether the process was paused and the driver has not called `pause` yet.
+    /// Whether the process has resumed from a pause that ``pause(now:)`` has not recorded yet.
     var wasJustPaused: Bool { now - lastTick > Delays.pause + settings.tick }
 
-    /// Whether to write the hard state again, only to see if the disk has recovered or hangs.
+    /// Whether a test write is due, to see if the idle disk has recovered or hangs.
     var isDiskProbeDue: Bool {
         guard persistence.outstanding.isEmpty else { return false }
         let idle = now - persistence.lastWriteAt
@@ -137,7 +140,8 @@ extension RaftCore {
     mutating func measureHeartbeatGap() {
         guard leaderHeard > delays.resumedAt, !wasJustPaused else { return }
         let gap = now - leaderHeard
-        // An outage is never sampled, because the election timeout clears the leader first.
+        // An outage is never sampled: the election timeout clears `leader`, and following a leader
+        // again resets `leaderHeard`.
         delays.network.record((gap - min(gap, settings.heartbeat)) / 2, now: now)
     }
 }

@@ -18,7 +18,7 @@ public struct OfflineStatus: Sendable {
 
     /// The contents of a fully verified log.
     public struct Contents: Sendable {
-        /// The node's phase, cluster and epoch.
+        /// The node's cluster and its progress towards Raft membership.
         public let nodeState: StoredNodeState
         /// The term, vote and commit index.
         public let hardState: HardState
@@ -36,7 +36,7 @@ public struct OfflineStatus: Sendable {
         public let membershipIndex: LogIndex
         /// The address that this node last advertised.
         public let advertise: AdvertiseRecord?
-        /// The stored address hints.
+        /// The stored addresses at which masters may be reachable.
         public let hints: [RecordedHint]
         /// The log's disk usage.
         public let sizes: LogSizes

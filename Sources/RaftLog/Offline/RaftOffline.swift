@@ -6,10 +6,10 @@ import Platform
 ///
 /// Each operation takes the directory's lock, and so fails while a master is running.
 public enum RaftOffline {
-    /// Records a new address of a member or of this node, for use at the next start.
+    /// Records a new address of a Raft member or of this node, for use at the next start.
     ///
-    /// Only the hints and this node's advertised address change. No entry is written, so the log
-    /// cannot diverge from those of the other members.
+    /// Only local records change: the addresses to dial and this node's advertised address. No
+    /// entry is written, so the log cannot diverge from those of the other members.
     public static func readdress(
         _ directory: String, node: NodeID, to address: String
     ) throws(RaftLogError) {
@@ -38,7 +38,7 @@ public enum RaftOffline {
 
     /// Moves a master's directory aside, durably, and returns its new name.
     ///
-    /// The next start there begins as a new node. Works whatever state the log is in.
+    /// The master then starts as a new node. This works even if the log is corrupt.
     public static func reset(_ directory: String) throws(RaftLogError) -> String {
         let disk = PosixDisk()
         guard RaftLog.holdsMaster(directory, disk) else { throw .blankDirectory(directory) }

@@ -3,7 +3,7 @@ import Glibc
 import LMDB
 import Platform
 
-/// The result of a forced recovery.
+/// The result of a forced recovery (`weed raft recover`) of masters that lost their quorum.
 public struct RecoveryReport: Sendable {
     /// This directory's node.
     public let node: NodeID
@@ -17,7 +17,7 @@ public struct RecoveryReport: Sendable {
     public let before: Membership
     /// The membership after the recovery.
     public let after: Membership
-    /// The cluster and its new epoch.
+    /// The cluster's id and its new recovery epoch, which increases with each recovery.
     public let identity: ClusterIdentity
     /// The path of the database backup taken before the recovery.
     public let copy: String
@@ -26,9 +26,9 @@ public struct RecoveryReport: Sendable {
 extension ClusterIdentity {
     /// Returns this cluster's identity in the next epoch, or `nil` on overflow.
     ///
-    /// The upper 32 bits of an epoch count recoveries. The lower 32, `mark`, break the tie between
-    /// independent recoveries, so that the masters with the lower epoch stop. Earlier releases
-    /// stored only the count.
+    /// The upper 32 bits of an epoch count recoveries. The lower 32 are `mark`, which orders two
+    /// independent recoveries with the same count, so that the masters of one of them stop. Earlier
+    /// releases stored only the count.
     public func next(mark: UInt32) -> ClusterIdentity? {
         let count = epoch >> 32 == 0 ? epoch : epoch >> 32
         guard count < UInt32.max else { return nil }
@@ -92,7 +92,7 @@ extension RaftOffline {
         try makeParents(of: directory)
         let log = try RaftLog(directory: directory)
         defer { log.close() }
-        // A blank log is accepted, since an interrupted attempt leaves one behind.
+        // A log without a cluster is accepted, since an interrupted attempt leaves one behind.
         guard log.nodeState.phase == .blank else {
             throw .refused(
                 path: directory,
@@ -172,7 +172,7 @@ extension RaftOffline {
 }
 
 extension Contents {
-    /// Appends a genesis entry for the new epoch, followed by `commands`.
+    /// Appends `genesis`, the entry that sets the new epoch and members, followed by `commands`.
     ///
     /// Like any membership change, it takes effect once appended. Its term is higher than any that
     /// this node has seen.
@@ -196,7 +196,7 @@ extension Contents {
         try putNodeState(StoredNodeState(phase: .member, identity: genesis.identity), txn)
     }
 
-    /// Empties the log, so that the new leader can replicate its own.
+    /// Empties this node's log, so that the new leader can refill it.
     ///
     /// The term and vote are reset too, because they are valid only within an epoch.
     fileprivate func empty(

@@ -4,6 +4,7 @@ import Raft
 import RaftLog
 import Synchronization
 
+// Carries out the actions of `Bootstrap`, the state machine that creates or joins a cluster.
 extension Driver {
     // MARK: Bootstrap
 
@@ -70,7 +71,7 @@ extension Driver {
         }
     }
 
-    /// Persists address hints; a failure is only logged.
+    /// Persists addresses at which other masters were seen; a failure is only logged.
     private func remember(_ hints: [AddressHint]) {
         guard !hints.isEmpty else { return }
         let date = WallClock.seconds
@@ -106,7 +107,9 @@ extension Driver {
         }
     }
 
-    /// Loads the log and starts the core; no entries are written before the core runs.
+    /// Loads the log and creates the `RaftCore`.
+    ///
+    /// Reading on this thread is safe, because no entries are being written until the core runs.
     private func startCore() {
         guard core == nil, stopped == nil else { return }
         do {
@@ -132,8 +135,8 @@ extension Driver {
         }
     }
 
-    /// Passes the core's status to `Bootstrap` and `JoinCoordinator` if it changed, and returns whether it
-    /// did.
+    /// Passes a changed Raft status to `Bootstrap` and `JoinCoordinator`; returns `false` if
+    /// unchanged.
     func propagateStatus(_ time: Milliseconds) -> Bool {
         guard let current = core?.status else { return false }
         let before = status
@@ -168,7 +171,7 @@ extension Driver {
 
     // MARK: Stopping
 
-    /// Stops serving after a fatal error, and asks the owner to exit the process.
+    /// Stops serving after a fatal error, and calls the handlers of ``RaftNode/onStop(_:)``.
     func halt(_ reason: String, code: Int32 = 1) {
         guard stopped == nil else { return }
         logger.critical("\(reason)")

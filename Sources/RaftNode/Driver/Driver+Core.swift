@@ -2,10 +2,12 @@ import Log
 import Raft
 import RaftLog
 
+// Performs the I/O for `RaftCore`: writes its batches, sends its messages and applies its entries.
 extension Driver {
     // MARK: Core
 
-    /// Submits queued proposals and processes one `Ready`; returns whether there was one.
+    /// Submits queued proposals, carries out the core's pending work, and returns whether there was
+    /// any.
     func runCore(_ time: Milliseconds) -> Bool {
         guard core != nil, stopped == nil else {
             refuseAll()
@@ -43,7 +45,7 @@ extension Driver {
             SnapshotSplitter(message).map { startSending($0, of: message) }
             ?? transport.send(message)
         guard !isSent, !unreached.contains(message.to) else { return }
-        // Report each node once per slow tick, because the core may react by sending to it again.
+        // Report a node at most every 50 ms. The core reacts by resending, which would loop.
         unreached.append(message.to)
         core?.unreachable(message.to)
     }
@@ -106,8 +108,8 @@ extension Driver {
 
     // MARK: Proposals
 
-    /// Proposes ``opening`` if this node has just become leader, so that it shares a batch with the
-    /// no-op.
+    /// Proposes the command of ``RaftNode/openTerms(with:_:)`` if this node has just become leader,
+    /// so that it is written together with the term's initial no-op.
     private func openTerm(_ time: Milliseconds) {
         guard let opening, let term = core?.ledTerm, term != openedTerm else { return }
         openedTerm = term
@@ -153,7 +155,7 @@ extension Driver {
         bootstrap?.addresses(of: id).first ?? status?.membership[id]?.address
     }
 
-    /// Returns a member with its published address.
+    /// Returns a Raft member with the address to give to others, which may differ from its route.
     func member(_ id: NodeID) -> Member? {
         let known = status?.membership[id]
         let address = bootstrap?.told(id) ?? known?.address

@@ -7,8 +7,10 @@ import Sockets
 import Synchronization
 
 extension Driver {
-    /// Runs the name lookups and sample connections with which bootstrap finds the masters behind
-    /// `-peers`.
+    /// Finds the masters behind `-peers` for `Bootstrap`.
+    ///
+    /// This resolves DNS names, and samples possible load balancers by opening new connections to
+    /// see which master responds.
     func discover(_ time: Milliseconds) {
         for entry in bootstrap?.takeDueLookups(now: time) ?? [] {
             Resolver.shared.lookUp(HostPort(entry)?.host ?? entry) { [weak self] response in
@@ -35,8 +37,8 @@ extension Driver {
 
     /// Leaves an unused single-member cluster in order to join the cluster that bootstrap found.
     ///
-    /// The whole log must be applied to be sure that nothing was allocated. The node stops in the
-    /// same turn, so no proposal can follow the check.
+    /// The whole log must be applied to be sure that no ids were allocated. The node stops before
+    /// it handles another event, so no proposal can follow the check.
     private func departIfUnused(_ time: Milliseconds) {
         guard stopped == nil, let other = bootstrap?.departure(now: time),
             let depart = transport.watch?.depart.withLock({ $0 }),
@@ -54,7 +56,7 @@ extension Driver {
 }
 
 extension BootstrapSettings {
-    /// Fills in this machine's names and addresses, and the entries of `-peers` that need a lookup.
+    /// Fills in this machine's names and addresses, and the entries of `-peers` that are DNS names.
     mutating func describeMachine() {
         names = peers.addresses.filter { entry in
             guard let host = HostPort(entry)?.host else { return false }

@@ -1,7 +1,7 @@
 import Log
 import Raft
 
-/// The recipient of a response from `JoinCoordinator`.
+/// The sender of a Raft membership request, which awaits the response of `JoinCoordinator`.
 enum JoinClient: Sendable {
     /// A peer, identified by its connection number.
     case join(UInt64)
@@ -12,11 +12,11 @@ enum JoinClient: Sendable {
 extension Driver {
     /// The number of pending requests at which admin requests are refused.
     static var clientLimit: Int { 256 }
-    /// The timeout of a probe.
+    /// The timeout of a probe, a short connection that inquires which node is at an address.
     var inquiryTimeout: Duration { .milliseconds(max(1000, 3 * timing.network)) }
     var forwardTimeout: Duration { .milliseconds(10_000 + timing.extraWait) }
 
-    /// Registers a recipient and returns the id for its request.
+    /// Registers a client and returns the id for its request.
     func client(_ client: JoinClient) -> UInt64 {
         lastJoinRequestID += 1
         joinClients[lastJoinRequestID] = client
@@ -117,7 +117,6 @@ extension Driver {
         }
     }
 
-    /// Passes the core's status to `JoinCoordinator`.
     func updateJoinCoordinator(_ status: RaftStatus, _ time: Milliseconds) {
         let address = status.leader.flatMap { bootstrap?.told($0) }
         joinCoordinator.formatLevel = state.formatLevel

@@ -8,7 +8,7 @@ import Sockets
 extension Driver {
     // MARK: Startup
 
-    /// Starts bootstrap, now that the port is known.
+    /// Starts creating, joining or resuming a cluster, now that the master's port is bound.
     func bound(host: String, port: Int, _ configuration: RaftNode<State>.Configuration) {
         guard bootstrap == nil, !isClosed, stopped == nil else { return }
         do {
@@ -128,8 +128,8 @@ extension Driver {
 
     /// Advances the leadership transfer that precedes shutdown.
     ///
-    /// The node keeps running until the new leader has committed its first entry, because this
-    /// node's disk may be the fastest way to a quorum.
+    /// The node keeps running until the new leader has committed its first entry. Without this
+    /// node's acknowledgement, that commit might have to wait for a slower master's disk.
     func continueShutdownTransfer(_ time: Milliseconds) {
         guard let leaving else { return }
         let isNeeded =

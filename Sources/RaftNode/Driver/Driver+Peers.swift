@@ -81,7 +81,7 @@ extension Driver {
     ) {
         guard transport.link(of: connection) != nil else { return }
         let before = transport.heard(hello, isProbe: isProbe, on: connection)
-        // A probe may come from a command-line client, which is not a node.
+        // Ignore the handshake of a one-shot connection, which may come from a command-line client.
         guard !isProbe else { return }
         if let before, before.node == hello.node, before.boot != hello.boot {
             connection.close()
@@ -91,7 +91,8 @@ extension Driver {
             hello, address: connection.dialed, connection: connection.ends, now: time)
         if hello.node == node, hello.boot == boot { return connection.close() }
         guard before == nil else { return }
-        // A new boot id means that the leader has restarted and is no longer leading.
+        // The boot id changes at every start, so a new one means that the leader has restarted and
+        // is no longer leading.
         if status?.leader == hello.node, let lead = leaderBoot, lead.node == hello.node,
             lead.boot != hello.boot
         {
@@ -119,7 +120,6 @@ extension Driver {
         }
     }
 
-    /// Reports a failed connection attempt to bootstrap.
     func unreachable(_ address: String, _ reason: String) {
         bootstrap?.unreachable(address, reason: reason, now: now)
     }

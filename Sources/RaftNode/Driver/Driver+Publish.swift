@@ -2,8 +2,8 @@ import Raft
 import Synchronization
 
 extension Driver {
-    /// Publishes the status and state to other threads, then completes proposals and notifies
-    /// observers.
+    /// Publishes the Raft status and the replicated state to other threads, then completes
+    /// proposals and notifies observers.
     func publish(_ time: Milliseconds) {
         let current = leadership(time)
         let copy = isStateNew ? state : nil

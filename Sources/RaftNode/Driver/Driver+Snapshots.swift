@@ -44,7 +44,7 @@ extension Driver {
         }
     }
 
-    /// Warns if the log still uses half of its memory map after compaction.
+    /// Warns if the Raft log still uses half of LMDB's memory map after compaction.
     private func watchSize() {
         storage.run({ (log) throws(RaftLogError) in try log.sizes() }) { [logger] result in
             guard case .success(let sizes) = result, sizes.isAlarming else { return }

@@ -1,9 +1,9 @@
 import Raft
 
 extension Driver {
-    /// Returns a message for each member that blocks the upgrade to the newest state format.
+    /// Returns a message for each master that blocks upgrading the replicated state's format.
     ///
-    /// Only a live connection counts: a master that is down may come back with an earlier release.
+    /// A disconnected master always blocks it, because it may come back with an earlier release.
     func upgradeBlockers(_ status: RaftStatus) -> [String] {
         guard state.formatLevel < State.newestFormatLevel else { return [] }
         return status.membership.members.compactMap { member in

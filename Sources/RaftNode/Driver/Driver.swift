@@ -60,9 +60,10 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// The limits on the entries and bytes proposed in one batch.
     static var batchEntries: Int { 128 }
     static var batchBytes: Int { 64 << 10 }
-    /// The maximum length of `held`; further messages are dropped, and resent by Raft.
+    /// The maximum number of message groups that wait for a write; Raft resends any that are
+    /// dropped.
     static var heldLimit: Int { 8192 }
-    /// The maximum number of rounds of `settle` in one turn.
+    /// The maximum number of passes over the pending work in one turn.
     static var roundsPerTurn: Int { 16 }
     /// The time after which a turn yields to timers and connections.
     static var turnLimit: Milliseconds { 20 }
@@ -81,7 +82,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     private let connectionNumber = Atomic<UInt64>(0)
     private let origin = ContinuousClock.now
 
-    // On `loop` only.
+    // The following properties are accessed only on `loop`.
     private(set) lazy var transport: Transport = makeTransport()
     var core: RaftCore?
     var bootstrap: Bootstrap?
@@ -105,6 +106,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     var status: RaftStatus?
     /// The status last passed to `Bootstrap` and `JoinCoordinator`.
     var propagatedStatus: RaftStatus?
+    /// When `propagatedStatus` was last passed on.
     var told: Milliseconds = 0
     /// The index that a new leader must apply before serving; `nil` until it commits in its term.
     var servesFrom: LogIndex?

@@ -1,6 +1,6 @@
 import Synchronization
 
-/// The thread-safe queue of events for the driver's next turn.
+/// The thread-safe queue of events for ``Driver``, which drains it in passes called turns.
 final class Inbox<Event: Sendable>: Sendable {
     /// The result of adding an event.
     enum Outcome {

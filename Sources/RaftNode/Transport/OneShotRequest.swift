@@ -2,7 +2,7 @@ import Bytes
 import Raft
 import Sockets
 
-/// The failure of an ``OneShotRequest``.
+/// The failure of a ``OneShotRequest``.
 enum OneShotFailure: Error, Sendable, CustomStringConvertible {
     /// The connection could not be established.
     case unreachable(String)
@@ -28,7 +28,7 @@ struct OneShotResult: Sendable {
     var response: Frame?
 }
 
-/// A short-lived connection that exchanges handshakes and at most one request.
+/// A short-lived connection to a master, which exchanges handshakes and at most one request.
 final class OneShotRequest: ConnectionEvents {
     private let socket: Connection
     private let awaitsResponse: Bool

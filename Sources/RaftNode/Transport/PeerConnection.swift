@@ -13,7 +13,7 @@ enum Received: Sendable {
     case snapshotPart(SnapshotPart)
     /// A membership request or response.
     case frame(Frame)
-    /// The peer with this node id and boot id rejected the connection.
+    /// The peer rejected the connection; `boot` is the random id of its process.
     case refused(by: NodeID, boot: UInt64)
     /// The connection has closed.
     case closed(reason: String)
@@ -26,13 +26,13 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
     /// The time that the peer has to send its handshake.
     static let handshakeTimeout = Duration.seconds(5)
 
-    /// The time that an HTTP server has to respond in `handshakeTimedOut`.
+    /// How long to wait for a response to the blank line that `handshakeTimedOut` sends.
     private static let lineTimeout = Duration.milliseconds(500)
 
     /// The TCP retransmission timeout, short enough that a lost packet does not cause an election.
     private static let retransmitPause = Duration.milliseconds(50)
 
-    /// The connection's unique number in this driver.
+    /// The connection's number, unique within this node.
     let number: UInt64
     /// The dialed address, or `nil` for an inbound connection.
     let dialed: String?

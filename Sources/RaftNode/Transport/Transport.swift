@@ -5,12 +5,12 @@ import Sockets
 
 /// Maintains the connections to other masters and routes messages over them.
 ///
-/// Not thread-safe: used on the driver's loop.
+/// It is confined to the event loop of its owner, ``Driver``.
 final class Transport {
     /// The number of queued bytes per connection at which Raft messages are dropped.
     static let queueLimit = 8 << 20
-    /// The number of queued bytes at which a secondary connection gets no duplicate heartbeats or
-    /// votes.
+    /// The number of queued bytes at which an additional connection to a master no longer gets
+    /// duplicates of heartbeats and votes; see `send`.
     private static let duplicateQueueLimit = 64 << 10
 
     /// An open connection and its handshake state.
@@ -65,7 +65,7 @@ final class Transport {
     var redialLimit: Milliseconds = 1000
     let logger: Logger
     var actions: Actions
-    /// The state through which the driver publishes peer issues.
+    /// The state through which the driver publishes problems with other masters.
     var watch: PeerWatch?
     private(set) var links: [Link] = []
     private var dials: [Dial] = []
@@ -201,10 +201,9 @@ final class Transport {
         links.first { $0.connection.dialed == address }?.hello?.node
     }
 
-    /// Returns the boot id of the process that receives a node's messages.
+    /// Returns the random per-process id (`Hello.boot`) of a connected node.
     func boot(of node: NodeID) -> UInt64? { route(to: node).flatMap { links[$0].hello?.boot } }
 
-    /// Returns the peer's latest handshake on a connection.
     func hello(of connection: PeerConnection) -> Hello? {
         links.first { $0.connection === connection }?.hello
     }

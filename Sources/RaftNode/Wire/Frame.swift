@@ -53,7 +53,7 @@ enum Hex {
 struct Frame: Sendable, Hashable {
     static let version: UInt8 = 1
     static let headerBytes = 10
-    /// The maximum payload size, enough for a snapshot without its pages.
+    /// The maximum payload size, enough for `Snapshot.state`; `Snapshot.pages` are sent separately.
     static let limit = 17 << 20
     /// The maximum payload size before the handshake, and for membership requests.
     static let handshakeLimit = 64 << 10
@@ -87,7 +87,6 @@ struct Frame: Sendable, Hashable {
             payload.span.bytes, continuing: CRC32C.checksum(header.span.bytes))
     }
 
-    /// Appends the frame's bytes.
     func write(to buffer: inout ByteBuffer) {
         let header: [UInt8] = [Frame.version, kind.rawValue]
         let checksum = Frame.checksum(header, payload)

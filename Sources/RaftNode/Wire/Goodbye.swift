@@ -2,8 +2,8 @@ import Raft
 
 /// The last frame of a connection, which tells the peer why it is being closed.
 ///
-/// The payload is the reason in UTF-8, optionally followed by a zero byte and the sender's node id
-/// and boot id (8 bytes each, big-endian).
+/// The payload is the reason in UTF-8, optionally followed by a zero byte, the sender's node id and
+/// its random per-process id `boot` (8 bytes each, big-endian).
 struct Goodbye: Sendable, Hashable {
     /// The process that closes the connection.
     struct Sender: Sendable, Hashable {

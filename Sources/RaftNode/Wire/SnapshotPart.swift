@@ -1,7 +1,7 @@
 import Model
 import Raft
 
-/// One frame of a snapshot that has pages.
+/// One frame of a large Raft snapshot, whose state is divided into numbered pages.
 ///
 /// The layout is: version (1 byte), sequence (4), page count (4), each page's number (8) and bytes,
 /// then the message as a byte string. Only the last part has a message, which holds the snapshot
@@ -81,7 +81,7 @@ struct SnapshotSplitter {
     }
 }
 
-/// Puts the parts of one snapshot together, in memory: nothing is stored before the last one has arrived.
+/// Reassembles a snapshot in memory; nothing is stored until the last part has arrived.
 struct SnapshotAssembler {
     /// The connection whose transfer is under way.
     private(set) var connection: UInt64?
