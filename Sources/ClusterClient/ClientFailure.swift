@@ -10,14 +10,13 @@ package struct ClientFailure: Error, CustomStringConvertible {
     /// Creates a failure that may be temporary.
     package init(_ description: String) { self.description = description }
 
-    /// Returns a permanent failure, which a retry cannot fix.
+    /// Returns a permanent failure, caused by a setting or by the state on disk.
     package static func state(_ description: String) -> ClientFailure {
         var failure = ClientFailure(description)
         failure.isPermanent = true
         return failure
     }
 
-    /// Converts an error of the storage engine.
     package init(_ error: NeedleError) {
         switch error {
         case .inUse, .damaged, .invalid: self = .state(error.description)
@@ -25,7 +24,6 @@ package struct ClientFailure: Error, CustomStringConvertible {
         }
     }
 
-    /// Converts any error.
     package init(thrown error: any Error) {
         switch error {
         case let error as ClientFailure: self = error

@@ -1,6 +1,4 @@
-/// Shows the notices and the progress of a long operation to the user.
-///
-/// Any thread may call it.
+/// Shows the notices and the progress of a long operation to the user, from any thread.
 package protocol Console: Sendable {
     /// Shows a remark that is not part of the result. The text may contain control characters.
     func notice(_ text: String)
@@ -24,9 +22,7 @@ package enum ProgressUnit: Sendable, Equatable {
     case share
 }
 
-/// The progress of one step.
-///
-/// Any thread may call it.
+/// A thread-safe display of the progress of one step.
 package protocol ProgressMeter: AnyObject, Sendable {
     /// Adds to the amount done.
     func advance(_ amount: UInt64)

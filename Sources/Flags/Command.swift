@@ -26,7 +26,7 @@ public struct UsageError: Error, CustomStringConvertible {
     /// Creates an error with the given message.
     public init(_ message: String) { self.message = message }
 
-    /// Returns the error with the origin of each mentioned flag that a file or variable has set.
+    /// Appends where each flag in the message was set, if in a file or the environment.
     func naming(placesOf settings: [FlagSetting]) -> UsageError {
         let words = message.split { " =:,".contains($0) }
         let places = settings.filter {
@@ -42,7 +42,7 @@ public struct Command: Sendable {
     public let name: String
     /// A one-sentence description for the help.
     let summary: String
-    /// Further help text and examples.
+    /// The subcommands.
     let details: String
     /// The subcommands.
     public let commands: [Command]
@@ -50,9 +50,7 @@ public struct Command: Sendable {
     private let absent: [String: String]
     private let make: (@Sendable (FlagReader) -> any Runnable)?
 
-    /// Creates a runnable command.
-    ///
-    /// If its first argument names one of `commands`, that runs instead.
+    /// Creates a runnable command; if its first argument names a subcommand, that runs instead.
     public init(
         _ name: String, _ summary: String, details: String = "", commands: [Command] = [],
         _ make: @escaping @Sendable (FlagReader) -> any Runnable
@@ -143,9 +141,7 @@ extension Command {
         return .help(HelpText(self, path: path, flags.entries, columns: columns).text)
     }
 
-    /// Extracts the subcommand name.
-    ///
-    /// Flags that precede it are passed on to the subcommand.
+    /// Separates the subcommand name from all other arguments, including flags that precede it.
     private func split(_ arguments: [String]) -> (word: String?, rest: [String]) {
         var place = 0
         while place < arguments.count, arguments[place].hasPrefix("-") {

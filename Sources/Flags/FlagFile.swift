@@ -17,14 +17,11 @@ struct FlagFile {
     let path: String
     /// Whether the file is TOML, in which an unknown name is an error.
     private(set) var isStrict = false
-    /// The settings by lowercased name.
-    ///
-    /// The first occurrence of a name wins.
+    /// The settings by lowercased name; the first occurrence of a name wins.
     private(set) var values: [String: Value] = [:]
     /// Warnings about ambiguous lines, each shown only if `name` is a declared flag.
     private(set) var warnings: [(name: String, text: String)] = []
 
-    /// No file.
     static let none = FlagFile()
     private init() { path = "" }
 

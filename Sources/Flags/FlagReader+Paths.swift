@@ -26,10 +26,10 @@ extension FlagReader {
         read(entry) { resolve($0, isList: isList) }
     }
 
-    /// Returns the path without quotes and comments and with `~` expanded, or `nil` if it is
-    /// invalid.
+    /// Returns a path without quotes or comments and with `~` expanded, or `nil` if it is invalid.
     ///
-    /// Release 0.1 took every path literally, so a literal path that already holds a store is kept.
+    /// Release 0.1 took paths literally, so it may have created a directory named `~/data`, for
+    /// example. If such a directory holds server data, the literal path is returned with a warning.
     func resolve(_ found: Found, isList: Bool) -> String? {
         func items(_ text: String) -> [String] {
             isList ? text.split(separator: ",").map { String($0.trimmed) } : [text]
@@ -38,7 +38,7 @@ extension FlagReader {
         if found.written == nil, let first = written.text.first, "\"'".contains(first),
             written.text.count > 1, written.text.last == first
         {
-            // The quotes survive if no shell is involved, as in the arguments of a container.
+            // Strip the quotes, which remain if no shell is involved, as in container arguments.
             written = WrittenValue(written.text)
         }
         let meant = written.problem == nil ? items(written.text) : []

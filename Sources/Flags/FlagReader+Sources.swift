@@ -18,7 +18,7 @@ extension FlagReader {
 
     /// Looks up a flag in the environment.
     ///
-    /// An empty value counts as unset, so that an unset template variable cannot enable a flag.
+    /// An empty value counts as unset, because deployment templates expand missing values to "".
     func inEnvironment(_ names: [String]) -> Found? {
         for name in names {
             let variable = FlagSources.variableName(name)
@@ -31,9 +31,9 @@ extension FlagReader {
         return nil
     }
 
-    /// Looks up a flag in the options file.
+    /// Looks up a flag in the options file, where an empty value counts as unset.
     ///
-    /// An empty value counts as unset.
+    /// `alone` is the value implied by a name without a value.
     func inFile(_ name: String, keys: [String], alone: String?) -> Found? {
         for key in keys {
             guard let found = file.values[key.lowercased()] else { continue }

@@ -29,8 +29,8 @@ extension FlagReader {
                 )
                 return ("\(place) \(hint)", true)
             }
-            // Report a setting of a server that this command embeds, but with fewer flags than the
-            // standalone server has.
+            // `weed server` reads `[master]` and `[volume]`, but lacks some flags of the standalone
+            // servers. Report those settings instead of ignoring them silently.
             guard
                 let part = others.first(where: { part in
                     !part.table.name.isEmpty && name.hasPrefix(part.table.name + ".")

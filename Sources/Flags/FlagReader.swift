@@ -1,13 +1,13 @@
 /// Declares and parses the flags of one command.
 ///
-/// A command reads each flag once, passing its name and help text. The same calls produce the help
-/// and the spelling suggestions, so they never throw. Errors are collected instead, and the command
-/// is not run if there are any.
+/// A command reads each flag once, passing its name and help text. These calls also declare the
+/// flags for the help and for spelling suggestions, so all must run even after an invalid value.
+/// They therefore collect errors instead of throwing, and the command is not run if there are any.
 public final class FlagReader {
     /// One word of the command line.
     private struct Word {
         let text: String
-        /// Its name and value if it is a flag.
+        /// The name and value, if the word is a flag.
         let flag: (name: String, value: String?)?
         var isTaken = false
     }
@@ -16,7 +16,7 @@ public final class FlagReader {
     struct Found {
         let name: String
         let value: String?
-        /// How a file or the environment spells the value.
+        /// The value as written in a file or the environment; `nil` for the command line.
         var written: WrittenValue?
         /// The index on the command line, or `Int.max` for other sources.
         var place = Int.max
@@ -50,9 +50,7 @@ public final class FlagReader {
     var tableName: String { table.name }
     var derivations: [String: Derivation] = [:]
     private var isFileClosed = false
-    /// `isLocal` is true inside `local(_:)`.
-    ///
-    /// `isFileInherited` is true if the environment named the options file.
+    /// Whether `local(_:)` is running, and whether the environment named the options file.
     private var isLocal = false, isFileInherited = false
 
     /// Creates a reader for the arguments after the command name, and loads the options file.
@@ -91,13 +89,11 @@ public final class FlagReader {
     /// The path of the `-options` file; `nil` if there is none.
     public var optionsPath: String? { file.path.isEmpty ? nil : file.path }
 
-    /// Whether a word asks for help.
     static func isHelp(_ word: String) -> Bool {
         ["-h", "--h", "-help", "--help"].contains(word)
     }
 
-    /// Splits `-name`, `--name` or `-name=value`; returns `nil` otherwise, as for a negative
-    /// number.
+    /// Splits `-name`, `--name` or `-name=value`; returns `nil` for other words, such as `-1`.
     private static func flag(_ word: String) -> (name: String, value: String?)? {
         guard word.hasPrefix("-") else { return nil }
         let body = word.dropFirst(word.hasPrefix("--") ? 2 : 1)
@@ -130,16 +126,14 @@ extension FlagReader {
 
     /// Reads flags only from the command line and from an options file named there.
     ///
-    /// Use this for names that mean something else to servers, whose environment may be inherited.
+    /// This keeps a server's setting, such as `WEED_DIR`, from affecting a client command.
     public func local<Value>(_ read: (FlagReader) -> Value) -> Value {
         isLocal = true
         defer { isLocal = false }
         return read(self)
     }
 
-    /// Reads a flag that has a default.
-    ///
-    /// If the flag is repeated, the last value wins.
+    /// Reads a flag that has a default; if the flag is repeated, the last value wins.
     public func value<Value: FlagValue>(
         _ name: String, or alias: String? = nil, default value: Value, _ help: String
     ) -> Value {
@@ -178,9 +172,7 @@ extension FlagReader {
         }
     }
 
-    /// Declares a Boolean SeaweedFS flag for an unsupported feature.
-    ///
-    /// Only `=false` is accepted.
+    /// Declares a Boolean SeaweedFS flag for an unsupported feature; only `=false` is accepted.
     public func refused(_ name: String, _ reason: String) {
         addForeign(name, "Only =false is accepted: \(reason).")
         for found in take([name], alone: "")
@@ -194,9 +186,7 @@ extension FlagReader {
             HelpEntry(names: [name], value: "-\(name)", help: help, section: HelpEntry.foreign))
     }
 
-    /// Reads all positional arguments.
-    ///
-    /// Call this after reading the flags.
+    /// Reads all positional arguments; call this after reading the flags.
     public func arguments(_ name: String, isRequired: Bool, _ help: String) -> [String] {
         entries.append(
             HelpEntry(
@@ -207,18 +197,14 @@ extension FlagReader {
         return found
     }
 
-    /// Reads a required positional argument.
-    ///
-    /// Call this after reading the flags.
+    /// Reads a required positional argument; call this after reading the flags.
     public func argument(_ name: String, _ help: String) -> String {
         let found = optionalArgument(name, isRequired: true, help)
         if found == nil { missing.append("<\(name)>") }
         return found ?? ""
     }
 
-    /// Reads an optional positional argument.
-    ///
-    /// Call this after reading the flags.
+    /// Reads an optional positional argument; call this after reading the flags.
     public func optionalArgument(_ name: String, _ help: String) -> String? {
         optionalArgument(name, isRequired: false, help)
     }
@@ -353,8 +339,8 @@ extension FlagReader {
         var notes = notesFound.sorted { $0.place < $1.place }.map(\.text)
         notes += unknownKeys.filter { !$0.isError }.map(\.text)
         notes += file.warnings.filter { asked.contains($0.name) }.map(\.text)
-        // Only commands with compatibility flags report unused environment variables. For an
-        // interactive command, the variables are probably meant for a server.
+        // Only commands that declare ignored SeaweedFS flags, mainly the servers, report unused
+        // environment variables. For other commands, the variables are probably meant for a server.
         guard entries.contains(where: { $0.section == HelpEntry.foreign }) else { return notes }
         let known = Set(asked.map(FlagSources.variableName))
         let idle = sources.names().filter { !known.contains($0) && sources.setting($0) != nil }
@@ -369,7 +355,7 @@ extension FlagReader {
     /// The first error about an unsupported, unknown or invalid flag.
     var problem: String? {
         if let first = refusals.min(by: { $0.place < $1.place }) { return first.text }
-        // Do not suggest compatibility flags, which have no effect.
+        // Do not suggest SeaweedFS flags that are ignored or refused.
         let known =
             entries.filter { $0.section != HelpEntry.foreign }.flatMap(\.names)
             + ["h", "help", "options"]

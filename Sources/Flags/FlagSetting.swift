@@ -31,7 +31,7 @@ public struct FlagSetting: Sendable {
     /// The origin of the value.
     public let source: Source
 
-    /// Returns `nil` for positional arguments and SeaweedFS compatibility flags.
+    /// Returns `nil` for positional arguments, and for SeaweedFS flags that are ignored or refused.
     init?(_ entry: HelpEntry) {
         guard let name = entry.names.first, entry.section != HelpEntry.foreign else { return nil }
         self.name = name

@@ -12,9 +12,7 @@ public struct FlagSources: Sendable {
     /// Lists the environment variables that are intended for this program.
     let names: @Sendable () -> [String]
 
-    /// Returns a user's home directory.
-    ///
-    /// An empty name means the current user.
+    /// Returns the home directory of a user, or of the current user for an empty name.
     let home: @Sendable (String) -> String?
     /// Returns whether a directory contains server data.
     let holdsStore: @Sendable (String) -> Bool
@@ -25,7 +23,7 @@ public struct FlagSources: Sendable {
     /// Creates sources from lookup functions.
     ///
     /// Servers warn about unused variables in `names`. `shared` lists the commands that can share a
-    /// TOML file, starting with the command that has no table.
+    /// TOML file, starting with the combined command (`weed server`).
     public init(
         variable: @escaping @Sendable (String) -> String?,
         text: @escaping @Sendable (String) throws -> String,

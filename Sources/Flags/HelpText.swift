@@ -39,9 +39,7 @@ struct HelpEntry {
 struct HelpText {
     /// The column in which explanations begin.
     private static let column = 26
-    /// The maximum number of entries in a usage line.
-    ///
-    /// Beyond it, only required ones are listed.
+    /// The number of entries above which a usage line lists only the required ones.
     private static let usageLimit = 12
 
     private let columns: Int

@@ -6,8 +6,8 @@ public struct SampleFile {
     /// The content of the file.
     public private(set) var text = ""
 
-    /// Generates top-level settings from the combined command `whole`, and a table for each of
-    /// `parts`.
+    /// Generates top-level settings from `whole` (`weed server`), and a table for each of `parts`
+    /// (`weed master`, `weed volume`).
     ///
     /// - Parameter about: The header comment, without `#`.
     public init(_ about: String, whole: Command, parts: [Command]) {

@@ -14,9 +14,7 @@ public struct TOML {
         case flag(Bool)
         /// A date, time or date-time, unparsed.
         case date(String)
-        /// An array.
-        ///
-        /// Tables inside it become separate entries.
+        /// An array, without its inline tables, whose values become separate entries.
         case list([Value])
     }
 
@@ -45,13 +43,11 @@ public struct TOML {
     /// The line on which each name was defined, for reporting duplicates.
     private var lines: [String: Int] = [:]
 
-    /// Parses `text`.
-    ///
-    /// Errors mention `path`, and omit values if `hasSecrets` is true.
+    /// Parses `text`; errors mention `path`, and omit values if `hasSecrets` is true.
     public init(_ text: String, path: String, hasSecrets: Bool = false) throws(UsageError) {
         self.path = path
         self.hasSecrets = hasSecrets
-        // With carriage returns alone as line ends, the first comment would hide the whole file.
+        // Accept CR-only line endings, or the first comment would extend to the end of the file.
         let lineEnd: Unicode.Scalar = text.unicodeScalars.contains("\n") ? "\n" : "\r"
         self.text = text.unicodeScalars.map { $0 == lineEnd ? "\n" : $0 }
         if self.text.first == "\u{FEFF}" { place = 1 }

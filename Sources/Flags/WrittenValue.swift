@@ -9,7 +9,7 @@ struct WrittenValue {
     /// A warning, if the value is ambiguous.
     private(set) var warning: String?
 
-    /// A value whose syntax was already parsed.
+    /// Takes `text` as it is, without removing quotes or comments.
     init(exactly text: String) {
         self.text = text
         literal = text
@@ -46,7 +46,7 @@ struct WrittenValue {
         text = String(rest[..<end])
     }
 
-    /// A comment starts after white space, so `a#b` and `http://host` stay whole.
+    /// Removes a trailing comment, which must follow whitespace so that `a#b` stays whole.
     private mutating func removeComment(_ written: Substring) {
         let start = written.indices.first { index in
             let isFirst = index == written.startIndex

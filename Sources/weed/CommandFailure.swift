@@ -2,8 +2,6 @@ internal import ClusterClient
 internal import Glibc
 
 /// A runtime failure of a command, as opposed to a usage error.
-///
-/// Commands pass the libraries' failures on unchanged.
 typealias CommandFailure = ClientFailure
 
 extension CommandFailure {

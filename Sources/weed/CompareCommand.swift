@@ -123,7 +123,7 @@ struct CompareCommand: Runnable {
 
     private typealias Missing = (volume: VolumeName, side: String)
 
-    /// The volumes that the other side lacks.
+    /// Returns the `volumes` that are absent from `others`, the volumes of `side`.
     private func missing(
         _ volumes: [VolumeName: UInt64], in others: [VolumeName: UInt64], _ side: any ComparedSide
     ) -> [Missing] {

@@ -57,7 +57,7 @@ private struct ShownSettings<Task: Runnable & ServerRunnable>: Runnable {
         } catch {
             throw CommandFailure.state(error.description)
         }
-        // Standard output stays a table of flags for the programs that read it.
+        // Use standard error, so that scripts find only the settings on standard output.
         Terminal.error("weed: security settings: \(SecurityFile.summary(of: security))")
         for line in warnings { Terminal.error("weed: warning: \(line)") }
         // A flag that is also a security setting is shown once, with its effective value.

@@ -75,7 +75,7 @@ struct FixCommand: Runnable {
         }
     }
 
-    /// The directory that a path names, or the directory and volume of a data file.
+    /// Resolves a path argument to a directory and, if it names a `.dat` file, a volume.
     private static func place(_ path: String) throws -> (directory: String, name: VolumeName?) {
         guard PosixDisk().exists(path) else { throw CommandFailure("\(path) does not exist") }
         guard !PosixDisk().exists(path + "/") else { return (path, nil) }

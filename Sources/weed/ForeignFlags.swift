@@ -1,6 +1,6 @@
 internal import Flags
 
-/// SeaweedFS flags that weed does not implement.
+/// Declares the foreign flags: those of SeaweedFS that weed does not implement.
 ///
 /// Flags that are safe to ignore are accepted, so that existing command lines keep working. The
 /// others are refused with an explanation.

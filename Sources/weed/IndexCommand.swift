@@ -192,9 +192,7 @@ enum IndexCommand {
 }
 
 extension VolumeSelection {
-    /// Parses a needle key from a number or a file id.
-    ///
-    /// A file id also selects its volume.
+    /// Parses a needle key from a number or a file id; a file id also selects its volume.
     mutating func key(_ text: String) throws -> NeedleKey {
         if text.contains(","), let id = try? FileID(text) {
             if let volumeID, id.volume != volumeID {

@@ -5,7 +5,7 @@ internal import Model
 internal import Needles
 internal import Platform
 
-/// `weed index export`.
+/// `weed index export`: writes volume indexes in SeaweedFS's `.idx` format.
 struct IndexExport: Runnable {
     static let command = Command(
         "export", "Export the .idx files that SeaweedFS needs next to each .dat file.",
@@ -88,15 +88,14 @@ struct IndexExport: Runnable {
             directories: directories.map {
                 .init(path: $0, maxVolumes: 0, indexPath: indexDirectory)
             })
-        // Disable the time limits that a server applies to opening volumes and writing `.idx`
-        // files.
+        // Disable a server's time limits for opening volumes and writing `.idx` files.
         configuration.openWaitSeconds = 1e9
         configuration.legacyIndexSeconds = 1e9
         let store: VolumeStore
         do {
             store = try VolumeStore(configuration, logger: Logger(label: "weed"))
         } catch {
-            // Leave file ownership alone if a running server is using the directory.
+            // Restore the files' owners, unless a running server is using the directory.
             if case .inUse = error {} else { owners.restore() }
             throw CommandFailure(error)
         }

@@ -5,7 +5,7 @@ internal import Needles
 internal import Platform
 internal import ReplicaControl
 
-/// `weed index list`.
+/// `weed index list`: prints the index entries of volumes in key order.
 struct IndexList: Runnable {
     static let command = Command(
         "list", "List key, file id, offset, size and state of each file, in key order.",
@@ -16,7 +16,7 @@ struct IndexList: Runnable {
             JSON is one object per line. The size is the record's size field: data and metadata.
             """, IndexList.init)
 
-    /// Which files are listed.
+    /// The values of `-state`.
     enum Filter: String, CaseIterable, FlagValue { case all, live, deleted, damaged }
 
     let selection: VolumeSelection

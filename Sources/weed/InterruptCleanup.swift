@@ -4,9 +4,7 @@ internal import Platform
 
 /// Removes a command's temporary files when SIGINT, SIGTERM or SIGHUP ends it.
 enum InterruptCleanup {
-    /// Installs the handler.
-    ///
-    /// Call this before starting any thread, so all inherit the signal mask.
+    /// Installs the signal handler; call this before starting threads, so they inherit the mask.
     static func install() {
         var signals = sigset_t()
         unsafe sigemptyset(&signals)

@@ -3,7 +3,6 @@ internal import ReplicaControl
 
 /// The output format of a command.
 enum OutputFormat: String, CaseIterable, FlagValue {
-    /// Human-readable text.
     case text
     /// JSON with stable field names.
     case json

@@ -5,8 +5,8 @@ internal import Synchronization
 
 /// A progress line on standard error: amount done, rate and time left.
 ///
-/// It is drawn only on a terminal, five times a second however often it is advanced. Lines printed through
-/// `Terminal` or `StandardOutput` erase it first. Any thread may call it.
+/// The line is drawn only on a terminal, five times a second. `Terminal` and `StandardOutput` erase
+/// it before they print. All methods are thread-safe.
 final class ProgressBar: ProgressMeter {
     /// The values shown in the progress line.
     struct Snapshot {
@@ -35,7 +35,7 @@ final class ProgressBar: ProgressMeter {
 
     private let state: Mutex<State>
 
-    /// Starts a bar; it shows until `finish()` or until it is released.
+    /// Starts a bar, which is shown until `finish()` is called or the bar is deallocated.
     init(_ label: String, total: UInt64? = nil, unit: ProgressUnit = .bytes) {
         state = Mutex(State(shown: Snapshot(label: label, unit: unit, total: total)))
         if Terminal.showsStatus { schedule() }
@@ -43,15 +43,12 @@ final class ProgressBar: ProgressMeter {
 
     deinit { finish() }
 
-    /// Adds to the amount done.
     func advance(_ amount: UInt64 = 1) { state.withLock { $0.shown.done &+= amount } }
 
-    /// Adds to the total, for work that is discovered on the way.
     func addToTotal(_ amount: UInt64) {
         state.withLock { $0.shown.total = ($0.shown.total ?? 0) &+ amount }
     }
 
-    /// Sets the amount done and the total, for work that is polled.
     func update(done: UInt64, total: UInt64?) {
         state.withLock { ($0.shown.done, $0.shown.total) = (done, total) }
     }
@@ -80,7 +77,7 @@ final class ProgressBar: ProgressMeter {
         }
     }
 
-    /// Draws under the lock, so that nothing appears after `finish()`; false once finished.
+    /// Draws the line, or returns `false` after `finish()`, which takes the same lock.
     private func draw() -> Bool {
         state.withLock { state in
             guard !state.isFinished else { return false }

@@ -4,9 +4,9 @@ internal import FoundationEssentials
 internal import Platform
 internal import Security
 
-/// The `security.toml` of this process.
+/// Locates and loads the `security.toml` of this process.
 enum SecurityFile {
-    /// Where the settings come from.
+    /// The directories and environment variables that supply the settings.
     static let sources = SecuritySources(
         configDirectory: (try? configDirectory(in: Weed.arguments))?.directory
             ?? Weed.variable(directoryVariable).flatMap { $0.isEmpty ? nil : $0 },
@@ -20,7 +20,7 @@ enum SecurityFile {
             try sources.load { Terminal.error("weed: warning: \($0)") }, sources: sources)
     }
 
-    /// The settings of this process, read at the first call; servers keep them current.
+    /// Returns the monitor that holds the current settings, and loads them on the first call.
     static func monitor() throws(CommandFailure) -> SecurityMonitor {
         switch loaded {
         case .success(let monitor): return monitor
@@ -28,7 +28,7 @@ enum SecurityFile {
         }
     }
 
-    /// Takes `-config_dir`, which every command accepts, out of a command line.
+    /// Extracts `-config_dir`, which every command accepts, and returns the other arguments too.
     static func configDirectory(in arguments: [String]) throws(UsageError) -> (
         directory: String?, rest: [String]
     ) {
@@ -71,7 +71,7 @@ enum SecurityFile {
         path.utf8.lastIndex(of: UInt8(ascii: "/")).map { String(path[..<$0]) } ?? "."
     }
 
-    /// Whether an environment variable is read here.
+    /// Returns whether an environment variable is a security setting or `WEED_CONFIG_DIR`.
     static func knows(_ variable: String) -> Bool {
         variable == directoryVariable || SecuritySettings.isVariable(variable)
     }

@@ -1,12 +1,14 @@
 internal import Glibc
 internal import Platform
 
-/// The user that runs the packaged service, whose permissions a check by root would otherwise miss.
+/// The system user of the packaged service.
+///
+/// Root can read every file, so `weed config` run as root checks this user's permissions too.
 struct ServiceUser {
     let user: uid_t
     let group: gid_t
 
-    /// Returns a warning for each file whose mode denies this user; other groups and ACLs are not read.
+    /// Returns a warning for each file this user cannot read, ignoring ACLs and secondary groups.
     func warnings(about paths: [String]) -> [String] {
         Set(paths).sorted().compactMap { path in
             var status = stat()

@@ -10,7 +10,7 @@ struct StandardOutput {
     private var buffer: [UInt8] = []
     private var failure: CInt?
 
-    /// False once a write has failed or the reader has gone.
+    /// Whether all writes have succeeded; a closed pipe also makes this false.
     var isOpen: Bool { failure == nil }
 
     mutating func line(_ text: String) {
@@ -24,9 +24,7 @@ struct StandardOutput {
         buffer.removeAll(keepingCapacity: true)
     }
 
-    /// Flushes, and throws if a write failed.
-    ///
-    /// A pipe closed early, as by `head`, is not an error.
+    /// Flushes, and throws if a write failed, unless the reader closed the pipe, as `head` does.
     mutating func finish() throws(CommandFailure) {
         flush()
         if let failure, failure != EPIPE { throw CommandFailure(outputError: failure) }

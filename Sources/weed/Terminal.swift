@@ -9,9 +9,7 @@ enum Terminal {
     /// The line width to use if the terminal's is unknown.
     private static let defaultColumns = 80
 
-    /// Prints a line to standard output.
-    ///
-    /// If that fails, the command later exits with status 1.
+    /// Prints a line to standard output; if that fails, the command later exits with status 1.
     static func out(_ text: String) {
         guard let code = write(text + "\n", to: STDOUT_FILENO) else { return }
         _ = outputError.compareExchange(expected: 0, desired: code, ordering: .relaxed)
@@ -39,8 +37,7 @@ enum Terminal {
     /// Writes text to standard error without a newline, as for a prompt.
     static func draw(_ text: String) { _ = write(text, to: STDERR_FILENO) }
 
-    /// Replaces control characters with spaces, so that untrusted text is safe to print on one
-    /// line.
+    /// Replaces control characters with spaces, so that untrusted text prints safely on one line.
     static func line(_ text: String) -> String {
         guard text.utf8.contains(where: { !(0x20..<0x7f).contains($0) }) else { return text }
         var line = String.UnicodeScalarView()
@@ -50,7 +47,6 @@ enum Terminal {
         return String(line)
     }
 
-    /// Whether standard error is a terminal.
     static var errorIsTerminal: Bool { isatty(STDERR_FILENO) == 1 }
 
     /// The line width: `COLUMNS` if set, else the terminal's width, else 80.
@@ -90,13 +86,13 @@ extension Terminal {
     private static let isStatusShown = Mutex(false)
     private static let erase = "\r\u{1b}[K"
 
-    /// Whether standard error is a terminal that can redraw a status line.
+    /// Whether standard error is a terminal that can redraw a status line, such as a progress bar.
     static var showsStatus: Bool { errorIsTerminal && Weed.variable("TERM") != "dumb" }
 
     /// The width of the status line.
     static var statusColumns: Int { columns(of: STDERR_FILENO) }
 
-    /// Replaces the status line, or erases it.
+    /// Replaces the status line, or erases it if `line` is `nil`.
     static func showStatus(_ line: String?) {
         isStatusShown.withLock { isShown in
             // Disable line wrapping while drawing, since wide characters can overflow the line.
@@ -112,9 +108,7 @@ extension Terminal {
         write(Array(PathText.shown(text).utf8), to: descriptor)
     }
 
-    /// Erases the status line and writes to a standard stream.
-    ///
-    /// Returns `errno` on failure.
+    /// Erases the status line and writes to a standard stream; returns `errno` on failure.
     static func write(_ bytes: [UInt8], to descriptor: CInt) -> CInt? {
         // Skip the lock for a pipe, which can block and must not hold up the other stream.
         guard isatty(descriptor) == 1 else { return Descriptor.writeAll(bytes, to: descriptor) }

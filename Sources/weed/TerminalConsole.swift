@@ -1,6 +1,6 @@
 internal import ClusterClient
 
-/// Shows the libraries' notices and progress on standard error.
+/// Shows the notices and progress of long operations on standard error.
 struct TerminalConsole: Console {
     func notice(_ text: String) { Terminal.error("weed: \(Terminal.line(text))") }
 

@@ -47,7 +47,7 @@ struct VolumeSelection {
         return list.isEmpty ? [dir] : list
     }
 
-    /// Throws if the flags are wrong; with `needsTarget`, also if they name no volume and no directory.
+    /// Validates the flags; with `needsTarget`, either `-volumeId` or `-dir` is required.
     func check(needsTarget: Bool = true) throws {
         guard VolumeName.isValid(collection: collection) else {
             throw UsageError("-collection=\(collection) is not a collection name")
@@ -98,7 +98,7 @@ struct VolumeSelection {
 /// A command's result for one volume.
 struct VolumeResult {
     var text: String
-    /// Writes the fields of its JSON object.
+    /// Writes the result's fields to the volume's JSON object.
     var fields: (inout JSONWriter) -> Void
     /// Lines for standard error.
     var notes: [String] = []
@@ -109,8 +109,8 @@ struct VolumeResult {
 extension VolumeSelection {
     /// Runs `body` on each volume and prints the results.
     ///
-    /// JSON is an object for `-volumeId`, otherwise an array in which a volume that failed has an `error`.
-    /// One volume's failure does not stop the others.
+    /// One volume's failure does not stop the others. The JSON output is an object with
+    /// `-volumeId`, and otherwise an array in which a failed volume has an `error` field.
     func report(
         on volumes: [VolumeOnDisk], as format: OutputFormat,
         _ body: (VolumeOnDisk) throws(NeedleError) -> VolumeResult
@@ -187,7 +187,7 @@ struct VolumeFailures {
     let isSingle: Bool
     var all: [CommandFailure] = []
 
-    /// Counts and prints a failure; returns false if a server has deleted the volume meanwhile.
+    /// Records a failure, or ignores it and returns `false` if the volume was deleted meanwhile.
     @discardableResult
     mutating func add(_ failure: CommandFailure, of volume: VolumeOnDisk) -> Bool {
         guard isSingle || PosixDisk().exists(volume.dataPath) else { return false }

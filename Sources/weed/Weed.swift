@@ -43,7 +43,10 @@ enum Weed {
                 + "SeaweedFS shell also works with these servers",
         ])
 
-    /// Exit codes: 0 done, 1 failed, 2 wrong usage, 78 a configuration or state that must be changed first.
+    /// Runs the command line and exits.
+    ///
+    /// The exit code is 0 on success, 1 on failure, 2 for a usage error, and 78 if the
+    /// configuration or the state on disk must be fixed first.
     static func main() {
         if arguments == [ImageWorker.argument] { Glibc.exit(ImageWorker.run()) }
         Terminal.prepare()
@@ -66,9 +69,7 @@ enum Weed {
         unsafe getenv(name).map { unsafe String(cString: $0) }
     }
 
-    /// Returns a user's home directory.
-    ///
-    /// An empty name means the current user.
+    /// Returns the home directory of a user, or of the current user for an empty name.
     @Sendable static func home(of user: String) -> String? {
         if user.isEmpty, let home = variable("HOME"), !home.isEmpty { return home }
         let entry = unsafe user.isEmpty ? getpwuid(getuid()) : getpwnam(user)
@@ -89,8 +90,7 @@ enum Weed {
                 shared: [ServerCommand.command, MasterCommand.command, VolumeCommand.command]))
     }
 
-    /// The names of `WEED_*` environment variables, except security and Kubernetes service
-    /// variables.
+    /// The names of the `WEED_*` variables, except security settings and those set by Kubernetes.
     private static var settings: [String] {
         ProcessInfo.processInfo.environment.keys.filter { name in
             name.hasPrefix("WEED_") && !name.contains("_SERVICE_") && !name.contains("_PORT_")

@@ -4,12 +4,12 @@ internal import ReplicaControl
 internal import WireMessages
 
 extension AdminSession {
-    /// The name of the admin lock, which SeaweedFS's shell also takes.
+    /// The name of the cluster-wide lock that admin commands share with SeaweedFS's shell.
     private static let lock = "shell"
     /// The renewal interval; masters drop a lock that is not renewed for 10 s.
     private static let renewal = Duration.seconds(3)
 
-    /// Runs `body` while holding the cluster's admin lock, or throws an error that names its owner.
+    /// Runs `body` under the admin lock, or throws an error that names the lock's current owner.
     ///
     /// The lock is a lease, so it expires within seconds if this process dies.
     package func exclusively<Value: Sendable>(
@@ -62,8 +62,6 @@ extension AdminSession {
     }
 
     /// Throws if another client holds the admin lock, without taking the lock.
-    ///
-    /// This suits long operations that the masters also run automatically.
     package func checkUnlocked() async throws(ClientFailure) {
         let status = try await ask(
             MasterPb_Seaweed.getAdminLockStatus, .with { $0.lockName = AdminSession.lock })

@@ -12,7 +12,7 @@ package struct AdminSession: Sendable {
     package let channels: PeerChannels
     package let client: ClusterClient
 
-    /// How long to wait for a leader; a graceful handover takes much less.
+    /// How long to wait for a leader; a planned leadership transfer takes much less.
     private static let leaderTimeout = Duration.seconds(10)
     /// The timeout for requests whose duration does not depend on the amount of stored data.
     package static let timeout = Duration.seconds(60)
@@ -102,7 +102,6 @@ extension AdminSession {
         try await ask(leader, method, request, within: timeout)
     }
 
-    /// Calls a gRPC method on `server`.
     package func ask<Request, Response>(
         _ server: PeerAddress, _ method: UnaryMethod<Request, Response>, _ request: Request,
         within timeout: Duration? = AdminSession.timeout

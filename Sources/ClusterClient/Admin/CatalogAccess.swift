@@ -1,6 +1,6 @@
 import Model
 
-/// Whether a leader's catalog and jobs can be reached.
+/// Whether a command can use the leader's HTTP routes for the catalog and jobs.
 package enum CatalogAccess: Sendable, Equatable {
     case available
     /// The leader has no catalog, because it runs SeaweedFS or release 0.1.
@@ -9,13 +9,13 @@ package enum CatalogAccess: Sendable, Equatable {
     case disabled
 }
 
-/// The fields of `/cluster/report` about missing volumes; the report is served to every caller.
+/// The fields of the health report (`/cluster/report`) about unavailable and diverged volumes.
 struct HealthSummary: Decodable, Sendable {
     struct Issue: Decodable { var effect: String? }
 
     var isLeader: Bool
     var troubles: [Issue]
-    /// `nil` if the leader runs release 0.1.
+    /// Whether the catalog is enabled, or `nil` if the leader runs release 0.1.
     var catalog: Bool?
     var volumesUnavailable, volumesDiverged: Int?
 }
@@ -44,21 +44,21 @@ extension AdminSession {
 
     /// Returns whether the leader runs jobs, which SeaweedFS and release 0.1 do not.
     ///
-    /// Throws under `-disableHttp`, because the fallback for older masters would conflict with the
-    /// leader's jobs.
+    /// Throws under `-disableHttp`. Returning `false` would make the command change replicas
+    /// directly, as it does for older masters, and conflict with the leader's jobs.
     package func hasJobs() async throws(ClientFailure) -> Bool {
         let access = try await catalogAccess()
         guard access != .disabled else { throw AdminSession.disabledHTTP }
         return access == .available
     }
 
-    /// Returns the cluster's topology id, or an empty string if the leader reports none.
+    /// Returns the cluster's unique id, or an empty string if the leader reports none.
     package func topologyID() async throws(ClientFailure) -> String {
         if let id = try await client.find(MasterStatus.self, at: "/cluster/status")?.topologyID {
             return id
         }
-        // SeaweedFS reports the id only here, to hosts on its white list. A refusal is tolerated,
-        // because a cluster can also be recognized by its volumes.
+        // SeaweedFS reports the id only in `/dir/status`, to hosts on its white list. A refusal is
+        // tolerated, because a cluster can also be recognized by its volumes.
         let response = try await client.send("GET", "/dir/status", [], retriesUnreachable: true)
             .response
         guard response.status < 500 else {

@@ -9,7 +9,7 @@ package struct CatalogVolume: Sendable, Decodable {
         package var role: Reported<RoleName>
         package var state: Reported<ReplicaStateName>
         package var grpcPort: Int?
-        /// `nil` unless the replica is open.
+        /// The size in bytes and the file count; `nil` unless a server has the replica open.
         package var size, files: UInt64?
         /// Whether the replica's disk is known not to have been swapped for an older one.
         package var witness: Bool?
@@ -40,10 +40,10 @@ package struct CatalogVolume: Sendable, Decodable {
     package var replicas: [Replica]
 
     package var isDeleted: Bool { stage == .deleted }
-    /// Whether no current replica is connected.
+    /// Whether no up-to-date replica is connected.
     package var isUnavailable: Bool { has(.lost) || has(.onlyStale) }
     package var wanted: Int { (try? ReplicaPlacement(parsing: replication))?.copies ?? 1 }
-    /// The members that are open, and those that are not.
+    /// The in-sync replicas that a server has open; `missing` lists those that are not open.
     package var members: [Replica] { replicas.filter { $0.role == .member && $0.isOpen } }
     package var missing: [Replica] { replicas.filter { $0.role == .member && !$0.isOpen } }
     /// Whether the replication protocol keeps the members equal, so that they need no comparison.
@@ -66,14 +66,14 @@ package struct CatalogVolume: Sendable, Decodable {
 
     package func has(_ issue: VolumeIssue.Kind) -> Bool { issues.contains(issue.rawValue) }
 
-    /// The replica on a server; an open one if it has several entries.
+    /// Returns the first listed replica on `node`.
     package func replica(on node: PeerAddress) -> Replica? {
         replicas.first { $0.node == node.http }
     }
 }
 
 extension ClusterClient {
-    /// The volumes that `/vol/replicas` finds with these parameters.
+    /// Fetches all catalog entries that match the query parameters of `/vol/replicas`.
     package func catalog(_ parameters: [(String, String)]) async throws(ClientFailure)
         -> [CatalogVolume]
     {
@@ -88,7 +88,7 @@ extension ClusterClient {
         return volumes
     }
 
-    /// The volumes that have one of these issues; with `node`, only those that have a replica there.
+    /// Fetches the volumes with any of these health issues, optionally only those on `node`.
     package func catalog(with issues: [VolumeIssue.Kind], on node: PeerAddress? = nil)
         async throws(ClientFailure) -> [CatalogVolume]
     {
@@ -100,7 +100,6 @@ extension ClusterClient {
         try await catalog([("volumeId", "\(id)")]).first
     }
 
-    /// Returns the catalog entry of a volume, or throws if there is none.
     package func requireVolume(_ id: VolumeID) async throws(ClientFailure) -> CatalogVolume {
         guard let volume = try await catalogVolume(id) else { throw ClientFailure.unknownVolume }
         return volume

@@ -15,7 +15,7 @@ package struct ListedJob: Sendable, Decodable {
     package var step, source, target, error, remark: String?
     /// The category of `error`.
     var cause: Reported<CauseName>?
-    /// `nil` if the leader runs release 0.2.
+    /// The reported value of ``isQueued``, or `nil` if the leader runs release 0.2.
     var queued: Bool?
 
     package var isRefused: Bool { cause.map { $0 == .refused } ?? false }
@@ -25,7 +25,7 @@ package struct ListedJob: Sendable, Decodable {
         (id, volume, asked) == (other.id, other.volume, other.asked)
     }
 
-    /// Whether the job is only waiting for its turn, rather than being blocked.
+    /// Whether a waiting job is only queued behind other jobs, and not blocked by a problem.
     var isQueued: Bool {
         queued ?? error.map(LegacyError.isQueuedJob) ?? true
     }

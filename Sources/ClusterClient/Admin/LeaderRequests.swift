@@ -1,7 +1,7 @@
 import HTTPClient
 
 extension ClusterClient {
-    /// How long an election and the new leader's wait for heartbeats may take.
+    /// How long to retry, allowing for an election and for volume servers to reconnect.
     private static let leaderTimeout = Duration.seconds(45)
 
     /// Sends a request to the leader through any master, and retries while there is no leader.

@@ -18,7 +18,7 @@ package struct ListedVolume: Sendable {
     /// The reason why the volume is not writable, or `nil` if it is.
     package internal(set) var reason: String?
     let limit: UInt64
-    /// The catalog entry, set only if the volume lacks a replica.
+    /// The catalog entry, set only if a replica of the volume is missing.
     package internal(set) var entry: CatalogVolume?
 
     /// The settings and counters of the largest replica.
@@ -136,7 +136,7 @@ extension AdminSession {
         return found
     }
 
-    /// Refreshes sizes and file counts from the volume servers, as the leader's lag by seconds.
+    /// Fetches sizes and file counts from the volume servers; the leader's can be seconds old.
     package func refreshed(_ volumes: [ListedVolume]) async -> [ListedVolume] {
         var refreshed: [ListedVolume] = []
         await OrderedWork.run(volumes, parallel: AdminSession.parallel) { volume in
@@ -159,7 +159,6 @@ extension AdminSession {
     /// The maximum number of concurrent status requests.
     private static let parallel = 32
 
-    /// Fetches the status of a volume's replica on `node`.
     package func status(
         of id: VolumeID, on node: PeerAddress
     ) async throws(ClientFailure) -> VolumeServerPb_VolumeStatusResponse {

@@ -3,11 +3,11 @@ internal import Model
 
 /// The fields of a master's `/cluster/status` response that commands use.
 package struct MasterStatus: Sendable, Decodable {
-    /// The master's node id.
+    /// The master's Raft node id.
     package let node: String?
     /// The cluster's id, or `nil` until the master belongs to a cluster.
     package let topologyID: String?
-    /// The number of forced recoveries of the cluster, or `nil` if there were none.
+    /// A number that grows with each forced recovery of the masters; `nil` before the first.
     package let topologyEpoch: UInt64?
     /// `true` on the leader, and `nil` on other masters.
     package let isLeader: Bool?
@@ -27,13 +27,13 @@ package struct MasterStatus: Sendable, Decodable {
 
     /// The timeout of a status request.
     ///
-    /// It is generous, because a slow master that is presumed dead might be replaced by a new
-    /// cluster. A stopped master causes no delay, since its port refuses the connection.
+    /// It is generous, because `weed raft recover` and `adopt` treat a silent master as stopped,
+    /// and could split a slow cluster. A stopped master refuses the connection without delay.
     package static let timeout = Duration.seconds(15)
 
     /// Returns the first master among `addresses` whose status satisfies `isWanted`.
     ///
-    /// Throws if none matches and a master responded with an error, since that one might match.
+    /// Throws if none matches but a master returned an error, since that master might have matched.
     package static func first(
         of addresses: [String], where isWanted: (MasterStatus) -> Bool
     ) throws(ClientFailure) -> (address: String, status: MasterStatus)? {

@@ -3,11 +3,13 @@ package import Model
 internal import ReplicaControl
 
 extension AdminSession {
-    /// How long placement may be blocked, and a copy stalled, before `awaitPlacement` gives up.
+    /// How long `awaitPlacement` waits for a job that cannot start, and for a stalled copy.
     private static let blockedTimeout = Duration.seconds(4)
     private static let stallTimeout = Duration.seconds(8)
 
-    /// Drops a volume's missing members; if no member is connected, promotes the replica on `node`.
+    /// Has the leader continue a volume without its missing replicas.
+    ///
+    /// If no in-sync replica is connected, the stale replica on `node` becomes current.
     @discardableResult
     package func accept(_ id: VolumeID, on node: PeerAddress? = nil) async throws(ClientFailure)
         -> ListedJob?
@@ -21,9 +23,9 @@ extension AdminSession {
         }
     }
 
-    /// Waits while the leader adds and moves replicas.
+    /// Waits until the volume's replicas are placed as its replication setting requires.
     ///
-    /// Returns early if a copy stalls, although the leader keeps working on it.
+    /// Returns early if a copy stalls, although the leader keeps the job running.
     package func awaitPlacement(
         of id: VolumeID
     ) async throws(ClientFailure) -> CatalogVolume {
@@ -34,7 +36,7 @@ extension AdminSession {
             var job: ListedJob?
             if let number = volume.job { job = try await jobs([("id", "\(number)")]).first }
             let isShort = volume.absence != nil || volume.has(.misplaced)
-            // Do not wait for a missing member: the leader replaces it only after the repair delay.
+            // Do not wait for a missing replica, which is replaced only after the repair delay.
             guard isShort && volume.missing.isEmpty || job.map({ $0.kind == .placement }) == true
             else {
                 return volume

@@ -83,6 +83,6 @@ package enum MoveReports {
     /// The response of `/vol/drains`.
     package struct Drains: Sendable, Decodable { package var drains: [Drain] }
 
-    /// The polling interval.
+    /// The pause between two polls of the leader.
     package static let pause = Duration.milliseconds(500)
 }

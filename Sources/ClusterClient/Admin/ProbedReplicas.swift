@@ -3,7 +3,7 @@ internal import RPC
 internal import ReplicaControl
 package import WireMessages
 
-/// The state of a volume's replicas, fetched from their servers before a command deletes any.
+/// The state of a volume's replicas, fetched from their servers before a command deletes a replica.
 package struct ProbedReplicas: Sendable {
     /// A replica whose server responded.
     package struct Replica: Sendable {
@@ -23,7 +23,6 @@ package struct ProbedReplicas: Sendable {
     /// The errors of listed servers that did not respond.
     package private(set) var errors: [String] = []
 
-    /// The replicas that are not stale.
     package var current: [Replica] { replicas.filter { !$0.isStale } }
 
     /// A message about missing replicas, or `nil` if none is missing.
@@ -59,8 +58,8 @@ package struct ProbedReplicas: Sendable {
                 let status = try await cluster.ask(
                     listed.node, VolumeServerPb_VolumeServer.readVolumeFileStatus,
                     .with { $0.volumeID = id })
-                // Read the replication from the server. For a volume with surplus replicas, the
-                // master lists a different value, to keep tools from deleting them.
+                // Ask the server for the replication setting. If a volume has surplus replicas, the
+                // master lists a different setting, to keep tools from deleting those replicas.
                 let own = try await cluster.ask(
                     listed.node, VolumeServerPb_VolumeServer.volumeSyncStatus,
                     .with { $0.volumeID = id })
@@ -74,7 +73,7 @@ package struct ProbedReplicas: Sendable {
         }
     }
 
-    /// Verifies `replicas` on their servers, and fetches their indexes.
+    /// Verifies the checksums of `replicas`, and fetches their indexes for a comparison.
     package func audit(_ replicas: [Replica], _ cluster: AdminSession) async -> ReplicaAudit {
         await ReplicaAudit(
             of: replicas.first?.name ?? VolumeName(collection: "", id: id),
@@ -84,7 +83,8 @@ package struct ProbedReplicas: Sendable {
 
     /// Throws if the replicas have changed since they were probed; an audit can take hours.
     package func checkUnchanged(_ cluster: AdminSession) async throws(ClientFailure) {
-        // With replication 000, writes are not forwarded, so a change of size counts too.
+        // With replication 000, a write reaches only one replica. A changed size therefore means
+        // that the replicas may no longer be equal.
         func state(_ set: ProbedReplicas) -> [PeerAddress: UInt64] {
             set.current.reduce(into: [:]) { state, replica in
                 let isAlone = replica.listed.info.replication.copies == 1 && set.current.count > 1
@@ -120,7 +120,7 @@ extension AdminSession {
         }
     }
 
-    /// A connected volume server with its gRPC port; `nil` when there is none at an address.
+    /// Returns `node` with its gRPC port, or `nil` if no volume server is connected there.
     fileprivate func server(at node: PeerAddress) async throws(ClientFailure) -> PeerAddress? {
         let response = try await ask(MasterPb_Seaweed.volumeList, .with { $0.topologyOnly = true })
         return response.topologyInfo.dataCenterInfos.flatMap(\.rackInfos).flatMap(\.dataNodeInfos)

@@ -7,17 +7,17 @@ package struct VolumeInventory: Sendable {
     package var volumes: [ListedVolume]
     /// SeaweedFS's erasure-coded volumes, which are not among ``volumes``.
     package var erasureCoded: [VolumeName]
-    /// A message if the leader reports unavailable volumes but cannot list them.
+    /// Explains why ``volumes`` is incomplete, if the leader cannot name its unavailable volumes.
     package var gap: String?
-    /// A message if the leader reports diverged replicas but cannot list their volumes.
+    /// A message if the leader reports that replicas differ, but cannot name their volumes.
     package var divergence: String?
 }
 
 extension AdminSession {
     /// Lists the volumes, optionally filtered by collection (empty for the default one) and ids.
     ///
-    /// With `isExhaustive`, waits for a new leader's warm-up and reads the whole catalog, so that a
-    /// volume that is moving or reconnecting is not missed. Pass `access` if it is already known.
+    /// With `isExhaustive`, waits until a new leader has heard from its volume servers and reads
+    /// the whole catalog, so that a volume that is moving or reconnecting is not missed.
     package func inventory(
         collection: String? = nil, _ ids: [VolumeID] = [], isExhaustive: Bool = false,
         access known: CatalogAccess? = nil
@@ -81,7 +81,7 @@ extension AdminSession {
 }
 
 extension VolumeInventory {
-    /// Derives missing and diverged volumes from health reports, when no catalog is available.
+    /// Records what health reports say about missing or differing replicas, absent a catalog.
     fileprivate mutating func addGaps(from reports: [HealthSummary], namesVolumes: Bool) {
         let advice = "see `weed cluster status`"
         let unavailable = reports.compactMap(\.volumesUnavailable).max()

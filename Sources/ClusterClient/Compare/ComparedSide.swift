@@ -11,14 +11,14 @@ package protocol ComparedSide: Sendable {
     func list(
         _ volume: VolumeName, in listing: FileListing, _ progress: ComparisonProgress
     ) throws(ClientFailure)
-    /// Returns the state of a file whose listings do not prove that both sides are equal.
+    /// Returns the state of one file; called if the two listings do not prove the file equal.
     func stat(
         _ key: NeedleKey, in volume: VolumeName, listed: FileListing.Entry?,
         _ progress: ComparisonProgress
     ) async -> FoundFile
 }
 
-/// The directories of one volume server, whether it runs or not.
+/// A side that reads a volume server's directories directly, even while the server is running.
 package struct DirectorySide: ComparedSide {
     package let directories: [String]
     /// The directory of the indexes, if they are not stored with the data.

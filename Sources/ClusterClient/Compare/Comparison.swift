@@ -12,8 +12,8 @@ package struct Comparison {
 
     /// Compares the files of a volume that both sides have.
     ///
-    /// Files that the listings do not prove equal are checked individually, so a file that changed
-    /// between the two listings is not reported.
+    /// Each side first lists its files. A file that the listings do not prove equal is then checked
+    /// on its own, so that a write between two servers' listings is not reported as a difference.
     package func compare(_ volume: VolumeName) throws(ClientFailure) {
         let (one, other) = (try FileListing(), try FileListing())
         try left.list(volume, in: one, progress)

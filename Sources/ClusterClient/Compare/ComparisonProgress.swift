@@ -29,10 +29,9 @@ package final class ComparisonProgress: Sendable {
 
     func recordCollision() { collided.add(1, ordering: .relaxed) }
 
-    /// The first differences.
+    /// The descriptions of the first ``keptLimit`` differences.
     package var firstDifferences: [String] { kept.withLock { $0 } }
 
-    /// Advances the progress bar.
     package func advance(_ bytes: UInt64) { bar.advance(bytes) }
 
     /// Counts files that are equal on both sides.

@@ -3,7 +3,7 @@ package import Model
 internal import Platform
 internal import Synchronization
 
-/// The writes and deletes of one replica, in order.
+/// A list of one replica's writes and deletes, for comparison with another replica.
 ///
 /// Entries take 24 bytes each in an anonymous temporary file, so memory use does not grow with the
 /// volume.
@@ -45,7 +45,6 @@ package final class FileListing: Sendable {
     /// The size of each read and write in bytes, a multiple of the entry size.
     private static let piece = Entry.bytes << 15
 
-    /// Creates an empty listing.
     package init() throws(ClientFailure) {
         let directory = PosixDisk.temporaryDirectory
         do {
@@ -57,12 +56,10 @@ package final class FileListing: Sendable {
         }
     }
 
-    /// The number of entries.
     package var count: Int {
         progress.withLock { Int($0.written) + $0.buffer.readableBytes } / Entry.bytes
     }
 
-    /// Adds a change.
     package func append(_ entry: Entry) throws(ClientFailure) {
         let problem = progress.withLock { progress -> DiskError? in
             progress.buffer.writeMultipleIntegers(
@@ -84,7 +81,7 @@ package final class FileListing: Sendable {
         return nil
     }
 
-    /// Returns the last entry, which may be a delete, for each key in one of `parts` partitions.
+    /// Returns the last write or delete of each key for which `key % parts == part`.
     fileprivate func lastChanges(part: Int, of parts: Int) throws(ClientFailure) -> [NeedleKey:
         Entry]
     {
@@ -119,13 +116,12 @@ package final class FileListing: Sendable {
         return found
     }
 
-    /// Returns a key's partition; consecutive keys fall into different partitions.
     private static func part(of key: NeedleKey, _ parts: Int) -> Int {
         Int(key % UInt64(parts))
     }
 }
 
-/// Pairs the last changes of two listings by key, in parts that fit into memory.
+/// Joins two listings by key, one partition of the keys at a time to bound memory use.
 package struct ListingPairs {
     /// The last entry for a key in each listing, which may be a delete.
     package struct Pair: Sendable {
@@ -137,7 +133,7 @@ package struct ListingPairs {
     private let parts: Int
     private var part = 0
 
-    /// About `keys` keys of each side are held at once.
+    /// Chooses the number of partitions so that each has at most about `keys` keys per listing.
     package init(_ left: FileListing, _ right: FileListing, keys: Int = 1 << 20) {
         (self.left, self.right) = (left, right)
         parts = max(left.count, right.count) / keys + 1

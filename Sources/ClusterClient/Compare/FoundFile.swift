@@ -5,9 +5,7 @@ internal import Needles
 package enum FoundFile: Sendable, Equatable {
     /// The file does not exist or was deleted.
     case missing
-    /// The file exists.
-    ///
-    /// Empty files are equal regardless of their cookies.
+    /// The file exists; empty files compare equal regardless of their cookies.
     case there(cookie: UInt32, checksum: UInt32, size: UInt32)
     /// The file cannot be read, for the given reason.
     case unreadable(String)

@@ -3,13 +3,12 @@ package import RPC
 
 /// Checks file by file whether a replica can be deleted without losing a write or a delete.
 ///
-/// The audit is for replicas that have no fingerprints to compare. The leader and the admin
-/// commands share it, so both apply the same safety rules.
+/// The audit is for replicas that keep no content hashes to compare, such as SeaweedFS's. The
+/// leader and the admin commands share it, so both apply the same safety rules.
 package struct ReplicaAudit {
-    /// A replica to read.
     package struct Replica: Sendable {
         package let address: PeerAddress
-        /// Whether lookups omit the replica, in which case older versions are expected.
+        /// Whether volume lookups omit the replica, so that it may have older versions of files.
         package let isStale: Bool
 
         package init(address: PeerAddress, isStale: Bool) {
@@ -18,7 +17,7 @@ package struct ReplicaAudit {
         }
     }
 
-    /// The index and the scrub result of one replica.
+    /// One replica's index, and the result of scrubbing it (verifying its checksums).
     private struct Reading: Sendable {
         let replica: Replica
         let reader: ReplicaReader
@@ -31,7 +30,7 @@ package struct ReplicaAudit {
         var name: String { replica.address.http }
     }
 
-    /// In each pair, `left` belongs to the replica that is to be deleted.
+    /// A key's entries in the replica to delete (`left`) and in the replica to keep (`right`).
     private typealias Pair = ListingPairs.Pair
 
     /// The maximum number of concurrent requests.
@@ -41,9 +40,9 @@ package struct ReplicaAudit {
     private static let retryPause = Duration.milliseconds(300)
     /// The number of files per batch; the comparison stops after the first batch with a loss.
     private static let batch = 1024
-    /// The maximum numbers of files that an estimate reads, with equal and with different sizes.
+    /// How many files `estimateLosses` reads whose size is the same on both replicas.
     ///
-    /// Files of different sizes beyond the limit count as lost.
+    /// `versionLimit` bounds the reads of files whose sizes differ; further ones count as lost.
     private static let samples = 16
     private static let versionLimit = 10_000
 
@@ -51,7 +50,7 @@ package struct ReplicaAudit {
     private var readings: [PeerAddress: Reading] = [:]
     private var compared: [[PeerAddress]: [String]] = [:]
 
-    /// Fetches the indexes, and has the servers of `scrubbed` verify the checksums of their replicas.
+    /// Fetches the index of every replica, and verifies the checksums of those in `scrubbed`.
     package init(
         of volume: VolumeName, _ replicas: [Replica], scrubbing scrubbed: [PeerAddress],
         channels: PeerChannels
@@ -64,7 +63,7 @@ package struct ReplicaAudit {
         }
     }
 
-    /// Whether every file of a replica matched its checksum.
+    /// Returns `false` if the replica's scrub found damage or could not run.
     package func isIntact(_ replica: PeerAddress) -> Bool { readings[replica]?.problem == nil }
 
     /// Returns the reasons why the `kept` replicas cannot replace the `deleted` ones, if any.
@@ -89,7 +88,9 @@ package struct ReplicaAudit {
         return objections
     }
 
-    /// The first files and deletes that would be lost if only `other` remained; every file is read on both servers.
+    /// Describes writes and deletes on `own` that would be lost if only `other` remained.
+    ///
+    /// Each file is read on both servers, up to the first batch that contains a loss.
     package mutating func losses(of own: PeerAddress, beside other: PeerAddress)
         async throws(ClientFailure) -> [String]
     {
@@ -107,7 +108,7 @@ package struct ReplicaAudit {
         return losses
     }
 
-    /// Estimates from the indexes how many changes would be lost if only `other` remained.
+    /// Estimates from the indexes how many changes on `own` would be lost if only `other` remained.
     ///
     /// Files of equal size count as equal. A sample of them is still read, because unrelated
     /// volumes can have the same id and keys, and differ only in their cookies.
@@ -216,7 +217,7 @@ package struct ReplicaAudit {
             // Keeping only the other replica would undo a delete.
             case (.missing, .there): pair.left?.state != .deleted
             case (.missing, .missing): true
-            // Only the size in the index identifies the version of a damaged file.
+            // A damaged file cannot be compared by checksum, so compare its indexed size instead.
             case (.unreadable, .there(_, _, let size)):
                 own.isDamaged && (isStale || size == pair.left?.size)
             case (.unreadable, .missing): own.isDamaged && isStale && pair.right?.state == .deleted

@@ -9,13 +9,13 @@ package struct FileStatus: Sendable {
     /// Unix seconds; 0 if the file has no modification time.
     package var modified: UInt64 = 0
     package var ttl = TimeToLive.none
-    /// See `StoredNeedle.metadataDigest`; `nil` from SeaweedFS and from 0.2 or earlier.
+    /// A hash of the file's metadata; `nil` from SeaweedFS and from release 0.2 or earlier.
     package var metadataDigest: UInt64?
 
     package init(_ file: FoundFile) { self.file = file }
 }
 
-/// Reads the replicas of one volume server, which may run SeaweedFS or any release.
+/// Inspects the replicas on one volume server, which may run SeaweedFS or any weed release.
 package struct ReplicaReader: Sendable {
     private typealias Methods = VolumeServerPb_VolumeServer
 

@@ -18,7 +18,7 @@ package struct ChunkReader {
 
     /// The path to show in messages.
     package let path: String
-    /// The name to store.
+    /// The file name to store with the upload.
     package var name: String
     /// The modification time in Unix seconds.
     let modified: Int
@@ -45,12 +45,12 @@ package struct ChunkReader {
         }
     }
 
-    /// The name that an argument is stored under.
+    /// Returns the file name under which `path` is stored by default.
     package static func name(of path: String) -> String {
         path == standardInput ? "stdin" : PathText.components(path).last ?? path
     }
 
-    /// The size of a regular file, `nil` for a pipe or device; throws for a directory or a missing file.
+    /// Returns a file's size, or `nil` for a pipe or device; throws for a directory or a bad path.
     package static func size(of path: String) throws(ClusterError) -> UInt64? {
         guard path != standardInput else { return nil }
         let status = try SourceFile.status(path)

@@ -184,7 +184,7 @@ extension ClusterClient {
 }
 
 extension ClusterClient.Response {
-    /// The error for a response without the JSON that was expected; refusals have an empty body.
+    /// Returns the error for a response that lacks the expected JSON, as a 401 or 403 may.
     fileprivate func undecodable(_ what: String, from master: String) -> ClusterError {
         isRefusalOrFault
             ? .refused(what: what, address: master, status: status, text: errorMessage)

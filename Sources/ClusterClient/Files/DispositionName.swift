@@ -5,7 +5,7 @@ enum DispositionName {
     /// The maximum length of a name in bytes.
     static let limit = 255
 
-    /// The name, safe to use in a directory; `nil` when there is none.
+    /// Returns the header's file name, sanitized for use as a local name, or `nil` if it has none.
     static func parse(_ header: String) -> String? {
         var plain: String?
         var rest = Substring(header).unicodeScalars

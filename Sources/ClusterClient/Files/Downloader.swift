@@ -11,12 +11,12 @@ package final class Downloader: Sendable {
     private let cluster: ClusterClient
     private let directory: String
     private let progress: (any ProgressMeter)?
-    /// Whether a server keeps its data in the directory.
+    /// Whether a server keeps its data in the directory, so that no file may be overwritten.
     private let isServerDirectory: Bool
     /// The file names that this run has used.
     private let names = Mutex<Set<String>>([])
 
-    /// Files go to `directory`; `progress` counts their bytes.
+    /// Creates a downloader that saves to `directory`, and reports bytes to `progress`.
     package init(cluster: ClusterClient, directory: String, progress: (any ProgressMeter)?) {
         self.cluster = cluster
         self.directory =

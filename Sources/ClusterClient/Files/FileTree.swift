@@ -33,7 +33,7 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
     /// The common prefix of all entry paths.
     private let prefix: String
     private var stack: [(prefix: String, id: Identity, names: ArraySlice<String>)] = []
-    /// The directories above the root.
+    /// The directories above the root, for detecting symbolic link cycles.
     private var ancestors: [Identity] = []
     private var first: Entry?
     private let pattern: String
@@ -65,7 +65,7 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
         }
     }
 
-    /// The path of an entry below the root.
+    /// Returns an entry's path relative to the root.
     package func relative(_ path: String) -> String {
         String(decoding: path.utf8.dropFirst(prefix.utf8.count), as: UTF8.self)
     }

@@ -83,7 +83,7 @@ enum FileThreads {
     }
 }
 
-/// A multipart body around a part of a file, read as it is sent.
+/// A multipart upload body, whose content is read from a file or from memory as it is sent.
 package struct UploadBody: Sendable {
     fileprivate let head: ByteBuffer
     fileprivate let tail: ByteBuffer
@@ -95,9 +95,7 @@ package struct UploadBody: Sendable {
 
     /// The payload of an upload.
     package enum Content: Sendable {
-        /// A range of a file.
         case file(SourceFile, Range<UInt64>)
-        /// Bytes in memory.
         case bytes(ByteBuffer)
 
         /// The size in bytes.
@@ -136,9 +134,7 @@ package struct UploadBody: Sendable {
     }
 }
 
-/// Reads a body piece by piece while it is sent.
-///
-/// Confined to its event loop.
+/// Supplies an ``UploadBody`` to the HTTP client in pieces; confined to its event loop.
 final class UploadSource: BodySource {
     private let loop: Loop
     private var head: ByteBuffer?

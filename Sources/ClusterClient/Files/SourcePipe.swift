@@ -7,7 +7,7 @@ internal import Synchronization
 final class SourcePipe: Sendable {
     private let path: String
     private let descriptor: CInt
-    /// Set at the end of input, because a terminal would accept further reads.
+    /// Remembers the end of input, because a terminal reports it only once and then blocks again.
     private let hasEnded = Atomic(false)
 
     init(_ path: String) throws(ClusterError) {

@@ -1,6 +1,6 @@
 internal import Platform
 
-/// Recognizes the directories and files of servers.
+/// Recognizes the directories and files in which masters and volume servers keep their data.
 package enum StoreFiles {
     /// Whether a directory has volumes, their indexes or a master's state.
     @Sendable package static func holdsData(_ directory: String) -> Bool {

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Platform
 internal import ReplicaControl
 
-/// Stores files: small ones as they are, large ones in chunks with a manifest.
+/// Uploads files, splitting a large one into chunks and a manifest file that lists the chunks.
 package struct Uploader: Sendable {
     package let cluster: ClusterClient
     /// The placement options for assigning file ids.
@@ -35,7 +35,7 @@ package struct Uploader: Sendable {
         await store(path, as: name, at: assignment)
     }
 
-    /// Stores a regular file of a tree.
+    /// Stores a regular file from a directory upload, under a newly assigned id.
     package func store(file path: String) async -> UploadResult {
         await store(path, as: nil, at: nil)
     }
@@ -48,7 +48,7 @@ package struct Uploader: Sendable {
             var source = try await ChunkReader(
                 path, chunkBytes: chunkBytes, takesPipes: assignment != nil)
             source.name = result.fileName
-            // An id and its token may be outdated by the time a pipe ends.
+            // Reading a pipe can take so long that the assignment is stale, so request a new one.
             let first = source.isPipe ? nil : assignment
             let head = try await source.next() ?? .bytes(ByteBuffer())
             let stored: Assignment
@@ -80,7 +80,7 @@ package struct Uploader: Sendable {
         _ body: UploadBody, _ what: String, _ query: String, _ size: UInt64,
         _ first: Assignment?
     ) async throws(ClusterError) -> Assignment {
-        // A token issued for many files, or before the chunks were sent, may have expired by now.
+        // An earlier assignment's write token may have expired, so reuse only one without a token.
         var assignment = first?.token == nil ? first : nil
         for attempt in 1... {
             let target: Assignment
@@ -153,7 +153,7 @@ package struct Uploader: Sendable {
         }
     }
 
-    /// Stores the chunks that were already `read`, and the rest.
+    /// Uploads the chunks in `read`, then the rest of `file`, and stops at the first failure.
     private func storeChunks(
         _ file: inout ChunkReader, read: [UploadBody.Content]
     ) async -> (chunks: [Chunk], failure: ClusterError?) {

@@ -54,7 +54,7 @@ package struct ClusterClient: Sendable {
         )
     }
 
-    /// The setting that makes this process use HTTPS.
+    /// Advice for error messages: the setting to change so that this process uses HTTPS.
     package static var tlsRemedy: String {
         TLSEndpoint.httpClient.policy.context == nil
             ? "set [https.client] in security.toml"
@@ -65,7 +65,6 @@ package struct ClusterClient: Sendable {
 
     /// A response whose body is buffered in memory.
     package struct Response: Sendable {
-        /// Status and headers.
         package let head: ResponseHead
         package let body: ByteBuffer
 
@@ -76,7 +75,7 @@ package struct ClusterClient: Sendable {
             try? JSONDecoder().decode(type, from: Data(body.readableBytesView))
         }
 
-        /// The server's error message: the JSON field `error`, the refusal header, or the body.
+        /// The error message from the JSON field `error`, an access control header, or the body.
         package var errorMessage: String {
             if requiresTLS { return "this port requires TLS: \(ClusterClient.tlsRemedy)" }
             if let text = decoded(ErrorBody.self)?.error, !text.isEmpty { return text }
@@ -89,7 +88,7 @@ package struct ClusterClient: Sendable {
         /// Whether the request was sent in plaintext to a port that takes only TLS.
         var requiresTLS: Bool { status == 400 && text == PlaintextRefusal.body }
 
-        /// The status with its reason, and what to do if it is a refusal.
+        /// The status and error message, with advice on getting access after a 401 or 403.
         package var failure: String {
             let text = "status \(status)" + (errorMessage.isEmpty ? "" : ": \(errorMessage)")
             guard [401, 403].contains(status) else { return text }
@@ -97,7 +96,6 @@ package struct ClusterClient: Sendable {
                 + "in security.toml"
         }
 
-        /// The body as text.
         package var fullText: String { String(decoding: body.readableBytesView, as: UTF8.self) }
 
         /// The beginning of the body.
@@ -163,7 +161,9 @@ package struct ClusterClient: Sendable {
         }
     }
 
-    /// Tries the masters in order until one has a leader, and returns its response and address.
+    /// Returns the response and address of the first master that knows a leader.
+    ///
+    /// If none does, returns the last 502 or 503 response.
     package func askMaster(
         _ what: String, _ path: String, method: String = "GET"
     ) async throws(ClusterError) -> (Response, String) {

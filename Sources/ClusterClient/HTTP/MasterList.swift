@@ -23,7 +23,6 @@ package struct MasterList: Sendable, Equatable {
         self.isGiven = isGiven
     }
 
-    /// Parses a list.
     package init?(argument: String) {
         var masters: [PeerAddress] = []
         for part in argument.split(separator: ",") {

@@ -10,7 +10,7 @@ extension VolumeTransfer {
     /// How long another replica may take to send its index, or one record.
     private static let healTimeout = Duration.seconds(300)
 
-    /// Replaces the damaged files of the copy with intact records of the other replicas.
+    /// Replaces damaged files in the transferred volume with intact records from other replicas.
     ///
     /// The source is tried last, in case the data was corrupted in transit.
     ///
@@ -55,7 +55,7 @@ extension VolumeTransfer {
         return isReplaced.withLock { $0 }
     }
 
-    /// The bytes of a record; `nil` if the replica says that there is none.
+    /// Fetches the raw record that `row` points to, or `nil` if it is too large or unreadable.
     private func record(
         at row: IndexRow, of id: VolumeID, on replica: PeerAddress
     ) async throws(PeerError) -> [UInt8]? {

@@ -20,11 +20,11 @@ extension IncomingVolume: TransferTarget {}
 
 /// Fetches the data file and the index of a volume from a server, for a new replica or a backup.
 ///
-/// Errors of the source are thrown as `PeerError`. Local errors are rethrown unchanged.
+/// Failed calls to the source server throw `PeerError`. Local errors are rethrown unchanged.
 package struct VolumeTransfer: Sendable {
     package typealias FileStatus = VolumeServerPb_ReadVolumeFileStatusResponse
     typealias Pb = VolumeServerPb_VolumeServer
-    /// Runs work that blocks.
+    /// A function that runs disk I/O on a thread that is allowed to block.
     package typealias Blocking =
         @Sendable (@escaping @Sendable () throws -> Void) async throws -> Void
 
@@ -63,9 +63,11 @@ package struct VolumeTransfer: Sendable {
     package var onProgress: @Sendable (Int) -> Void = { _ in }
     /// Whether to succeed even if the lag exceeds ``allowedLag`` after the last round.
     package var mayLag = false
-    /// Throttles only the first round, because throttled later rounds might never catch up.
+    /// The rate limit shared with other maintenance work.
+    ///
+    /// It does not apply to later rounds, which might otherwise never catch up with new writes.
     package var budget: MaintenanceBudget?
-    /// The server to which the source should replay the changes made during the transfer.
+    /// The destination server, to which the source should replay changes made during the transfer.
     package var receiver = ""
 
     package init(

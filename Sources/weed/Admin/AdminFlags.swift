@@ -40,7 +40,7 @@ struct VolumeArguments: Sendable {
 
     private let words: [String]
 
-    /// Consumes the remaining arguments, so it must be called after all others are read.
+    /// Consumes the remaining positional arguments, so other arguments must be read first.
     init(_ flags: FlagReader, isRequired: Bool = true) {
         words = flags.arguments(
             "volumes", isRequired: isRequired, "Volume ids or ranges, such as 3 or 3-7.")

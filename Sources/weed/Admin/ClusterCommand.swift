@@ -3,7 +3,7 @@ internal import Flags
 internal import Model
 internal import Platform
 
-/// `weed cluster`: the cluster as a whole.
+/// `weed cluster`: reports the health of the cluster.
 enum ClusterCommand {
     static let command = Command(
         "cluster", "Check cluster health.",
@@ -88,7 +88,7 @@ struct ClusterReport: Decodable {
         var seconds: Int64?
         var reasons: [String]
         var remedy: String
-        /// The effect on files; `note` marks information that requires no action.
+        /// The issue's effect on stored files, or `note` if the issue requires no action.
         var effect: String?
         var isNote: Bool { effect == "note" }
     }
@@ -105,7 +105,7 @@ struct ClusterReport: Decodable {
         var maxVolumes: Int
         var diskBytes: UInt64
         var freeBytes: UInt64
-        /// The time of the oldest scrub among the server's volumes, in Unix seconds.
+        /// When the server's least recently scrubbed volume was verified, in Unix seconds.
         var scrubbedAt: Int64?
     }
 
@@ -124,7 +124,7 @@ struct ClusterReport: Decodable {
     var servers: [Server]?
     var absentServers: [AbsentServer]?
 
-    /// How long ago a time in unix seconds was; empty without one.
+    /// Formats a Unix time as an age, or returns an empty string for `nil`.
     private static func ago(_ time: Int64?) -> String {
         guard let time else { return "" }
         return "\(Quantity.time(max(0, Int64(clamping: WallClock.seconds) - max(0, time)))) ago"

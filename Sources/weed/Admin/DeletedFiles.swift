@@ -28,7 +28,7 @@ struct ListedDeletedFile: Decodable {
 }
 
 extension AdminSession {
-    /// Calls `body` for each file of a replica deleted in the last `seconds`, or ever for 0.
+    /// Calls `body` for each file deleted from a replica in the last `seconds`; 0 means no limit.
     func deletedFiles(
         of id: VolumeID, on node: PeerAddress, within seconds: UInt64,
         _ body: (ListedDeletedFile) -> Void

@@ -133,7 +133,7 @@ struct DrainCommand: Runnable {
         return drain
     }
 
-    /// Updates the progress bar, adding running copies because the master counts only whole moves.
+    /// Updates the progress bar, adding the bytes of unfinished moves, which `drain` omits.
     private static func show(
         _ drain: MoveReports.Drain, in bar: ProgressBar, _ client: ClusterClient
     ) async {

@@ -2,7 +2,7 @@ internal import ClusterClient
 internal import Model
 internal import ReplicaControl
 
-/// Deleting through the leader's jobs.
+/// The implementation of `weed volume delete` for leaders that run jobs.
 extension VolumeAdmin.Delete {
     /// Deletes a volume; replicas on disconnected servers are deleted when those reconnect.
     static func submitDeletion(

@@ -80,7 +80,7 @@ extension VolumeAdmin {
             try outcomes.finish()
         }
 
-        /// Deletes one replica, if the others hold its files.
+        /// Deletes one replica without a leader's job, after a safety check unless `isConfirmed`.
         private static func replica(
             of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: AdminSession
         ) async throws(CommandFailure) -> String {

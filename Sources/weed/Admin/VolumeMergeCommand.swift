@@ -107,7 +107,7 @@ extension VolumeAdmin {
             return volumes
         }
 
-        /// Prints the files in which another replica differs from the first member.
+        /// Compares the first in-sync replica with the others, and prints the files that differ.
         private func differs(_ volume: CatalogVolume, _ channels: PeerChannels)
             throws(CommandFailure) -> Bool
         {

@@ -95,8 +95,8 @@ extension VolumeAdmin {
 
         /// Returns the current state of a move.
         ///
-        /// If a new leader does not know the move, the catalog shows whether it completed, and it
-        /// is resubmitted if not. Returns `nil` if that leader has no catalog.
+        /// A new leader does not know the move, so the move is resubmitted unless the catalog shows
+        /// that it completed. Returns `nil` if the new leader has no catalog.
         private static func poll(
             _ move: MoveReports.Move, _ endpoints: [(String, String)], _ client: ClusterClient
         ) async throws(CommandFailure) -> MoveReports.Move? {

@@ -3,7 +3,7 @@ internal import ClusterClient
 internal import Model
 internal import ReplicaControl
 
-/// Changing the replication through the leader's jobs.
+/// The implementation of `weed volume replication` for leaders that run jobs.
 extension VolumeAdmin.Replication {
     static func submit(
         _ replication: ReplicaPlacement, of id: VolumeID, isConfirmed: Bool, _ cluster: AdminSession

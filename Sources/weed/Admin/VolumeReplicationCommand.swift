@@ -111,7 +111,7 @@ extension VolumeAdmin {
             if kept.count > replication.copies {
                 kept = try await choose(from: set, for: replication, isConfirmed, cluster)
             }
-            // Delete first, because replicas stop forwarding writes once replication is lowered.
+            // Delete surplus replicas first, or they would miss writes once the setting is lowered.
             let deleted = set.current.filter { replica in !kept.contains { $0.node == replica.node }
             }
             for replica in deleted { try await cluster.delete(replica.listed) }
@@ -152,8 +152,8 @@ extension VolumeAdmin {
                         + "requires; first choose a replication that they satisfy")
             }
             var audit = await set.audit(set.current, cluster)
-            // Prefer a replica that already has the new setting: it received the writes while
-            // another replica was absent.
+            // Prefer a replica that already has the new setting. If an earlier run changed it while
+            // another replica was absent, it has the writes made since then.
             func rank(_ replica: Replica) -> (Int, Int, UInt64, UInt64) {
                 (
                     audit.isIntact(replica.node) ? 1 : 0,
@@ -183,7 +183,7 @@ extension VolumeAdmin {
             return best.kept
         }
 
-        /// Returns the valid placements that extend `chosen` from `rest`, in the order of `rest`.
+        /// Returns the ways to complete `chosen` with replicas of `rest` to satisfy `replication`.
         private static func choices(
             _ rest: ArraySlice<Replica>, for replication: ReplicaPlacement, chosen: [Replica] = []
         ) -> [[Replica]] {

@@ -17,7 +17,7 @@ extension VolumeAdmin {
                 Masters vacuum automatically. Use this command to reclaim space immediately.
                 """, Vacuum.init)
 
-        /// A SeaweedFS master lists the result only after the servers' next heartbeat, within 5 s.
+        /// How long to wait for a SeaweedFS master to learn the new sizes from heartbeats.
         private static let heartbeatTimeout = Duration.seconds(12)
 
         let admin: AdminFlags

@@ -125,8 +125,8 @@ extension VolumeAdmin {
                     }
                 }
                 let what = entry.isUnavailable ? "is unavailable" : "was not verified here"
-                // With three replicas, one that is down loses its membership as soon as it delays a
-                // write. Report it as missing too.
+                // With three replicas, one that is down is excluded from the in-sync set as soon as
+                // it delays a write. `entry.missing` then omits that replica, so add it here.
                 let excluded = entry.replicas.filter { $0.role == .excluded && !$0.isOpen }
                 add(entry.missing + (entry.has(.underReplicated) ? excluded : [])) {
                     "volume \(entry.volume) \(what): \($0)"

@@ -6,7 +6,9 @@ internal import Model
 internal import Platform
 internal import Sockets
 
-/// `weed backup`: backs up a running cluster's volumes to a directory, as a new generation.
+/// `weed backup`: copies a running cluster's volumes to a directory.
+///
+/// Each run adds a generation, a numbered backup that can be restored later.
 struct BackupCommand: Runnable {
     static let command = Command(
         "backup", "Back up a volume, a collection or the cluster to a directory.",
@@ -81,7 +83,8 @@ struct BackupCommand: Runnable {
         SettingFlags.warnOfVariables(for: ["replication", "ttl"])
         let (options, directory) = (try options(), BackupDirectory(directory, console: .terminal))
         let result = Result {
-            // Root acts as the directory's owner, whose later runs could not change root's files.
+            // As root, switch to the directory's owner. Otherwise this run would create files that
+            // the owner's later runs could not change.
             guard geteuid() == 0, let (user, path) = directory.owner else {
                 return try backUp(to: directory, options)
             }
@@ -129,7 +132,7 @@ struct BackupCommand: Runnable {
         Terminal.out(Terminal.line("generation \(generation.number) is complete\(scope)"))
     }
 
-    /// Replaces the metrics file atomically, so that the collector never reads a partial file.
+    /// Replaces the metrics file atomically, so that monitoring never reads a partial file.
     private func write(_ metrics: BackupMetrics) throws(CommandFailure) {
         let parent = metricsFile.lastIndex(of: "/").map { String(metricsFile[...$0]) } ?? "."
         do {

@@ -24,9 +24,9 @@ struct ScopeFlags: Sendable {
 }
 
 extension VolumeScope {
-    /// The scope that the flags `-volumeId` and `-collection` name.
+    /// Creates the selection of volumes from the values of `-volumeId` and `-collection`.
     init(volume: VolumeID?, givenCollection collection: String?) {
-        // Scripts written for SeaweedFS pass an empty collection with any volume id.
+        // With a volume id, an empty collection matches any, as scripts for SeaweedFS expect.
         self.init(volume: volume, collection: volume != nil && collection == "" ? nil : collection)
     }
 }

@@ -155,7 +155,7 @@ struct ExportCommand: Runnable {
         return source
     }
 
-    /// Finds the volume of a chunk, in the chosen collection or else in any.
+    /// Finds a volume that holds a chunk of a large file, preferring the selected collection.
     private func locate(_ id: VolumeID) throws -> VolumeOnDisk {
         var selection = selection
         selection.volumeID = id

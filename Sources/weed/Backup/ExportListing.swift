@@ -6,7 +6,7 @@ internal import Model
 internal import Needles
 internal import ReplicaControl
 
-/// The list that `weed export` prints without a target: SeaweedFS's columns, or JSON Lines.
+/// The file list that `weed export` prints, in SeaweedFS's columns or as JSON Lines.
 final class ExportListing: ExportList {
     private let format: OutputFormat
     private var output = StandardOutput()

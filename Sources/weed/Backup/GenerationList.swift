@@ -4,7 +4,7 @@ internal import Model
 internal import Platform
 internal import ReplicaControl
 
-/// The output of `weed restore -list`.
+/// The output of `weed restore -list`: one row for each generation (backup run).
 struct GenerationList {
     let summaries: [GenerationSummary]
 

@@ -5,7 +5,7 @@ internal import HTTPClient
 internal import Model
 internal import Sockets
 
-/// `weed benchmark`: writes files, reads them back at random, checks every byte, and measures.
+/// `weed benchmark`: measures writes and random reads, and verifies every byte that it reads.
 struct BenchmarkCommand: Runnable {
     static let command = Command(
         "benchmark", "Benchmark writes and random reads, verifying every byte.",

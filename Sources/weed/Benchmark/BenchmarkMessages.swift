@@ -16,9 +16,7 @@ enum Requests {
         ByteBuffer(string: "DELETE \(target) HTTP/1.1\r\n\(headers(endpoint, token))\r\n\r\n")
     }
 
-    /// Returns the common headers.
-    ///
-    /// `token` is the `Authorization` value issued by the master.
+    /// Returns the common headers; `token` is the `Authorization` value issued by the master.
     private static func headers(_ endpoint: PeerAddress, _ token: String?) -> String {
         guard let token else { return "Host: \(endpoint.http)" }
         return "Host: \(endpoint.http)\r\nAuthorization: \(token)"

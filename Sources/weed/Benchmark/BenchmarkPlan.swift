@@ -9,7 +9,6 @@ struct BenchmarkPlan: Sendable {
     var master: PeerAddress
     /// The file size in bytes.
     var size: Int
-    /// The collection to write to.
     var collection: String
     /// The replication setting, or empty for the master's default.
     var replication: String
@@ -18,7 +17,7 @@ struct BenchmarkPlan: Sendable {
     /// The seed for file contents and read order.
     var seed: UInt64
 
-    /// The failover state, if several masters were given.
+    /// Chooses the current master, if several masters were given.
     var choice: MasterFailover?
 
     /// The master currently used for assigns and lookups.
@@ -50,7 +49,7 @@ final class MasterFailover: Sendable {
     }
 }
 
-/// The operation that a benchmark phase measures.
+/// The phases of a benchmark, each of which measures one operation.
 enum PhaseKind: String, Sendable {
     case write, read, delete
 }
@@ -78,7 +77,6 @@ final class PhaseProgress: Sendable {
         return number < total ? number : nil
     }
 
-    /// Records a completed request.
     func completed(ok: Bool) {
         if !ok { failures.wrappingAdd(1, ordering: .relaxed) }
         finished.wrappingAdd(1, ordering: .relaxed)
@@ -90,12 +88,10 @@ final class PhaseProgress: Sendable {
     /// The number of completed requests, including failures.
     var done: Int { finished.load(ordering: .relaxed) }
     var failed: Int { failures.load(ordering: .relaxed) }
-    /// Whether the phase was aborted.
     var wasStopped: Bool { stopped.load(ordering: .relaxed) }
 }
 
-/// Generates file contents from the file id and seed, so reads can be verified without storing
-/// them.
+/// Derives file contents from the file id and seed, so that reads can be verified without a copy.
 enum Payload {
     /// Appends the `size` bytes of `file` to `buffer`.
     static func append(_ size: Int, of file: FileID, seed: UInt64, to buffer: inout ByteBuffer) {

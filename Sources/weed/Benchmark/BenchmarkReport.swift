@@ -5,7 +5,7 @@ internal import ReplicaControl
 
 /// Formats the results of a benchmark as text or JSON.
 struct BenchmarkReport {
-    /// The phases in order.
+    /// The results of the write, read and delete phases that ran, in that order.
     let results: [PhaseResult]
     /// The number of concurrent connections.
     let concurrency: Int
@@ -120,9 +120,7 @@ enum FileList {
         guard unsafe fclose(stream) == 0 else { throw failure("write", path) }
     }
 
-    /// Reads the ids.
-    ///
-    /// Throws if a line is malformed or the file has no ids.
+    /// Reads the ids, and throws if a line is malformed or the file has no ids.
     static func read(_ path: String) throws(CommandFailure) -> [UploadedFile] {
         guard let stream = unsafe fopen(path, "r") else { throw failure("read", path) }
         defer { unsafe fclose(stream) }

@@ -5,7 +5,7 @@ internal import Model
 internal import Sockets
 internal import Synchronization
 
-/// The measurements of one benchmark phase.
+/// The measurements of one benchmark phase: writing, reading or deleting.
 struct PhaseResult: Sendable {
     var kind: PhaseKind
     /// The number of completed requests, including failures.
@@ -24,7 +24,6 @@ struct PhaseResult: Sendable {
 struct BenchmarkRunner {
     let plan: BenchmarkPlan
     let http: HTTPClient
-    /// The client's event loops.
     let loops: Loops
     /// The number of concurrent connections.
     let concurrency: Int

@@ -3,9 +3,7 @@ internal import HTTPClient
 internal import Model
 internal import Sockets
 
-/// Runs one event loop's share of the benchmark's connections.
-///
-/// Confined to that event loop.
+/// Runs one event loop's share of the benchmark's connections, and is confined to that loop.
 final class BenchmarkWorkers {
     private let plan: BenchmarkPlan
     private let kind: PhaseKind
@@ -18,7 +16,7 @@ final class BenchmarkWorkers {
     private var running = 0
     private var failuresInARow = 0
     private var random: UInt64
-    /// The cached volume locations, for requests that need no token.
+    /// The cached volume locations, used unless each request needs an access token from the master.
     private var locations: [Lookup: PeerAddress] = [:]
 
     private struct Lookup: Hashable {
@@ -26,7 +24,7 @@ final class BenchmarkWorkers {
         let isForReading: Bool
     }
 
-    /// The number of consecutive failures that aborts the phase.
+    /// The number of consecutive failures that aborts the benchmark.
     static let failureLimit = 200
     /// The maximum number of attempts per assign, 100 ms apart.
     static let assignAttempts = 100
@@ -187,7 +185,7 @@ final class BenchmarkWorkers {
         }
     }
 
-    /// Reads or deletes a file; the master is asked once per volume, or each time if it issues tokens.
+    /// Reads or deletes a file, after a volume lookup unless the location is cached.
     private func send(
         _ file: FileID, isForReading: Bool,
         _ then: @escaping (Result<ClientResponse, BenchmarkError>) -> Void

@@ -38,7 +38,6 @@ struct Histogram: Sendable {
         squares += other.squares
     }
 
-    /// The mean of all values.
     var mean: Double { sum / Double(Swift.max(count, 1)) }
 
     /// The standard deviation.
@@ -63,7 +62,7 @@ struct Histogram: Sendable {
         return steps * dropped + Int(value >> UInt64(dropped))
     }
 
-    /// Returns the largest value in a bucket.
+    /// Returns the largest value in the bucket at index `place`.
     private static func last(at place: Int) -> UInt64 {
         let dropped = Swift.max(0, place / steps - 1)
         return (UInt64(place - steps * dropped + 1) << UInt64(dropped)) &- 1

@@ -43,7 +43,8 @@ struct DownloadCommand: Runnable {
         } catch {
             throw CommandFailure(error.description)
         }
-        // The size of a file is known only once its download has begun.
+        // A file's size is known only once its download begins, so show progress in bytes only if
+        // all downloads begin at once.
         let countsBytes = fids.count <= DownloadCommand.parallelFiles
         let bar =
             countsBytes

@@ -169,7 +169,7 @@ struct UploadCommand: Runnable {
         return failed
     }
 
-    /// Adds up a tree's sizes in the background, so that the upload starts at once.
+    /// Computes the progress bar's total in the background, so that the upload starts at once.
     private static func measure(_ tree: FileTree, for progress: any ProgressMeter) {
         DispatchQueue(label: "weed.measure").async {
             var total: UInt64 = 0
@@ -180,7 +180,7 @@ struct UploadCommand: Runnable {
 }
 
 extension UploadResult {
-    /// Prints results: a JSON array, or a line for each with errors on standard error.
+    /// Prints results as a JSON array, or as one line per file with errors on standard error.
     static func print(_ results: [UploadResult], as format: OutputFormat) {
         guard format == .text else { return Terminal.out(json(results)) }
         for result in results {

@@ -153,8 +153,8 @@ extension RaftCommand {
 
         /// Throws if the cluster has a leader, since it then has a quorum and needs no recovery.
         ///
-        /// A leader with a newer epoch is ignored: it was recovered first, and this master is to
-        /// join it.
+        /// Each recovery raises the cluster's epoch. A leader with a higher epoch than this log is
+        /// ignored: that leader has already been recovered, and this master is about to join it.
         private func requireClusterDown(_ log: OfflineStatus.Contents?) throws {
             guard let log, let identity = log.nodeState.identity else { return }
             let addresses =
@@ -183,7 +183,7 @@ extension RaftCommand {
 }
 
 extension RaftCommand {
-    /// `weed raft adopt`.
+    /// `weed raft adopt`: creates a master for volume servers whose masters are all lost.
     struct Adopt: Runnable {
         static let command = Command(
             "adopt", "Create a new first master for volume servers whose masters are all lost.",
@@ -223,7 +223,8 @@ extension RaftCommand {
                 throw CommandFailure.state("\(file): no such file")
             }
             guard let cluster = ClusterID(memory.topologyID),
-                // Independent adoptions cannot coordinate, so a random part orders their epochs.
+                // The new cluster epoch supersedes the lost masters. Its random part keeps two
+                // independent runs of this command from choosing the same epoch.
                 let identity = ClusterIdentity(cluster: cluster, epoch: memory.epoch)
                     .next(mark: .random(in: 0 ... .max))
             else {
@@ -243,7 +244,7 @@ extension RaftCommand {
                     + "empty -mdir and -peers=\(address). Drains are lost: start them again")
         }
 
-        /// Throws if a master of the cluster responds at the new address or at a remembered one.
+        /// Throws if a master of the cluster responds at `-address` or at one in `cluster.json`.
         private func requireClusterDown(_ memory: ClusterMemory) throws(CommandFailure) {
             let found = try MasterStatus.first(of: [address] + memory.masters) {
                 $0.topologyID == memory.topologyID
@@ -259,7 +260,7 @@ extension RaftCommand {
     }
 }
 
-/// A node's id on the command line.
+/// A Raft node id as a flag value, in hexadecimal.
 struct NodeName: RequiredFlagValue, CustomStringConvertible {
     let id: NodeID
 
@@ -275,7 +276,7 @@ struct NodeName: RequiredFlagValue, CustomStringConvertible {
     var description: String { Hexadecimal.text(id) }
 }
 
-/// Several ids, separated by commas.
+/// A comma-separated list of Raft node ids as a flag value.
 struct NodeNames: RequiredFlagValue {
     let ids: [NodeID]
 
@@ -291,9 +292,7 @@ struct NodeNames: RequiredFlagValue {
 }
 
 extension CommandFailure {
-    /// Runs an offline log operation.
-    ///
-    /// Errors that require a fix on disk get exit code 78.
+    /// Runs `body` and converts its Raft log error, with exit code 78 if it needs a fix on disk.
     static func passing<R>(
         _ body: () throws(RaftLogError) -> R
     ) throws(CommandFailure) -> R {

@@ -5,7 +5,7 @@ internal import Raft
 internal import ReplicaControl
 
 extension RaftCommand {
-    /// `weed raft list`.
+    /// `weed raft list`: prints the masters that are members of the Raft cluster.
     struct List: Runnable {
         static let command = Command(
             "list",
@@ -67,8 +67,7 @@ extension RaftCommand {
             var rows: [(found: AdminMember, problem: String?)] = []
             for one in members {
                 let status = PeerAddress(one.member.address).flatMap { found[$0.http] }
-                // Compare node ids: a master with a wiped directory has the same address but a new
-                // id.
+                // Compare ids, since a wiped master keeps its address but gets a new node id.
                 let isThere = status?.node == Hexadecimal.text(one.member.id)
                 if !isThere { missing.append(one.member) }
                 let note = status == nil ? "no answer" : "another master answers"

@@ -46,15 +46,15 @@ extension RaftCommand {
                 case .ok: return .ok
                 case .members(let members): return .members(members)
                 }
-                // Masters forward requests to the leader, and redirect only when it has just
-                // stepped down. The target may not have been elected yet, so pause before retrying.
+                // Masters forward requests, and redirect only when the leader has just stepped
+                // down. Its successor may not have been elected yet, so pause before retrying.
                 try await Task.sleep(for: pause)
             }
             throw CommandFailure(
                 "too many redirects between masters: no leader is elected yet; try again")
         }
 
-        /// The members, as the leader sees them.
+        /// Returns the Raft members, or throws if none are known yet.
         func members() throws(CommandFailure) -> [AdminMember] {
             guard case .members(let members) = try ask(.list), !members.isEmpty else {
                 let found = try MasterStatus.ask(masters)
@@ -69,7 +69,7 @@ extension RaftCommand {
             return members
         }
 
-        /// Returns the member with the given id or address.
+        /// Returns the Raft member with the given id or address.
         func member(_ text: String) throws(CommandFailure) -> AdminMember {
             let members = try members()
             let id = Hexadecimal.parse(text)

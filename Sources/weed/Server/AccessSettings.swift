@@ -6,14 +6,14 @@ internal import Synchronization
 
 /// Makes a server's access policy from its flags and `security.toml`, and keeps it current.
 final class AccessSettings: Sendable {
-    /// The policy of all parts of the process.
+    /// The access control shared by the master and the volume server of this process.
     let control: AccessControl
     private let flags: Mutex<Flags>
     private let isInsecure: Bool
     private let ownAddress: String
     private let optionsPath: String?
 
-    /// The flags that SIGHUP reads again.
+    /// The flags that are reread on SIGHUP.
     private struct Flags {
         let whiteList: [IPNetwork]
         let enforces: Bool?
@@ -37,7 +37,7 @@ final class AccessSettings: Sendable {
         }
     }
 
-    /// Takes new flags, which apply from the next reload on.
+    /// Stores new flag values, which take effect at the next reload of the security settings.
     func update(_ flags: ProcessFlags) throws {
         let new = try Flags(flags)
         self.flags.withLock { $0 = new }
@@ -93,7 +93,7 @@ final class AccessSettings: Sendable {
         return TokenKeys()
     }
 
-    /// The settings read here.
+    /// The names of the `security.toml` settings that this type reads.
     static let names =
         ["guard.white_list", "guard.enforce", "access.ui"]
         + ["jwt.signing", "jwt.signing.read"].flatMap { section in
@@ -144,7 +144,7 @@ final class AccessSettings: Sendable {
         }
     }
 
-    /// Describes HTTPS settings with which servers or commands cannot reach each other.
+    /// Returns warnings about incomplete HTTPS settings, which can break requests between servers.
     private static func httpsGaps(_ security: SecuritySettings) -> [String] {
         let plain = ["master", "volume"].filter { security["https.\($0).cert"] == nil }
         guard (try? security.flag("https.client.enabled")) == true else {

@@ -40,8 +40,7 @@ struct AdvertisedAddress: Sendable, Equatable {
         return String(host.dropFirst().dropLast())
     }
 
-    /// Returns whether the text is a plausible host name or, if it looks numeric, a valid IP
-    /// address.
+    /// Returns whether the text is a valid IP address or a plausible host name.
     private static func isHost(_ text: String) -> Bool {
         guard !text.isEmpty, text.utf8.count <= 253,
             text.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7f && $0 != 0x2f && $0 != 0x25 })

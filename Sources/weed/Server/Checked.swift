@@ -6,17 +6,13 @@ internal import Raft
 internal import Sockets
 internal import Volume
 
-/// Validators for flag values.
-///
-/// Each error names the flag and the values that it accepts.
+/// Validators for flag values, whose errors name the flag and the values that it accepts.
 enum Checked {
     /// The maximum number of data directories per server.
     static let directoryLimit = 64
     /// The maximum number of event loop threads.
     static let threadLimit = 256
-    /// The maximum upload size.
-    ///
-    /// A record's size, including metadata, is a signed 32-bit number.
+    /// The maximum upload size; a record with its metadata must fit a signed 32-bit size field.
     static let fileSizeLimit: UInt64 = 2047 << 20
 
     /// Splits a comma-separated list, trimming whitespace and dropping empty items.
@@ -46,9 +42,7 @@ enum Checked {
         return http + 10_000
     }
 
-    /// Validates a public URL and strips its trailing slashes.
-    ///
-    /// Returns `nil` for an empty string.
+    /// Validates a public URL and strips its trailing slashes; returns `nil` for an empty string.
     static func publicURL(_ text: String, _ flag: String) throws -> String? {
         guard !text.isEmpty else { return nil }
         guard PublicURL(text) != nil else {
@@ -70,9 +64,7 @@ enum Checked {
         return entries
     }
 
-    /// Parses `none` or a list of `host:port`.
-    ///
-    /// An empty string means that the flag is unset.
+    /// Parses `-peers`: `none`, a list of `host:port`, or an empty string if the flag is unset.
     static func peers(_ text: String, _ flag: String) throws -> PeerList {
         let peers = PeerList(flag: text.lowercased() == "none" ? "none" : text)
         guard case .list(let addresses) = peers else { return peers }

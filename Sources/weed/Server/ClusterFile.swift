@@ -19,7 +19,7 @@ struct ClusterFile: Sendable {
     private struct Content: Codable {
         var topologyID: String
         var masters: [String]
-        /// Absent from files written by earlier releases.
+        /// Grows with each forced recovery of the masters; absent from files of earlier releases.
         var epoch: UInt64?
     }
 
@@ -99,7 +99,7 @@ struct ClusterFile: Sendable {
             """
     }
 
-    /// Returns a function that saves to each directory on its own thread.
+    /// Returns a function that writes the file to all directories, using one thread for each.
     ///
     /// The function waits at most two seconds, because heartbeats must continue while a disk
     /// stalls.

@@ -20,7 +20,7 @@ struct DirectoryHistoryQuery: Sendable {
     let server: HostPort
     let loops: Loops
 
-    /// Returns the combined records of all masters, ignoring any that fail or lack the route.
+    /// Returns the directories that the masters remember, ignoring masters that fail to respond.
     func records() async -> [DirectoryRecord] {
         // A server on an ephemeral port has no stable address to look up.
         guard server.port != 0 else { return [] }
@@ -53,7 +53,7 @@ struct DirectoryHistoryQuery: Sendable {
         return areKnown ? [] : await records()
     }
 
-    /// Throws when the master of `weed server` would create a missing directory that held volumes.
+    /// Keeps the master of `weed server` from recreating a missing directory that held volumes.
     static func checkMasterDirectory(
         _ configuration: ServerConfiguration, loops: Loops
     ) async throws(CommandFailure) {

@@ -4,7 +4,7 @@ internal import Model
 internal import Platform
 internal import Sockets
 
-/// The addresses that a server listens on, compared with the one it advertises.
+/// Resolves the address that a server listens on, and checks it against the advertised address.
 struct ListenAddress: Sendable, Equatable {
     /// How long start-up waits for the host name to resolve and its address to come up.
     static let timeout = Duration.seconds(30)
@@ -66,8 +66,7 @@ struct ListenAddress: Sendable, Equatable {
         return prefix + "peers and clients cannot reach it there. Make -ip and -ip.bind agree"
     }
 
-    /// Sets the source address of outgoing connections, and warns of an unreachable advertised
-    /// host.
+    /// Sets the source address of outgoing connections; also checks the advertised host.
     func adopt(_ settings: ProcessSettings, logger: Logger) {
         let advertised = settings.address.host
         if !HostPort.isUnspecified(host) {

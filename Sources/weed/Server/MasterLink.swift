@@ -5,13 +5,14 @@ internal import ReplicaControl
 
 /// A volume server's connection to the masters.
 ///
-/// Reports are sent only after the server's gRPC port is known, and until the server leaves the cluster.
+/// It suppresses heartbeats (``ServerReport``) until the server's gRPC port is known, and after the
+/// server has left the cluster.
 final class MasterLink: MasterPeer {
     let remote: RemoteMaster
     private let state = Mutex(State())
 
     private struct State {
-        /// The port that reports announce; `nil` until it is bound.
+        /// The gRPC port to announce in heartbeats; `nil` until the port is bound.
         var grpcPort: Int?
         var hasLeft = false
         var reply = ReportReply(volumeSizeLimit: 0, topologyID: "", masters: [])
@@ -19,7 +20,7 @@ final class MasterLink: MasterPeer {
 
     init(_ remote: RemoteMaster) { self.remote = remote }
 
-    /// Starts to send reports, which announce `grpcPort`.
+    /// Enables heartbeats, which announce `grpcPort`.
     func open(grpcPort: Int) { state.withLock { $0.grpcPort = grpcPort } }
 
     /// Waits up to `limit` for a leader to accept this server, and returns whether one has.
@@ -37,7 +38,6 @@ final class MasterLink: MasterPeer {
 
     func report(_ report: ServerReport) async throws(PeerError) -> ReportReply {
         let (grpcPort, last) = state.withLock { ($0.grpcPort, $0.reply) }
-        // No report is sent before the port is known or after the server has left.
         guard let port = grpcPort, !state.withLock({ $0.hasLeft }) else { return last }
         var report = report
         report.grpcPort = port

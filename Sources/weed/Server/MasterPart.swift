@@ -14,11 +14,12 @@ struct MasterPart: Sendable {
     private let process: ProcessSettings
     /// The event loops for HTTP, half as many as the process has.
     ///
-    /// A response takes microseconds, so one busy loop outperforms two that keep going to sleep.
+    /// A master's requests take microseconds, so a few busy loops are faster than many loops that
+    /// must be woken for each request.
     private let loops: Loops
-    /// Sends metrics to a gateway.
+    /// The task that sends metrics to a Prometheus push gateway.
     private let push: Task<Void, Never>?
-    /// Waits for this master's entry in `-peers` to resolve.
+    /// The task that looks in `-peers` for the source address of outgoing connections.
     private let sourceSearch: Task<Void, Never>?
 
     /// Starts the master, and returns once it is serving requests.
@@ -66,7 +67,7 @@ struct MasterPart: Sendable {
         }
     }
 
-    /// Moves the Raft log of an unused cluster aside, so that the master can join another cluster.
+    /// Sets aside the Raft log of this master's own, unused cluster, so that it can join another.
     private static func leaveOwnCluster(
         for departure: Departure, _ configuration: inout MasterConfiguration, _ logger: Logger
     ) throws(CommandFailure) {
@@ -81,10 +82,9 @@ struct MasterPart: Sendable {
         configuration.peers = .list([departure.address] + others.prefix(PeerList.limit - 1))
     }
 
-    /// Uses this master's entry in `-peers` as the source address, since peers admit it by that
-    /// address.
+    /// Makes outgoing connections use this master's address in `-peers`, which other masters admit.
     ///
-    /// - Returns: A task that waits for host names to resolve, or `nil` if no lookup is needed.
+    /// - Returns: A task that waits for host names to resolve, or `nil` if no DNS lookup is needed.
     private static func dialFromListedAddress(
         _ settings: MasterSettings, _ process: ProcessSettings
     ) -> Task<Void, Never>? {
@@ -97,7 +97,8 @@ struct MasterPart: Sendable {
         else { return nil }
         for host in hosts { Resolver.shared.lookUp(host) }
         return Task {
-            // Poll the resolver's cache, which bootstrap refreshes. Our DNS record may appear late.
+            // This host's DNS record may appear late. Polling the DNS cache is enough, because
+            // Raft's bootstrap keeps resolving the peers.
             var pause = Duration.milliseconds(5)
             while (try? await Task.sleep(for: pause)) != nil {
                 if useOwnEntry(of: hosts, unlessAt: given) { return }
@@ -106,8 +107,8 @@ struct MasterPart: Sendable {
         }
     }
 
-    /// Uses the first local host in `hosts` as the source address, unless `-ip` already matches
-    /// one.
+    /// Uses the first local host in `hosts` as the source address, unless `given` (the value of
+    /// `-ip`) already has the address of such a host.
     ///
     /// - Returns: Whether any of the hosts resolves to this machine.
     private static func useOwnEntry(of hosts: [String], unlessAt given: String?) -> Bool {
@@ -123,7 +124,6 @@ struct MasterPart: Sendable {
         return true
     }
 
-    /// The ports that the master listens on.
     var ports: StartFacts.Ports {
         StartFacts.Ports(
             http: service.port, grpc: service.grpcPort ?? service.port + PeerAddress.grpcOffset)

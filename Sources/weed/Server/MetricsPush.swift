@@ -20,7 +20,7 @@ struct MetricsPush: Sendable {
     private let client: HTTPClient
     private let logger: Logger
 
-    /// `part` selects the metrics, and is also the job name at the gateway.
+    /// Creates a pusher for `part` (`master` or `volumeServer`), also the Prometheus job name.
     init(part: String, instance: String, _ context: ServerProcess.Context) {
         self.part = part
         self.instance = instance
@@ -29,9 +29,7 @@ struct MetricsPush: Sendable {
         logger = context.logger
     }
 
-    /// Pushes to the current `gateway` until cancelled.
-    ///
-    /// Consecutive failures are logged only once.
+    /// Pushes to the current `gateway` until cancelled, logging consecutive failures only once.
     func start(_ gateway: @escaping @Sendable () -> MetricsGateway?) -> Task<Void, Never> {
         Task {
             var wasFailure = false

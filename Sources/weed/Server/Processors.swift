@@ -11,7 +11,7 @@ enum Processors {
         return min(usable, Checked.threadLimit)
     }
 
-    /// The CPUs of the affinity mask, or the tightest cgroup quota rounded up if that is less.
+    /// Returns the number of CPUs in the affinity mask, capped by the lowest cgroup CPU quota.
     static func count(online: Int, read: (String) -> String?) -> Int {
         let allowed = read("/proc/self/status").flatMap(affinity) ?? online
         let groups = read("/proc/self/cgroup")?.split(separator: "\n") ?? []
@@ -30,9 +30,9 @@ enum Processors {
         }
     }
 
-    /// The quotas of the group in a line of `/proc/self/cgroup`, and of its ancestors.
+    /// Returns the quotas, in whole CPUs, of a cgroup from `/proc/self/cgroup` and its ancestors.
     ///
-    /// A container may see its own group as the root of the mount, which is the last ancestor.
+    /// The mount's root is included, because a container may see its own cgroup there.
     private static func quotas(of line: Substring, _ read: (String) -> String?) -> [Int] {
         let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
         guard fields.count == 3 else { return [] }

@@ -3,14 +3,14 @@ internal import Flags
 internal import Log
 internal import Security
 
-/// Reloads a server's security settings, logs each outcome, and publishes it for status and metrics.
+/// Reloads a server's security settings, and reports the outcome in the log, status and metrics.
 actor SecurityReloader {
     private let monitor: SecurityMonitor
     private let access: AccessSettings
-    /// Whether the last SIGHUP could not read the options file; only another SIGHUP reads it again.
+    /// Whether the options file was unusable at the last SIGHUP; polling does not reread that file.
     private var hasInvalidOptions = false
 
-    /// Applies the access settings, and logs the gaps in them now and after every reload.
+    /// Applies the access settings, and logs their warnings now and after every reload.
     init(_ access: AccessSettings, logger: Logger) throws {
         monitor = try SecurityFile.monitor()
         self.access = access

@@ -9,7 +9,6 @@ struct ServerConfiguration: Sendable {
     var master: MasterSettings
     var volume: VolumeSettings
 
-    /// Validates the flags.
     init(_ flags: ServerCommand) throws {
         process = try ProcessSettings(flags.process, idleTimeout: flags.store.idleTimeout)
         // The master list is replaced once the local master's port is known.
@@ -44,8 +43,8 @@ struct ServerConfiguration: Sendable {
             )
         }
         if let directory = found.first { return directory }
-        // The master's disk may just be unmounted. A new master would take over the other
-        // directories, which could then not return to their cluster.
+        // No master state was found, but its disk may just be unmounted. A new master would move
+        // the other directories into a new cluster, and they could not return to their own.
         let known = directories.filter { PosixDisk().exists("\($0)/\(ClusterFile.name)") }
         guard isAlone, let other = known.first, other != directories[0] else {
             return directories[0]

@@ -150,8 +150,7 @@ protocol ServerRunnable {
 
 /// The process's limit on open file descriptors.
 enum OpenFiles {
-    /// Raises the soft limit to the hard limit; a connection needs one descriptor, and a volume
-    /// two.
+    /// Raises the soft limit to the hard limit, as every connection and volume needs descriptors.
     static func raiseLimit() {
         guard var limit else { return }
         limit.rlim_cur = limit.rlim_max

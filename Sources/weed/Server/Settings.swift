@@ -21,7 +21,6 @@ struct ProcessSettings: Sendable {
     var threads: Int
     var metrics: MetricsPort
 
-    /// Validates the flags.
     init(_ flags: ProcessFlags, idleTimeout: Int) throws {
         let ip = flags.ip.map(AdvertisedAddress.bare)
         let listen = flags.bind.map(AdvertisedAddress.bare)
@@ -65,16 +64,15 @@ struct MasterSettings: Sendable {
     var isHTTPDisabled: Bool
     /// The maximum file size for `/submit`, in bytes; `nil` leaves the limit to the volume servers.
     var fileSizeLimit: UInt64?
-    /// The push gateway for the master and its volume servers.
+    /// The Prometheus push gateway for the master and its volume servers.
     var metricsGateway: MetricsGateway?
     /// The masters listed in `-peers`.
     var peers: PeerList
-    /// The election timeout and heartbeat interval to start from.
+    /// The Raft settings, including the initial election timeout and heartbeat interval.
     var raft: RaftSettings
     /// The peers whose gRPC port is not the default.
     var peersWithCustomGRPCPort: [PeerAddress]
 
-    /// Validates the flags.
     init(_ flags: MasterFlags, _ process: ProcessSettings, directory: String) throws {
         let prefix = flags.prefix
         self.directory = directory
@@ -141,9 +139,7 @@ struct VolumeSettings: Sendable {
     var indexDirectory: String?
     /// Whether no `-dir` was given.
     var directoriesAreDefault: Bool
-    /// The ports to listen on.
-    ///
-    /// A `readOnly` port of 0 is disabled.
+    /// The ports to listen on; a `readOnly` port of 0 is disabled.
     var ports: (http: Int, grpc: Int, readOnly: Int)
     /// The address given to clients, or `nil` for the advertised host and port.
     var publicURL: String?
@@ -168,7 +164,7 @@ struct VolumeSettings: Sendable {
     var masters: MasterList
     /// How long to keep serving after leaving the cluster at shutdown.
     var preStopSeconds: Int
-    /// Free space below which a directory takes no writes; `nil` leaves room to vacuum.
+    /// The free space below which writes stop; `nil` means 1% plus the room for a vacuum.
     var minFreeSpace: FreeSpaceChoice?
     var images: ImageSettings
 
@@ -184,7 +180,6 @@ struct VolumeSettings: Sendable {
         var diskType: String
     }
 
-    /// Validates the flags.
     init(_ flags: VolumeFlags, _ store: StoreFlags, masters: MasterList) throws {
         let prefix = flags.prefix
         directoriesAreDefault = store.dir == nil

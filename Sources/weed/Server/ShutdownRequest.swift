@@ -13,12 +13,10 @@ final class ShutdownRequest: Sendable {
 
     private let state = Mutex(State())
 
-    /// Whether the process should exit.
+    /// Whether the process should exit instead of restarting its services.
     var isFinal: Bool { state.withLock { $0.isFinal } }
 
-    /// Requests an exit.
-    ///
-    /// Only the first failure is kept.
+    /// Requests an exit; if called repeatedly, the first failure is kept.
     func stop(failure: CommandFailure?) {
         change {
             $0.isFinal = true
@@ -26,9 +24,7 @@ final class ShutdownRequest: Sendable {
         }
     }
 
-    /// Requests a restart so that the master can join another cluster.
-    ///
-    /// An exit takes precedence.
+    /// Requests a restart so that the master can join another cluster; an exit takes precedence.
     func restart(for departure: Departure) { change { $0.departure = departure } }
 
     /// Waits until an exit or a restart is requested.

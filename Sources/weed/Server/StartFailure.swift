@@ -12,9 +12,7 @@ enum StartFailure {
         error.isLookupFailure || error.code == EADDRNOTAVAIL
     }
 
-    /// Returns a one-line failure that suggests a fix.
-    ///
-    /// `flag` is the name of the port's flag.
+    /// Returns a one-line failure that suggests a fix; `flag` is the name of the port's flag.
     static func make(
         _ error: any Error, bind: String, port: Int?, _ flag: String
     ) -> CommandFailure {

@@ -21,13 +21,11 @@ struct StartFacts: Sendable {
     /// The messages from volume recovery.
     var recoveryLines: [String] = []
 
-    /// Ports a server listens on.
     struct Ports: Sendable {
         var http: Int
         var grpc: Int
 
-        /// Whether the gRPC port is at the default offset from the HTTP port, so that peers can
-        /// derive it.
+        /// Whether the gRPC port is the default, which peers can derive from the HTTP port.
         var areUsual: Bool { grpc == http + PeerAddress.grpcOffset }
     }
 }

@@ -18,9 +18,7 @@ final class StopSignals: Sendable {
     private let state = Mutex(State())
     private let queue = DispatchQueue(label: "weed.signals")
 
-    /// Blocks the signals.
-    ///
-    /// Call this before starting any thread, so that all inherit the mask.
+    /// Blocks the signals; call this before starting any thread, so that all inherit the mask.
     init() {
         var signals = StopSignals.set
         unsafe pthread_sigmask(SIG_BLOCK, &signals, nil)

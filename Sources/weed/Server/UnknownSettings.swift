@@ -1,7 +1,7 @@
 internal import Flags
 internal import Security
 
-/// Security settings that neither weed nor a SeaweedFS program reads.
+/// Detects security settings that neither weed nor a SeaweedFS program reads.
 ///
 /// SeaweedFS ignores unknown settings, so existing files may contain some. A name that looks like a
 /// failed attempt to enable a protection is an error. Any other is a warning.
@@ -34,7 +34,7 @@ struct UnknownSettings {
         }
         for name in settings.variables where !variables.contains(name) {
             let words = Array(Self.words(of: name).dropFirst())
-            // Other variables are flags, or describe a Kubernetes service such as weed-grpc.
+            // Skip variables that set flags, or that Kubernetes sets for a service like weed-grpc.
             guard !words.contains("port"), !words.contains("service"),
                 SecuritySettings.isVariable(name) || Self.nearest(to: words) != nil
             else { continue }
@@ -64,7 +64,7 @@ struct UnknownSettings {
         settings[name] == nil || name.hasSuffix(".enabled") && (try? settings.flag(name)) != true
     }
 
-    /// Returns the real settings for the protection that an unknown name appears to refer to.
+    /// Returns the settings that switch on the protection (tokens or TLS) an unknown name suggests.
     private func switches(_ words: [String], _ value: String) -> [String] {
         if words.contains(where: ["jwt", "signing"].contains) {
             guard words.contains(where: ["key", "keys", "secret"].contains) else { return [] }

@@ -17,17 +17,15 @@ struct VolumePart: Sendable {
     private let link: MasterLink
     private let remote: RPCServer
     private let channels: PeerChannels
-    /// Sends metrics to a gateway, as soon as a master names one.
+    /// Sends metrics to a Prometheus push gateway, once a master has announced one.
     private let push: Task<Void, Never>
-    /// Detects the offset width of the cluster's SeaweedFS build, for `.idx` files written at
-    /// shutdown.
+    /// Finds out whether the cluster's SeaweedFS servers use 4- or 5-byte offsets, so that they can
+    /// read the `.idx` files written at shutdown.
     private let offsetWidthProbe: Task<Void, Never>
-    /// Repeats the directory query after joining, in case no master was reachable at start-up.
+    /// Repeats the ``DirectoryHistoryQuery`` after joining, in case no master responded earlier.
     private let recall: Task<Void, Never>
 
-    /// The maximum number of recovery lines in the start-up report.
-    ///
-    /// The debug log has them all.
+    /// The maximum number of recovery lines in the start-up report; the debug log has them all.
     static let recoveryLineLimit = 10
 
     /// Starts the volume server, and returns once it is serving requests.
@@ -101,9 +99,7 @@ struct VolumePart: Sendable {
         return MasterLink(RemoteMaster(heartbeat, channels: channels, logger: context.logger))
     }
 
-    /// Starts the gRPC server.
-    ///
-    /// On failure, shuts the volume service down.
+    /// Starts the gRPC server, and shuts the volume service down if that fails.
     private static func serve(
         _ service: VolumeService, _ link: MasterLink, _ channels: PeerChannels,
         _ settings: VolumeSettings, _ process: ProcessSettings, _ context: ServerProcess.Context
@@ -141,9 +137,7 @@ struct VolumePart: Sendable {
     /// Waits up to `limit` for a master to accept heartbeats, and returns whether one has.
     func joined(within limit: Duration) async -> Bool { await link.joined(within: limit) }
 
-    /// Leaves the cluster but keeps serving requests.
-    ///
-    /// Health checks fail from now on.
+    /// Leaves the cluster and starts failing health checks, but keeps serving requests.
     @discardableResult
     func leave() async -> Bool {
         service.drain()
@@ -152,8 +146,7 @@ struct VolumePart: Sendable {
         return await link.leave()
     }
 
-    /// Leaves the cluster, serves for `-preStopSeconds`, drains requests and checkpoints the
-    /// indexes.
+    /// Leaves the cluster, serves for `-preStopSeconds`, finishes requests and closes the volumes.
     func stop() async {
         push.cancel()
         offsetWidthProbe.cancel()
@@ -167,7 +160,7 @@ struct VolumePart: Sendable {
             try? await Task.sleep(for: .seconds(settings.preStopSeconds))
         }
         let grace = Duration.seconds(ServerProcess.graceSeconds)
-        // A call that waits for a stalled disk cannot be cancelled.
+        // A gRPC call that is blocked on a stalled disk cannot be cancelled, so limit the wait.
         await service.waitUnlessStalled(grace: grace) { [remote] in
             await remote.shutdown(grace: grace)
         }

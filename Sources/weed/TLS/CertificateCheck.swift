@@ -1,30 +1,30 @@
 internal import Security
 internal import Sockets
 
-/// Checks a process's certificates as its peers will, for each purpose that they are used for.
+/// Predicts whether peers will accept this process's certificates.
 ///
-/// The peers are assumed to have the authorities and allowed names of this process's own settings. The
-/// check keeps the contents of the files, so that it can be compared with a later configuration.
+/// Peers are assumed to trust the same CAs and allow the same names as this process. A check keeps
+/// the contents of the certificate files, so that a reload can compare the old and the new ones.
 struct CertificateCheck: Sendable {
     /// A certificate, and one kind of peer that it is presented to.
     fileprivate struct Use: Sendable {
         let chain: PEMFile
-        /// Names the peers in messages, and identifies the use across reloads.
+        /// A description of the peers for messages, which also identifies this use across reloads.
         let peers: String
         let peer: TLSOptions
         var host: String?
         var severity: @Sendable (ChainFlaw) -> Severity = { _ in .fatal }
 
-        /// Returns what these peers would object to in a chain at this moment.
+        /// Returns the reasons for which these peers would reject `chain` now.
         func flaws(of chain: PEMFile) -> [ChainFlaw] {
-            // A file that this process uses and cannot parse has already failed to load.
+            // Parse errors can be ignored, because loading the file has already reported them.
             (try? ChainVerifier.flaws(of: chain, seenBy: peer, host: host)) ?? []
         }
     }
 
-    /// How likely a flaw is to break the cluster; some peers may not exist, or may ask for less.
+    /// How likely a flaw is to break the cluster, as peers may be less strict than assumed.
     fileprivate enum Severity {
-        /// The flaw is normal in some layouts, and matters only if a renewal introduces it.
+        /// The flaw is normal in some deployments, and matters only if a new certificate adds it.
         case usual
         case warning
         case fatal
@@ -74,7 +74,7 @@ struct CertificateCheck: Sendable {
                 ($0.isHostMismatch ? host?.isGiven == true : peer.verifiesHost) ? .fatal : .warning
             })
         if role == "volume", let host = configuration.publicHost {
-            // A proxy with a certificate of its own may serve that name.
+            // A mismatch is normal here, as a proxy with its own certificate may serve the URL.
             let reader = TLSOptions(side: .client, identity: nil, trust: .unverified)
             uses.append(
                 Use(chain: chain, peers: "clients of -publicUrl", peer: reader, host: host) { _ in
@@ -94,7 +94,7 @@ struct CertificateCheck: Sendable {
             let mayBeAlone = server.role == role && !(role == "master" && configuration.hasPeers)
             uses.append(
                 Use(chain: chain, peers: "\(server.name) called with grpc.\(role)", peer: peer) {
-                    // The only server of its role never calls another one.
+                    // A lone master or volume server need not allow its own name as a client.
                     $0.isExcludedName && mayBeAlone ? .warning : .fatal
                 })
         }
@@ -135,10 +135,10 @@ struct CertificateCheck: Sendable {
         }
     }
 
-    /// Returns why a server must not reload from `current` to this configuration, if it must not.
+    /// Returns the reason to refuse a reload from `current` to this configuration, or `nil`.
     ///
-    /// A flaw that the server already runs with blocks nothing. A check that passes today must keep
-    /// passing even if its flaw is not fatal, because a peer may depend on it.
+    /// Flaws that `current` already has are tolerated. A new flaw can block the reload even if it
+    /// is not fatal, because a peer may rely on the property that would be lost.
     func regression(from current: CertificateCheck) -> String? {
         let known = current.all
         let added = all.first { new in
@@ -152,7 +152,7 @@ struct CertificateCheck: Sendable {
         return added?.description ?? abruptRotation(from: current)
     }
 
-    /// Detects a certificate and CA that were replaced together, which cuts off all unchanged peers.
+    /// Detects a certificate and CA replaced together, which cuts off peers that have the old CA.
     private func abruptRotation(from current: CertificateCheck) -> String? {
         for new in uses {
             guard let old = current.use(for: new.peers), old.flaws(of: old.chain).isEmpty,

@@ -3,8 +3,9 @@ internal import Glibc
 internal import Platform
 internal import Sockets
 
-/// The output directory of `weed certs`; `ca`, `client` and `hosts/<host>` are each created
-/// atomically.
+/// The output directory of `weed certs`, which holds a certificate authority (CA).
+///
+/// Its subdirectories `ca`, `client` and `hosts/<host>` are each created atomically.
 struct CertificateDirectory {
     /// Days that a new authority is valid.
     static let authorityDays = 3650
@@ -14,7 +15,7 @@ struct CertificateDirectory {
     /// Whether the authority was created just now.
     let isNew: Bool
     let authority: CertificateAuthority
-    /// `ca/ca.crt`, which may hold further authorities during a rotation.
+    /// The contents of `ca/ca.crt`, which may hold several CA certificates during a rotation.
     let authorityFile: [UInt8]
     let tokenKey: String
 
@@ -64,7 +65,7 @@ struct CertificateDirectory {
         }
         let issued: CertificateAuthority.Issued
         do {
-            // Distinct names keep two authorities apart in one bundle.
+            // A random name keeps the old and new CA apart when a rotation puts both in one file.
             issued = try CertificateAuthority.create(
                 name: "weed CA \(random(4))", days: authorityDays)
         } catch {
@@ -80,7 +81,7 @@ struct CertificateDirectory {
 
     func contains(_ place: String) -> Bool { CertificateDirectory.exists("\(path)/\(place)") }
 
-    /// Creates a subdirectory with these files, for their owner only.
+    /// Creates a subdirectory with these files, readable only by their owner.
     func create(_ place: String, files: [String: [UInt8]]) throws(CommandFailure) {
         try CertificateDirectory.create("\(path)/\(place)", files: files)
     }
@@ -99,7 +100,7 @@ struct CertificateDirectory {
                     throw DiskError(call: "chmod", path: file, code: errno)
                 }
             }
-            // Fails if another run has filled the target meanwhile.
+            // The rename fails if a concurrent run has already created the target.
             try disk.rename(staging, to: target)
             try disk.syncDirectory(parent)
         } catch {

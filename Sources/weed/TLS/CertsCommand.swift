@@ -118,7 +118,7 @@ struct CertsCommand: Runnable {
         return steps
     }
 
-    /// Writes the directory of a server, or without `hosts` that of a client.
+    /// Issues a certificate into the subdirectory `place`; `hosts` is empty for a client.
     private func write(
         _ place: String, in target: CertificateDirectory, name: String, hosts: [String]
     ) throws(CommandFailure) {

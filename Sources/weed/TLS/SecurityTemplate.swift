@@ -2,9 +2,9 @@
 struct SecurityTemplate {
     /// Where `ca.crt`, `tls.crt` and `tls.key` will be.
     let directory: String
-    /// `tls.mode`.
+    /// The value of `tls.mode`: `allow`, `prefer` or `require`.
     let mode: String
-    /// The key of write tokens; `nil` for a client, which gets its tokens from the masters.
+    /// The key that signs write tokens; `nil` for a client, which gets its tokens from the masters.
     let tokenKey: String?
 
     var text: String {
@@ -32,7 +32,7 @@ struct SecurityTemplate {
         return sections.joined(separator: "\n\n") + "\n"
     }
 
-    /// A TOML basic string.
+    /// Returns `text` as a quoted and escaped TOML string.
     private func quoted(_ text: String) -> String {
         let escaped = text.unicodeScalars.map { scalar in
             switch scalar.value {

@@ -4,7 +4,7 @@ internal import RaftNode
 internal import Security
 internal import Sockets
 
-/// The `grpc`, `https` and `tls` sections of the security settings, as options for each endpoint.
+/// Derives the TLS options of each listener and client (``TLSEndpoint``) from `security.toml`.
 ///
 /// An incomplete section is an error, so that a mistake cannot silently disable TLS.
 struct TLSConfiguration {
@@ -13,17 +13,17 @@ struct TLSConfiguration {
     var isMaster = false
     /// Whether this process runs a volume server.
     var isVolume = false
-    /// The host that this server advertises, and whether `-ip` names it; `nil` for a command.
+    /// The advertised host and whether `-ip` set it; `nil` if this process is not a server.
     var host: (name: String, isGiven: Bool)?
     /// The host in `-publicUrl`.
     var publicHost: String?
     /// Whether `-peers` lists several masters.
     var hasPeers = false
 
-    /// The servers of this process, as the settings name them.
+    /// The servers in this process, by their names in sections such as `[grpc.master]`.
     var roles: [String] { (isMaster ? ["master"] : []) + (isVolume ? ["volume"] : []) }
 
-    /// The files that the settings name for this process.
+    /// The paths of the certificate, key and CA files that this process uses.
     var files: [String] {
         let names =
             roles.flatMap { role in
@@ -35,7 +35,7 @@ struct TLSConfiguration {
 
     private static let identityKeys = ["cert", "key", "client_cert", "client_key"]
 
-    /// The settings read here.
+    /// The names of the `security.toml` settings that this type reads.
     static let names: [String] = {
         let mutual = identityKeys + ["allowed_commonNames"]
         let https = ["cert", "key", "ca"]
@@ -129,7 +129,7 @@ struct TLSConfiguration {
         return options
     }
 
-    /// Returns a listener's options with the common names that its role allows.
+    /// Returns `options` with the client certificate names that servers of `role` accept.
     func withNames(of role: String, _ options: TLSOptions) -> TLSOptions {
         var options = options
         options.allowedNames = settings.list("grpc.\(role).allowed_commonNames")
@@ -174,7 +174,7 @@ struct TLSConfiguration {
         return options
     }
 
-    /// A listener's options with the versions and cipher suites of the `tls` section.
+    /// Returns `options` restricted to the TLS versions and cipher suites of the `tls` section.
     private func restricted(_ options: TLSOptions) throws(SecurityError) -> TLSOptions {
         var options = options
         let (oldest, newest) = (
@@ -189,7 +189,7 @@ struct TLSConfiguration {
         return options
     }
 
-    /// The `x` of `TLS 1.x`.
+    /// Parses a setting such as `TLS 1.3`, and returns the minor version.
     private func minor(_ name: String) throws(SecurityError) -> Int? {
         guard let text = settings[name] else { return nil }
         guard let minor = (0...3).first(where: { text.uppercased() == "TLS 1.\($0)" }) else {
@@ -200,7 +200,7 @@ struct TLSConfiguration {
 
     // MARK: - Files
 
-    /// The files of `<prefix>cert` and `<prefix>key`.
+    /// Loads the certificate and key that the settings `<prefix>cert` and `<prefix>key` name.
     private func identity(_ prefix: String) throws(SecurityError) -> TLSIdentity? {
         let (chain, key) = ("\(prefix)cert", "\(prefix)key")
         switch (try file(chain), try file(key)) {
@@ -224,7 +224,7 @@ struct TLSConfiguration {
         }
     }
 
-    /// Explains a missing file that lies beside `security.toml`, as in the output of `weed certs`.
+    /// Returns advice if `path` is missing, but a file of that name is next to `security.toml`.
     private func adviceIfNotInstalled(_ path: String) -> String {
         guard let own = settings.path, let name = path.split(separator: "/").last else { return "" }
         let nearby = "\(SecurityFile.directory(of: own))/\(name)"

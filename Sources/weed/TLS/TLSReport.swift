@@ -45,9 +45,9 @@ struct TLSReport: Decodable, Sendable {
         return try? await client.ask("TLS status", request).decoded(TLSReport.self)
     }
 
-    /// The TLS table of `weed cluster status`.
+    /// Queries all servers, and returns the TLS table of `weed cluster status`.
     ///
-    /// `nil` unless the leader uses TLS, so that a plaintext cluster's status waits for no other server.
+    /// If the leader does not use TLS, returns `nil` without querying the other servers.
     static func table(for cluster: ClusterReport, _ client: ClusterClient) async -> String? {
         let leader = cluster.masters.first { $0.role == "leader" }.flatMap {
             PeerAddress($0.address)

@@ -8,13 +8,12 @@ internal import Synchronization
 enum TLSSetup {
     /// The minimum interval between log lines about a listener's refused connections.
     private static let logInterval = Duration.seconds(10)
-    /// The certificates that a server uses; `nil` until it has started.
+    /// The check of the certificates now in use; `nil` until the server has started.
     private static let installed = Mutex<CertificateCheck?>(nil)
-    /// The settings that a command has connected with; `nil` if it has made no connection.
+    /// The settings that a client command has connected with; `nil` before its first connection.
     private static let commandSettings = Mutex<SecuritySettings?>(nil)
 
-    /// Applies the settings to a command's outgoing connections, which fail if the settings are
-    /// invalid.
+    /// Configures TLS for a client command's connections, which fail if the settings are invalid.
     static func prepareCommand() {
         for endpoint in TLSEndpoint.all where endpoint.side == .client {
             endpoint.applyAtFirstUse {
@@ -30,8 +29,7 @@ enum TLSSetup {
         }
     }
 
-    /// The flaws of a command's certificates, which may explain a failure better than the peer's
-    /// alert.
+    /// The flaws of a client command's certificates, which explain more than a peer's TLS alert.
     static var commandFlaws: [CertificateCheck.Finding] {
         guard let settings = commandSettings.withLock({ $0 }) else { return [] }
         return (try? CertificateCheck(TLSConfiguration(settings: settings)))?.findings ?? []
@@ -59,7 +57,8 @@ enum TLSSetup {
 
     /// Validates a configuration, and returns the closure that applies it.
     ///
-    /// At start a flaw is only a warning: peers may have other settings, and there is no fallback.
+    /// A certificate flaw can block a reload. At startup it is only a warning, because peers may
+    /// accept the certificate anyway, and there is no earlier configuration to keep.
     private static func prepare(_ configuration: TLSConfiguration) throws(SecurityError) -> () ->
         Void
     {
@@ -75,18 +74,18 @@ enum TLSSetup {
         }
     }
 
-    /// Loads and verifies the certificates for `weed config`; returns the flaws that may be harmless.
+    /// Checks the certificates for `weed config`; throws a fatal flaw, and returns the others.
     @discardableResult
     static func check(_ configuration: TLSConfiguration) throws(SecurityError) -> [String] {
         _ = try plan(configuration) { _ in .plaintext }
         let findings = try CertificateCheck(configuration).findings
         if let first = findings.first, first.isFatal { throw SecurityError("\(first)") }
-        // Commands on this host read the same settings.
+        // Check the client certificates too, since commands on this host read the same settings.
         let commands = try? CertificateCheck(TLSConfiguration(settings: configuration.settings))
         return (findings + (commands?.findings ?? [])).map(\.description)
     }
 
-    /// The policy of every endpoint; throws if any is unusable, or may not replace the `current` one.
+    /// Returns each endpoint's new policy; throws if one is invalid or turns required TLS off.
     static func plan(
         _ configuration: TLSConfiguration, replacing current: (TLSEndpoint) -> TLSEndpoint.Policy
     ) throws(SecurityError) -> [(TLSEndpoint, TLSEndpoint.Policy)] {

@@ -31,7 +31,7 @@ extension TLSStatus {
         return lines
     }
 
-    /// `expires in 3 days`, or `expired 2 hours ago`.
+    /// Describes an expiry time, as in `expires in 3 days` or `expired 2 hours ago`.
     static func expiry(at time: Int64) -> String {
         let left = max(0, time) - Int64(clamping: WallClock.seconds)
         return left > 0
