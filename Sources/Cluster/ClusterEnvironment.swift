@@ -9,9 +9,10 @@ package import ReplicaControl
 /// ends early when its task is cancelled. The simulator has its own implementation, so this module
 /// must not read a clock or start a thread.
 package protocol ClusterEnvironment: Sendable {
-    /// Runs `body` with exclusive access to the scheduler, and a map that does not change meanwhile.
+    /// Runs `body` with exclusive access to the scheduler and an unchanging view of the cluster.
     ///
-    /// Afterwards the owner applies ``Scheduler/takeRestrictionChanges()``.
+    /// Afterwards the implementation must block or unblock assigns to the volumes in
+    /// ``Scheduler/takeRestrictionChanges()``.
     func withState<R: Sendable>(
         _ body: (inout Scheduler, any ClusterMap, Conditions) -> R
     ) throws(StepError) -> R
@@ -23,11 +24,10 @@ package protocol ClusterEnvironment: Sendable {
     /// Increments ``Conditions/stateVersion``, which wakes waiting jobs.
     func notifyStateChanged()
 
-    /// Commits a catalog change, applies it to the map, and marks its volume for the scheduler to
-    /// check.
+    /// Commits a catalog change through Raft, applies it, and has the scheduler check its volume.
     ///
-    /// While the catalog is off, only the leader's memory changes. Concurrent calls share a Raft
-    /// entry.
+    /// Concurrent calls share a Raft entry. Until an upgrade enables the catalog, the change is
+    /// applied only in the leader's memory.
     func commit(_ change: CatalogChange) async throws(StepError) -> CatalogOutcome
 
     /// Sends a directive; concurrent short directives to one server share a message.
@@ -51,7 +51,9 @@ package enum ClusterLogLevel: Sendable { case debug, info, warning, error }
 /// An operation that the leader can request even from servers that do not execute directives.
 package enum ServerOperation: Sendable, Hashable {
     case create(VolumeInfo, preallocate: UInt64, timeout: Duration)
-    /// Copies a volume from another server. A joining copy opens inactive, and may lack the latest changes.
+    /// Copies a volume from another server.
+    ///
+    /// With `isJoining`, the new replica may lack the latest changes, and waits to be activated.
     case copy(VolumeID, from: PeerAddress, isJoining: Bool)
     /// Deletes a volume; fails with ``StepError/Kind/notFound`` if the server does not have it.
     case delete(VolumeID, DeletionScope)
@@ -74,7 +76,8 @@ package enum DeletionScope: Sendable, Hashable {
     case allCopies
 }
 
-/// A request to count the files and deletes that only one replica has, without using fingerprints.
+/// A request to count the files and deletes that only one replica has, in a way that also works
+/// with SeaweedFS and earlier releases.
 package struct LegacyComparison: Sendable, Hashable {
     package let volume: VolumeName
     package let others: [PeerAddress]
@@ -116,7 +119,8 @@ extension ClusterEnvironment {
             let end = deadline ?? conditions.now + limit
             deadline = end
             guard conditions.now < end else { return nil }
-            // The admin lock and the warm-up end without a notification.
+            // Poll every second, because no notification is sent when the admin lock expires or a
+            // new leader stops waiting for servers to reconnect.
             await waitForStateChange(
                 after: conditions.stateVersion, within: min(end - conditions.now, .seconds(1)))
         }

@@ -2,12 +2,11 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
+/// The periodic audit, which checks that the members of each volume have the same files.
 extension Executor {
     /// The number of volumes audited concurrently, as one batch.
     private static let auditWindow = 8
-    /// The maximum pause between batches.
-    ///
-    /// It shrinks so that a round fits in half the interval.
+    /// The maximum pause between batches; a round's pauses total at most half the audit interval.
     private static let auditPause = Duration.milliseconds(200)
     /// The maximum delay before a term's first round, so frequent elections cannot starve audits.
     private static let firstAuditDelay = Duration.seconds(600)

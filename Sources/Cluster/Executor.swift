@@ -13,7 +13,7 @@ package struct Executor: Sendable {
 
     /// Runs until the term ends or the task is cancelled.
     ///
-    /// The caller must mark a volume dirty whenever one of its replicas changes.
+    /// The caller must call ``Scheduler/markDirty(_:)`` whenever a replica changes.
     package func run() async {
         await withDiscardingTaskGroup { group in
             group.addTask { try? await auditPeriodically() }
@@ -114,7 +114,7 @@ package struct Executor: Sendable {
         return done
     }
 
-    /// Cancels a job, unless it has reached a step that changes the membership.
+    /// Cancels a job, or throws if its current step cannot be interrupted.
     package func stop(_ id: Int) throws(Obstacle) -> Job {
         let result = try? environment.withState { scheduler, _, conditions in
             Result { () throws(Obstacle) in try scheduler.stop(id, conditions) }
@@ -201,7 +201,7 @@ package struct Executor: Sendable {
 
     // MARK: Directories
 
-    /// Keeps the catalog's directories in line with the connected servers.
+    /// Records in the catalog the servers' data directories, and when each was disconnected.
     private func updateDirectoryRows() async throws(StepError) {
         while true {
             let (catalog, servers, conditions) = try environment.withState { _, map, conditions in
@@ -211,8 +211,8 @@ package struct Executor: Sendable {
             _ = await changes.inParallel { [environment] change throws(StepError) in
                 try await environment.commit(change)
             }
-            // Wake early to record a new server. A master restored from a catalog that lacks the
-            // server would not wait for it to connect.
+            // Wake early to record a new server, because a later leader waits only for the servers
+            // that the catalog lists.
             let pause = Duration.milliseconds(min(200 + catalog.directories.count, 5000))
             _ = try await environment.wait(within: pause) { _, map, conditions in
                 let isNew = (map.connectedServers.last?.key ?? 0) > (servers.last?.key ?? 0)

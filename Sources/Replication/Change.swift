@@ -2,25 +2,23 @@ package import Model
 package import Needles
 package import ReplicaControl
 
-/// A write or delete of one file by a client, which this server coordinates.
+/// A client's write or delete of one file, which this server applies on all members.
 ///
-/// Its methods may be called on any thread and more than once, since a change is repeated until every member
-/// has it. Each completion is called exactly once, on any thread.
+/// Its methods may be called on any thread and more than once, since a change is retried until
+/// every member has it. Each completion is called exactly once, on any thread.
 package protocol Change: Sendable {
     associatedtype Receipt: Sendable
 
     var key: NeedleKey { get }
     /// Whether the change must succeed locally before it is sent to other members.
     var isConditional: Bool { get }
-    /// Whether the client may have given up, in which case a retry could overwrite its next change.
+    /// Whether the client may have given up, so that a retry could overwrite a later write.
     var isAbandoned: Bool { get }
 
-    /// Applies the change to the local replica.
+    /// Applies the change to the local replica; deleting a missing file succeeds.
     ///
-    /// Deleting a missing file succeeds.
-    ///
-    /// If `isRepeated` is set, an earlier attempt may have taken effect, which must not fail the
-    /// precondition.
+    /// If `isRepeated` is set, an earlier attempt may have taken effect. A conditional change must
+    /// not fail because of its own earlier attempt.
     func apply(
         isRepeated: Bool, _ completion: @escaping @Sendable (Result<Receipt, NeedleError>) -> Void)
     /// Sends the change to the member at `peer` (`host:port`), with a timeout.
@@ -28,7 +26,7 @@ package protocol Change: Sendable {
         to peer: String, _ stamp: ChangeStamp,
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     )
-    /// Asks the member at `peer` whether it would take a change with this stamp, and changes nothing.
+    /// Asks the member at `peer` whether it would accept a change with this stamp.
     func probe(
         _ peer: String, _ stamp: ChangeStamp,
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void)
@@ -36,8 +34,7 @@ package protocol Change: Sendable {
 
 /// The epoch and version that order a change on all members.
 package struct ChangeStamp: Sendable, Hashable {
-    /// The epoch plus the masters' authority, a number that changes when the cluster is recovered
-    /// or adopted.
+    /// The sum of the epoch and the catalog's id, so that epochs of different catalogs differ.
     package var epoch: UInt64
     /// The order among changes of one key; the higher version wins.
     package var version: UInt64
@@ -48,13 +45,12 @@ package struct ChangeStamp: Sendable, Hashable {
     }
 }
 
-/// Permission to change a replica.
-///
-/// A fence waits for outstanding admissions, so end each exactly once.
+/// Permission to change a replica; a fence waits for it, so it must be ended exactly once.
 package struct Admission: Sendable {
     let replica: Replica
-    /// For a change that bypasses fences, the replica's drain count at admission; earlier drains do
-    /// not wait for it.
+    /// For a change without an epoch, the number of ``Replica/drain()`` calls before its admission.
+    ///
+    /// Those calls do not wait for this change.
     var drains: UInt64?
 
     /// Ends the admission; call it after the change has finished and any hint is recorded.
@@ -72,7 +68,7 @@ package enum ReadRule: Sendable, Hashable {
     /// If none responds, a member falls back to ``unconfirmed``, and any other replica responds
     /// with 503.
     case witnesses([String], isMember: Bool)
-    /// Forward to the members listed in the replica file.
+    /// Forward to the last known members, which the replica remembers in its `.replica` file.
     ///
     /// If none can serve the read, fall back to ``unconfirmed``, unless one of them has stored a
     /// newer epoch.

@@ -1,7 +1,7 @@
 package import Model
 package import Needles
 
-/// The result of a write or delete at every stage: on one replica, between members, and for the client.
+/// The result of a write or delete, either on one replica or on all members.
 package typealias ChangeOutcome<Receipt> = Result<Receipt, ChangeError>
 
 /// The reason why a write or delete was not acknowledged.
@@ -10,11 +10,11 @@ package enum ChangeError: Error, Sendable, CustomStringConvertible {
 
     /// The local replica refused the change, or failed.
     case local(NeedleError)
-    /// The replica already has a change of the same key. A retry must exceed this version.
+    /// The replica may have a newer change of the key; a retry needs a version above this one.
     case superseded(UInt64)
     /// The replica is not active in the epoch of the change, or its server lacks the volume.
     case wrongEpoch(VolumeID)
-    /// Another member has too many queued changes. The coordinator retries within the epoch.
+    /// Another member has too many queued changes, so the change is retried in the same epoch.
     case overloaded
     /// Another member changed nothing and would refuse again, for example because it is read-only.
     case refused(String)

@@ -3,11 +3,11 @@ internal import Needles
 internal import ReplicaControl
 internal import Synchronization
 
-/// Coordinates one client change across all members, including its retries.
+/// Coordinates one client change (a write or delete) across all members, including its retries.
 ///
-/// The change is acknowledged when all members have applied it with the same stamp. Any outcome
-/// that may leave members different suspends the epoch, so that the leader reconciles them.
-/// Callbacks arrive on any thread; `progress` guards the mutable state.
+/// The change is acknowledged when all members have applied it with the same stamp (epoch and
+/// version). Any outcome that may leave members different suspends the epoch: writes stop until the
+/// leader reconciles the members. Callbacks arrive on any thread; `progress` guards the state.
 final class Coordination<C: Change>: Sendable {
     typealias Outcome = ChangeOutcome<C.Receipt>
 
@@ -36,10 +36,10 @@ final class Coordination<C: Change>: Sendable {
         var replies: [(peer: String, reply: ChangeOutcome<Void>)] = []
     }
 
-    /// How long a member that refused a change receives changes before the other members.
+    /// How long after a refusal a member is sent each change first; see `replicate`.
     private static var refusalTime: Duration { .seconds(600) }
 
-    /// The idle time, in nanoseconds, after which members are probed before a change.
+    /// The idle time, in nanoseconds, after which a probe must confirm that members accept changes.
     private static var confirmationTime: UInt64 { 1_000_000_000 }
 
     private let host: ReplicaHost
@@ -233,8 +233,8 @@ final class Coordination<C: Change>: Sendable {
         for peer in tally.failedPeers { host.monitor.suspect(peer) { [host] in host.isPeer(peer) } }
         if let newest = tally.newest { host.versions.withLock { $0.learn(newest) } }
         if let error = tally.localError {
-            // A newer change has overwritten the earlier attempt locally. That change either
-            // reaches all members or suspends the epoch itself.
+            // If a retry fails its precondition, a newer change has overwritten the first attempt.
+            // That change reaches all members or suspends the epoch, so this one need not suspend.
             if case .local(.conditionFailed) = error { progress.withLock { $0.partialEpoch = nil } }
             return finish(.failure(error))
         }
@@ -246,7 +246,7 @@ final class Coordination<C: Change>: Sendable {
         guard host.environment.now < deadline() else {
             return giveUp("could not replicate the change")
         }
-        // Jitter keeps two coordinators of one key from superseding each other repeatedly.
+        // Add jitter, so that two servers writing one key do not keep superseding each other.
         let span = UInt64(1) << UInt64(min(progress.withLock { $0.repetitions }, 7))
         let pause = tally.endsEpoch ? 0 : host.environment.random() % span
         host.environment.after(.milliseconds(pause)) { [self] in start() }
@@ -312,7 +312,7 @@ private struct Tally {
     var newest: UInt64?
     var text = ""
 
-    /// `local` is `nil` for a probe.
+    /// Combines the local result, which is `nil` for a probe, with the peers' responses.
     init<Receipt>(
         _ local: ChangeOutcome<Receipt>?, _ replies: [(peer: String, reply: ChangeOutcome<Void>)]
     ) {

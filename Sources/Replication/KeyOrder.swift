@@ -30,7 +30,6 @@ final class KeyQueues: Sendable {
         return ahead <= KeyQueues.limit
     }
 
-    /// Returns whether a key is locked.
     func contains(_ ref: KeyRef) -> Bool { waiting.withLock { $0[ref] != nil } }
 
     /// Unlocks a key.
@@ -48,15 +47,16 @@ final class KeyQueues: Sendable {
     }
 }
 
-/// The newest version of each recently changed key, so that a late change never replaces a newer one.
+/// The newest version of each recently changed key, so a late change never replaces a newer one.
 ///
-/// Correctness needs no clock. Evicting keys raises a floor below which changes are refused, and a
-/// refused change is retried with a higher version. The wall clock only makes such retries rare.
+/// The table is bounded. A key that is not in it must exceed `floor`, which is at least every
+/// evicted version. A refused change is retried with a higher version. Versions follow the wall
+/// clock only to make such retries rare; correctness does not depend on it.
 struct VersionTable {
     /// Versions at or above this limit are rejected, because they could soon overflow.
     static let versionLimit: UInt64 = 1 << 63
 
-    /// The maximum number of keys in each of the two generations, `recent` and `earlier`.
+    /// The size at which `recent` replaces `earlier`, whose keys are then evicted.
     let limit: Int
     private var recent: [KeyRef: UInt64] = [:]
     private var earlier: [KeyRef: UInt64] = [:]

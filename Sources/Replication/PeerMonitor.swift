@@ -8,8 +8,7 @@ final class PeerMonitor: Sendable {
     static let interval = Duration.seconds(2)
 
     private struct Watch {
-        /// The error of the first failed check; it is not updated, since each new text costs the
-        /// leader a refresh.
+        /// The first error, kept unchanged because the leader must process every new error text.
         var failure: String?
         /// A sequence number that invalidates the timers of earlier checks.
         var round = 0
@@ -33,7 +32,6 @@ final class PeerMonitor: Sendable {
         if watches.withLock({ $0[peer] == nil }) { check(peer, while: isPeer) }
     }
 
-    /// Checks a peer now.
     func check(_ peer: String, while isPeer: @escaping @Sendable () -> Bool) {
         let isBusy = watches.withLock { watches in
             var watch = watches[peer] ?? Watch()

@@ -14,7 +14,7 @@ final class Replica: Sendable {
 
     struct State {
         var status: ReplicaStatus
-        /// The masters keep no catalog, so the replica takes changes as SeaweedFS would.
+        /// Whether the masters keep no catalog, so that the replica behaves as in SeaweedFS.
         var isUnmanaged = false
         var authority: UInt64 = 0
         /// The ``ChangeStamp/epoch`` and the other members, while the replica is active.
@@ -28,12 +28,14 @@ final class Replica: Sendable {
         /// flight.
         var partialKeys: Set<NeedleKey>? = []
         var admitted = 0
-        /// The number of calls to `drain`; `admittedLate` counts the in-flight changes without an
-        /// epoch admitted since the last.
+        /// The number of calls to ``Replica/drain()``.
+        ///
+        /// `admittedLate` counts the changes in flight that bypassed the fence after the last call.
         var drains: UInt64 = 0
         var admittedLate = 0
-        /// A member that refused a change which others applied; it receives changes first until the
-        /// given time.
+        /// A member that refused a change which others applied.
+        ///
+        /// Until the given time it gets each change first, so another refusal changes no replica.
         var refusal: (peer: String, until: Duration)?
         var drainWaiters: [@Sendable () -> Void] = []
         /// The requests that wait for a state update, oldest first.
@@ -70,8 +72,8 @@ final class Replica: Sendable {
         self.state = Mutex(state)
     }
 
-    /// Returns whether a volume is unreplicated and unsealed, and so accepts changes without an
-    /// activation.
+    /// Returns whether a volume accepts changes without the leader activating it: it has a single
+    /// replica, and is not sealed (blocked for writes by a move or a fence).
     static func isAlone(_ volume: Volume) -> Bool {
         volume.hold != .sealed && volume.replication.copies == 1
     }
@@ -95,7 +97,7 @@ final class Replica: Sendable {
     /// Updates the state and wakes all waiters.
     func change(_ body: (inout State) -> Void) { try? update { body(&$0) } }
 
-    /// Ends an admission; `drains` is ``Admission/drains``.
+    /// Ends an ``Admission`` when its change has finished; see ``Admission/drains``.
     func leave(after drains: UInt64? = nil) {
         let drained = state.withLock { state -> [@Sendable () -> Void] in
             state.admitted -= 1
@@ -110,10 +112,10 @@ final class Replica: Sendable {
         for resume in drained { resume() }
     }
 
-    /// Waits for the changes that were admitted before the call.
+    /// Waits, on behalf of a fence, for the changes that were admitted before the call.
     ///
-    /// Later changes without an epoch bypass a fence, and must not starve it. The leader learns of
-    /// them from ``ReplicaStatus/hasUnreplicatedChanges``.
+    /// Changes without an epoch are still admitted afterwards, and waiting for them might never
+    /// end. The leader learns of them from ``ReplicaStatus/hasUnreplicatedChanges``.
     func drain() async {
         await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
             let isIdle = state.withLock { state in
@@ -178,7 +180,7 @@ final class Replica: Sendable {
             if case .catalog(let authority) = masters { state.authority = authority }
             (state.status.openID, state.status.epoch, state.standby) = (openID, 0, nil)
             if wasUnmanaged || state.isUnmanaged {
-                // Keep accepting changes while the new masters adopt the volume.
+                // Keep accepting changes while the new masters take over the volume.
                 state.status.phase = isAlone ? .single : isSealed ? .inactive : .compatibility
                 (state.status.isWitness, state.status.configured) = (false, nil)
             } else if !state.status.phase.isServing {

@@ -10,20 +10,16 @@ package protocol ReplicaEnvironment: Sendable {
     func volume(_ id: VolumeID) -> Volume?
     /// Returns the persistent id of the directory that contains a volume.
     func directoryID(of volume: Volume) -> String
-    /// Deletes the open replica of a volume, leaving any duplicate on this server in place.
-    ///
-    /// Blocks.
+    /// Deletes the open replica of a volume, but no duplicate in another directory; may block.
     func delete(_ id: VolumeID) throws
     /// Returns the number of pending hints for a volume.
     func hints(of id: VolumeID) -> Int
     /// Discards the hints of a volume that has left compatibility mode.
     func dropHints(of id: VolumeID)
-    /// Requests a heartbeat because the status of a replica has changed.
-    ///
-    /// Does not block.
+    /// Requests a heartbeat, without blocking, because the status of a replica has changed.
     func statusChanged()
 
-    /// Runs `work` on a thread that may wait for the disk of a volume; long work must not delay short work.
+    /// Runs `work` on a thread that may block on the disk; long work must not delay short work.
     func run<R: Sendable>(
         for id: VolumeID, isLong: Bool, _ work: @escaping @Sendable () throws -> R
     ) async throws(StepError) -> R
@@ -31,12 +27,9 @@ package protocol ReplicaEnvironment: Sendable {
     func after(_ delay: Duration, _ work: @escaping @Sendable () -> Void)
     /// Reads from another replica.
     func read(_ read: PeerRead, from address: PeerAddress) async throws(StepError) -> PeerReadReply
-    /// Asks whether the server at `peer` would take changes from this one; `completion` gets the reason if not.
+    /// Checks that `peer` accepts changes from this server; `completion` gets the error, if any.
     func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void)
-    /// Returns whether two files are equal after decompression; `false` if that cannot be
-    /// determined.
-    ///
-    /// Blocks.
+    /// Returns whether two files are known to be equal after decompression; may block.
     func decompressesEqually(_ own: StoredNeedle, _ other: NeedleContent) -> Bool
 
     /// Monotonic time.

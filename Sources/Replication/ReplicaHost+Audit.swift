@@ -15,7 +15,9 @@ extension ReplicaHost {
     /// members.
     private static let expirySlack: UInt64 = 3600
 
-    /// Counts intact files that some peer lacks or has in another version; stops at the first page that has any.
+    /// Counts intact local files that a peer lacks or has in another version.
+    ///
+    /// The count ends with the first page of keys that has such a file.
     func audit(
         _ replica: Replica, against peers: [ReplicaPeer], in epoch: Epoch
     ) async throws(StepError) -> UInt64 {
@@ -62,7 +64,8 @@ extension ReplicaHost {
             throw StepError(
                 .refused, "volume \(id): expected at most \(PeerRead.keyLimit) keys in a read")
         }
-        // Read the queues first: a failed change enters `partialKeys` before it leaves its queue.
+        // A failed change enters `partialKeys` before it leaves its queue. Reading the queues first
+        // therefore cannot miss the key in both places.
         let isQueued = keys.map { coordinated.contains(KeyRef(volume: id, key: $0)) }
         let (status, partialKeys) = replica.state.withLock { ($0.status, $0.partialKeys) }
         guard status.phase == .active || status.phase == .fenced && status.isWitness,

@@ -3,8 +3,9 @@ internal import Needles
 package import ReplicaControl
 internal import Synchronization
 
+/// Handles the leader's directives and the queries of other replicas.
 extension ReplicaHost {
-    /// The maximum number of fences that wait for one replica's changes to drain.
+    /// The maximum number of fences that wait for one replica's in-flight changes to finish.
     private static let fenceLimit = 16
 
     /// Executes a directive from the leader.
@@ -104,10 +105,10 @@ extension ReplicaHost {
         await replica.drain()
         let volume = replica.volume
         try await environment.run(for: volume.id, isLong: false) {
-            // Without the `.held` mark, the replica would accept changes on its own after a
-            // restart.
+            // An unreplicated volume normally accepts writes as soon as it opens. Write the `.held`
+            // marker file, so that writes stay blocked after a restart.
             if volume.replication.copies == 1 { try volume.mark() }
-            // A disk that has failed can still be the source of a move.
+            // Skip the sync after a disk failure, so that the replica can still be moved away.
             if !volume.isFrozen { try volume.makeDurable() }
         }
         let digest = volume.digest.map { ReplicaDigest(sum: $0.sum, files: $0.files) }
@@ -174,7 +175,8 @@ extension ReplicaHost {
             else { throw state.refusal(directive) }
             if state.status.phase.isServing {
                 let isNewer = directive.epoch > state.status.epoch || state.status.epoch == 0
-                // A disk restored from before the volume had several replicas opens as single.
+                // A serving member accepts standby only if it considers itself the only replica, as
+                // when its disk was restored from before the volume was replicated.
                 guard !standby.isMember || state.status.phase == .single, isNewer else {
                     throw state.refusal(directive)
                 }
@@ -183,15 +185,15 @@ extension ReplicaHost {
             state.standby = standby
             guard !standby.isMember else { return }
             state.status.isWitness = false
-            // Hold an admission to delay any newer fence, so that the exclusion is not written
-            // after a later activation.
+            // Count the disk write below as an in-flight change. A newer fence then waits for it,
+            // so it cannot overwrite the record of a later activation.
             state.admitted += 1
         }
         guard !standby.isMember else { return }
         defer { replica.leave() }
         environment.statusChanged()
         let recorder = recorder(replica)
-        // The exclusion applies in memory even if the write fails.
+        // The replica remains a non-member in memory even if recording that on disk fails.
         try? await environment.run(for: replica.volume.id, isLong: false) {
             try recorder.exclude(members: standby.witnesses)
         }
@@ -208,7 +210,7 @@ extension ReplicaHost {
         forgetIfClosed(directive.volume)
     }
 
-    /// Runs work on the disk under an admission, so that a newer fence waits for it.
+    /// Runs disk work under the directive's fence, and makes any newer fence wait for that work.
     private func whileFenced(
         _ replica: Replica, _ directive: Directive, _ work: @escaping @Sendable () throws -> Void
     ) async throws(StepError) {
@@ -224,8 +226,8 @@ extension ReplicaHost {
 
     /// Returns a reconciler whose writes require the fence of `directive`, if one is given.
     ///
-    /// Healing needs no fence: it replaces a record only with an equal one, and only if the key has
-    /// not changed.
+    /// Healing needs no fence: it only replaces a damaged record with an intact one of the same
+    /// version, and only if the file has not been written since.
     private func reconciler(_ replica: Replica, fencedBy directive: Directive?) -> Reconciler {
         Reconciler(volume: replica.volume, environment: environment) {
             [self] work throws(StepError) in

@@ -2,11 +2,9 @@ package import Needles
 package import ReplicaControl
 internal import Synchronization
 
-/// Queries about a replica's state.
-///
-/// The results are snapshots, and grant no ``Admission``.
+/// Queries about a replica's state; the results are snapshots, and grant no permission to write.
 extension ReplicaHost {
-    /// Returns the phase that determines how a replica handles client changes.
+    /// Returns whether and how a replica currently accepts client writes.
     package func phase(of volume: Volume) -> ReplicaPhase {
         guard let replica = replica(volume) else { return .inactive }
         let phase = replica.state.withLock { $0.isUnmanaged ? nil : $0.status.phase }
@@ -21,8 +19,8 @@ extension ReplicaHost {
         }
     }
 
-    /// Returns whether a replica was last activated in epoch mode, where no SeaweedFS server
-    /// coordinates changes.
+    /// Returns whether a replica was last activated under the epoch protocol, which implies that no
+    /// SeaweedFS server replicates to it.
     package func usesEpochs(_ volume: Volume) -> Bool {
         ![.single, .compatibility].contains(phase(of: volume))
             && volume.replicaFile?.peers.isEmpty == false
@@ -36,7 +34,7 @@ extension ReplicaHost {
         } ?? false
     }
 
-    /// Returns the number of admitted changes in flight.
+    /// Returns the number of writes and deletes that have started and not yet finished.
     package func admittedChanges(of volume: Volume) -> Int {
         replica(volume)?.state.withLock { $0.admitted } ?? 0
     }

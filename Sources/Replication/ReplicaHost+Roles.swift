@@ -2,7 +2,7 @@ package import Needles
 internal import ReplicaControl
 internal import Synchronization
 
-/// A replica's own view of its membership, which determines what a tool may do to it.
+/// A replica's own view of its membership, which limits what admin tools may do to it.
 package enum ReplicaRole: Sendable, Hashable {
     /// The masters keep no catalog, or the volume is in compatibility mode: replicas may differ.
     case compatibility
@@ -15,7 +15,6 @@ package enum ReplicaRole: Sendable, Hashable {
 }
 
 extension ReplicaHost {
-    /// Returns the role of an open volume.
     package func role(of volume: Volume) -> ReplicaRole {
         guard let replica = replica(volume) else { return .undecided }
         return replica.state.withLock { state in

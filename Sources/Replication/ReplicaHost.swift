@@ -3,12 +3,12 @@ package import Needles
 package import ReplicaControl
 internal import Synchronization
 
-/// Runs the replication protocol on one volume server: changes, the leader's directives, and reads
-/// between replicas.
+/// Runs the replication protocol on one volume server: client changes (writes and deletes), the
+/// leader's directives, and reads between replicas.
 ///
 /// The protocol is described in `docs/design/replication.md`.
 package final class ReplicaHost: Sendable {
-    /// Whether the cluster's masters keep a catalog of replicas.
+    /// Whether the cluster's masters keep a catalog of replicas, and its id (`authority`).
     package enum Masters: Sendable, Hashable {
         /// No master has responded since startup.
         case unknown
@@ -20,8 +20,7 @@ package final class ReplicaHost: Sendable {
 
     /// How long a change waits for a new epoch.
     package static let changeTimeout = Duration.seconds(10)
-    /// How long after a replica opens its reads wait for the leader to name a witness; see
-    /// ``Replica``.
+    /// How long reads of a newly opened replica wait for the leader to say where to serve them.
     package static let readTimeout = Duration.seconds(5)
 
     private struct Table {
@@ -31,7 +30,7 @@ package final class ReplicaHost: Sendable {
 
     let environment: any ReplicaEnvironment
     let versions: Mutex<VersionTable>
-    /// Orders the changes of a key that this server coordinates, so that they do not supersede each other.
+    /// Serializes this server's client changes per key, so that they do not supersede each other.
     let coordinated = KeyQueues()
     let monitor: PeerMonitor
     /// Serializes the version check and disk write of each key.
@@ -52,9 +51,7 @@ package final class ReplicaHost: Sendable {
     /// The state of the masters according to the last heartbeat response.
     package var masters: Masters { table.withLock { $0.masters } }
 
-    /// Updates ``masters`` from a heartbeat response.
-    ///
-    /// Call it from one task at a time.
+    /// Updates ``masters`` from a heartbeat response; calls must not overlap.
     package func follow(_ masters: Masters) {
         let (before, replicas) = table.withLock { table in
             defer { table.masters = masters }
@@ -63,7 +60,7 @@ package final class ReplicaHost: Sendable {
         guard before != masters else { return }
         for replica in replicas.sorted(by: { $0.volume.id < $1.volume.id }) {
             if before == .unknown, case .catalog(let authority) = masters {
-                // Keep the open ids: the leader already uses them to address its directives.
+                // Keep each `OpenID`, which the leader already uses to address its directives.
                 replica.change { $0.authority = authority }
             } else {
                 replica.follow(masters, openID: newOpenID())
@@ -97,10 +94,9 @@ package final class ReplicaHost: Sendable {
             }
     }
 
-    /// Creates the replica file of an unreplicated volume; replicated volumes get theirs on
-    /// activation.
+    /// Creates an unreplicated volume's `.replica` file, which ties it to its directory.
     ///
-    /// Blocks, unless the file exists.
+    /// Replicated volumes get theirs on activation. The call blocks unless the file exists.
     package func claim(_ volume: Volume) {
         guard masters != .withoutCatalog, volume.replicaFile?.directory ?? 0 == 0,
             Replica.isAlone(volume)
@@ -108,10 +104,10 @@ package final class ReplicaHost: Sendable {
         try? ReplicaRecorder(volume, environment).claim()
     }
 
-    /// Prepares a replica for a change of its replication setting by `VolumeConfigure`.
+    /// Prepares a replica for a change of its replication setting by `VolumeConfigure`; may block.
     ///
-    /// A member that is set to one replica is marked as held, or it would accept changes on its own
-    /// after a restart. Blocks.
+    /// A member that is set to one replica gets a `.held` marker file. Otherwise it would accept
+    /// changes without the other members after a restart.
     package func prepare(_ volume: Volume, for replication: ReplicaPlacement?) throws(NeedleError) {
         let isOneOfSeveral = replica(volume)?.state.withLock {
             !$0.isUnmanaged && $0.status.phase != .single && $0.status.phase != .compatibility
@@ -155,8 +151,8 @@ package final class ReplicaHost: Sendable {
 
     /// Applies a client's change on every member.
     ///
-    /// Exactly one of the closures is called, once, on any thread. After `inCompatibilityMode` the caller
-    /// replicates the change itself and then ends the admission.
+    /// Exactly one of the closures is called, once, on any thread. `inCompatibilityMode` receives
+    /// an ``Admission`` (permission to write), and must replicate the change and then end it.
     package func submit<C: Change>(
         _ change: C, to volume: Volume,
         inCompatibilityMode: @escaping @Sendable (Admission) -> Void,
@@ -244,8 +240,7 @@ package final class ReplicaHost: Sendable {
         if !waits { then() }
     }
 
-    /// Checks a change's epoch and version, and applies it locally; every stamped change takes this
-    /// path.
+    /// Checks a change's epoch and version, and applies it to the local replica.
     func apply<Receipt: Sendable>(
         _ key: NeedleKey, _ stamp: ChangeStamp, to replica: Replica,
         _ apply:
@@ -312,8 +307,9 @@ package final class ReplicaHost: Sendable {
         return (isLate ? ReplicaHost.ruleWithoutLeader(replica.volume) : rule, generation)
     }
 
-    /// Returns the rule for a replica that no leader has contacted; it may have been excluded, so
-    /// its last known peers go first.
+    /// Returns the read rule for a replica that no leader has contacted.
+    ///
+    /// The replica may have lost its membership, so reads try its last known peers first.
     private static func ruleWithoutLeader(_ volume: Volume) -> ReadRule {
         guard let peers = volume.replicaFile?.peers, !peers.isEmpty else { return .unconfirmed }
         return .remembered(peers)

@@ -2,10 +2,10 @@ internal import Model
 internal import Needles
 internal import ReplicaControl
 
-/// Updates a replica's ``ReplicaFile``, and decides which updates are synced.
+/// Records a replica's membership state on disk, in its ``ReplicaFile``.
 ///
-/// Most are not: a lost update only removes evidence that the replica is current. Each update
-/// closure returns whether to sync. All methods block.
+/// Most updates are not synced, because losing one only removes evidence that the replica is
+/// current. Each update closure returns whether to sync. All methods block.
 struct ReplicaRecorder: Sendable {
     let volume: Volume
     /// The hash of the id of the volume's directory.
@@ -35,10 +35,10 @@ struct ReplicaRecorder: Sendable {
         }
     }
 
-    /// Records the epoch and peers of an activation.
+    /// Records the epoch and the other members when the leader activates the replica.
     ///
-    /// In compatibility mode the epoch proves nothing about the content, but still reveals that a
-    /// restored catalog is stale.
+    /// In compatibility mode the epoch proves nothing about the content. It is still stored, so
+    /// that a leader can tell when its catalog was restored from an older backup.
     func activate(epoch: UInt64, peers: [String]) throws(NeedleError) {
         try volume.updateReplicaFile { file in
             let old = file
@@ -49,8 +49,10 @@ struct ReplicaRecorder: Sendable {
         }
     }
 
-    /// Records that the replica is not a member, so that after a restart it neither accepts changes
-    /// nor passes for a moved member.
+    /// Records that the replica is not a member.
+    ///
+    /// After a restart, it then neither accepts changes nor is mistaken for a member whose files
+    /// were moved to this directory.
     func exclude(members: [String]) throws(NeedleError) {
         if volume.replication.copies == 1 { try volume.mark() }
         try volume.updateReplicaFile { file in

@@ -2,7 +2,7 @@ package import Model
 
 /// The options of a backup run.
 package struct BackupOptions: Sendable {
-    /// The number of generations that each volume keeps, unless the directory records another.
+    /// The default number of generations (numbered backups) to keep for each volume.
     package static let defaultGenerations = 7
 
     package var scope = VolumeScope()
@@ -13,7 +13,7 @@ package struct BackupOptions: Sendable {
     package var isFull = false
     /// Whether to use the directory even if it seems to belong to another cluster.
     package var rebinds = false
-    /// Settings for a server that opens the backup directory; a restore does not use them.
+    /// Overrides for a volume server that serves the backup directory; a restore ignores them.
     package var replication: ReplicaPlacement?
     package var ttl: TimeToLive?
     /// The pause before a volume is tried again.

@@ -59,14 +59,14 @@ package struct BackupRun {
             keeps: last?.keeps ?? BackupOptions.defaultGenerations, ids: last?.ids ?? IssuedIDs(),
             volumes: [], scope: options.scope)
         pruner = try Pruner(directory, newest: last)
-        // List the volumes before any other check, because listing waits until a new leader has
-        // heard from its servers.
+        // List the volumes first. Listing waits until the servers have reported to a new leader,
+        // and the checks below depend on those reports.
         let volumes = try await source.volumes(in: options.scope)
         if let last, last.cluster != id { try await rebind(from: last.cluster) }
         try await plan(volumes, unfinished: resumed?.names ?? [])
     }
 
-    /// Throws unless the directory may be reused for a cluster with a different topology id.
+    /// Throws unless the directory may be reused although the cluster's id has changed.
     private func rebind(from earlier: String) async throws {
         let facts =
             "\(directory.path) has backups of cluster \"\(earlier)\", and \(source.name) leads "

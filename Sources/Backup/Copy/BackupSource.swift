@@ -7,7 +7,7 @@ package import Needles
 package protocol BackupSource: Sendable {
     /// The leader's address, for messages.
     var name: String { get }
-    /// Returns the cluster's topology id, or an empty string if the leader reports none.
+    /// Returns the id that identifies the cluster, or an empty string if the leader reports none.
     func topologyID() async throws -> String
     /// Returns the volumes in `scope`, including unreachable ones, or throws if they are unknown.
     func volumes(in scope: VolumeScope) async throws -> SourceVolumes
@@ -48,7 +48,7 @@ package struct SourceVolumes: Sendable {
     var sizes: [VolumeName: UInt64]
     /// SeaweedFS's erasure-coded volumes, which a backup cannot read.
     var erasureCoded: [VolumeName] = []
-    /// A message if the cluster has further volumes or files that the leader cannot list.
+    /// Describes a gap in the listing: volumes or files that exist but could not be listed.
     var gap: String?
 }
 

@@ -3,18 +3,17 @@ internal import Model
 internal import ReplicaControl
 internal import WireMessages
 
-/// Checks whether a cluster with a new topology id is the cluster that was backed up before.
+/// Checks whether a cluster whose id has changed is the cluster that was backed up before.
 ///
 /// The id changes when masters with empty state take over, and on migration from SeaweedFS. The
-/// check therefore compares the cluster's data files with their latest backups.
+/// check therefore tests whether each volume *continues* its latest backup: whether its data file
+/// still has the last backed-up bytes at the same offset.
 struct ClusterIdentity {
     private enum Evidence { case continues, differs, unknown }
 
     let source: any BackupSource
     let directory: BackupDirectory
-    /// Servers of earlier backups that did not respond.
-    ///
-    /// A retry could cost another timeout.
+    /// The servers that did not respond, which are skipped to avoid another timeout.
     var unreachable: Set<PeerAddress> = []
 
     /// Returns why the cluster cannot be accepted as the same one.
@@ -39,8 +38,8 @@ struct ClusterIdentity {
             let members = try await source.members(of: backup.volume), !members.isDeleted
         else { return .unknown }
         guard members.info.collection.isExactly(backup.collection) else { return .differs }
-        // A cluster restored for a drill has the same bytes as the backed-up cluster. It is
-        // recognized by the fact that the old server still has the volume.
+        // A test cluster restored from this backup has the same bytes. So if the previous source
+        // server still has the volume but is not a member here, this is a different cluster.
         if let earlier = end.address,
             !members.nodes.contains(where: { $0.http == end.node }),
             !unreachable.contains(earlier)
@@ -61,8 +60,8 @@ struct ClusterIdentity {
             }
             let replica = SourceReplica(node: node, epoch: nil, status: status, cluster: source)
             if try await replica.continues(end) { return .continues }
-            // SeaweedFS, recognized by its lack of `gapBytes`, cannot send the anchor, so a data
-            // file that has grown there cannot be checked.
+            // SeaweedFS, which reports no `gapBytes`, cannot send a byte range of a data file. A
+            // file that has grown there therefore cannot be compared with the backup.
             let hasGrownUnseen =
                 !status.hasGapBytes && node.http == end.node && status.datFileSize > end.length
             let wasVacuumed = status.compactionRevision > end.revision

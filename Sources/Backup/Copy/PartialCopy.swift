@@ -46,7 +46,8 @@ final class PartialCopy: TransferTarget {
         try copy.write(bytes, at: offset)
         var (next, at) = state.withLock { $0 }
         guard ContinuousClock.now - at >= syncInterval else { return }
-        // A resumed run can validate the source only up to `source.length`, where the anchor is.
+        // Record no progress beyond `source.length`. A resumed run checks that the source is
+        // unchanged only up to that offset.
         next.synced = min(offset + UInt64(bytes.count), next.source.length)
         try copy.sync()
         do {

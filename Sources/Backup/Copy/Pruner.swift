@@ -1,10 +1,12 @@
 internal import ClusterClient
 internal import Model
 
-/// Removes old generations during one backup run, except while the directory is being read.
+/// Removes old generations (numbered backups) during one backup run.
+///
+/// Pruning is skipped while a restore or a verification is reading the backup directory.
 struct Pruner {
     private let directory: BackupDirectory
-    /// The retention settings before and after this run's `-generations`.
+    /// The retention counts before this run's `-generations` flag was applied.
     private let earlier: Retention
     private var retention: Retention
     /// Whether pruning was skipped because a restore or a verification held the lock.
@@ -22,10 +24,11 @@ struct Pruner {
         retention.set(number, for: scope, with: ids)
     }
 
-    /// Saves the retention settings for later runs.
     func save() throws { try retention.save(in: directory) }
 
-    /// Prunes a volume's generations up to `number`.
+    /// Removes a volume's oldest generations beyond its retention count.
+    ///
+    /// Generations newer than `number` are neither counted nor removed.
     mutating func prune(_ name: VolumeName, upTo number: Int) throws {
         let (history, keeps) = (directory.history(of: name.id), retention[name])
         let removed = try exclusively { try history.prune(keeping: keeps, upTo: number) } ?? []

@@ -5,7 +5,7 @@ internal import RPC
 internal import ReplicaControl
 internal import WireMessages
 
-/// A running cluster of any release or of SeaweedFS, as the source of a backup.
+/// A running weed or SeaweedFS cluster, as the source of a backup.
 package struct RemoteSource: BackupSource {
     private let cluster: AdminSession
     private let access: CatalogAccess
@@ -83,7 +83,7 @@ package struct RemoteSource: BackupSource {
         onProgress: @escaping @Sendable (Int) -> Void
     ) -> any ReplicaTransfer {
         var transfer = VolumeTransfer(from: node, cluster.channels, to: target) { try $0() }
-        // Do not catch up with concurrent writes. They belong to the next generation.
+        // Do not catch up with concurrent writes. The next backup will copy them.
         transfer.allowedLag = .max
         transfer.bytesPerSecond = bytesPerSecond
         transfer.onProgress = onProgress

@@ -4,6 +4,8 @@ internal import Model
 internal import WireMessages
 
 /// An in-sync replica from which a volume can be backed up.
+///
+/// Its data file is recognized by an *anchor*: the bytes just before the end of the last backup.
 struct SourceReplica: Sendable {
     let node: PeerAddress
     /// See ``SourcePosition/epoch``.
@@ -11,7 +13,6 @@ struct SourceReplica: Sendable {
     let status: VolumeTransfer.FileStatus
     let cluster: any BackupSource
 
-    /// Returns a position in this replica's data file; `anchor` holds the bytes before `length`.
     func position(length: UInt64, anchor: [UInt8]) -> SourcePosition {
         SourcePosition(
             node: node.http, grpcPort: node.grpcPort, epoch: epoch,
@@ -28,7 +29,8 @@ struct SourceReplica: Sendable {
     /// Returns whether a copy that ended at `position` can be continued from this replica.
     func continues(_ position: SourcePosition) async throws -> Bool {
         let isUnchanged = node.http == position.node && status.datFileSize == position.length
-        // Only version 3 records have an append time. Without it, the anchor is not unique.
+        // Only records of format version 3 end with their append time. In older formats, two
+        // different data files could have the same anchor.
         guard status.compactionRevision == position.revision, status.datFileSize >= position.length,
             isUnchanged || status.version == 3
         else { return false }

@@ -58,9 +58,9 @@ struct VolumeCopier {
         return (content, "full")
     }
 
-    /// Throws if the only replica was rolled back.
+    /// Throws if the only reachable replica was rolled back since the last backup.
     ///
-    /// New generations would otherwise replace the old ones that still have the lost files.
+    /// New backups would otherwise displace the old ones that still have the lost files.
     private func refuseRollback() async throws {
         guard !options.isFull, sources.count == 1, let last = try history.newest()?.content?.source,
             let sign = try await sources[0].rollback(since: last)
@@ -79,7 +79,7 @@ struct VolumeCopier {
         return nil
     }
 
-    /// Returns the newest generation's content if an incremental copy can extend it.
+    /// Returns the content of the newest backup, if it can be the base of an incremental copy.
     private func base() throws -> VolumeBackup.Content? {
         guard !options.isFull, let newest = try history.newest(), let content = newest.content,
             newest.name == name, history.hasAll(of: content),
@@ -155,8 +155,8 @@ struct VolumeCopier {
                 logger: Logger(level: .info) { [console] in console.notice($0) })
             if !damaged.isEmpty { try takeFromBackup(damaged, into: copy) }
         }
-        // The random suffix avoids overwriting a file in use, because a resumed generation reuses
-        // its number.
+        // A resumed run reuses its generation number. The random suffix keeps it from overwriting a
+        // file that the interrupted run committed.
         let file = "\(generation)-\(String(UInt32.random(in: .min ... .max), radix: 16)).dat"
         let path = history.path(of: file)
         let loss = try copy.finish(at: path, replication: info.replication, ttl: info.ttl)
@@ -166,7 +166,7 @@ struct VolumeCopier {
             source: position, damaged: loss.damaged.map(\.description), gapBytes: loss.gapBytes)
     }
 
-    /// Replaces damaged files with the same versions from the last generation.
+    /// Replaces damaged files with the same versions from the previous backup.
     private func takeFromBackup(_ damaged: Set<NeedleKey>, into copy: DetachedCopy) throws {
         guard let content = try history.newestWithContent()?.content,
             let image = try? VolumeImage(

@@ -5,7 +5,9 @@ internal import Platform
 internal import Synchronization
 internal import ReplicaControl
 
-/// Backs up volumes into one generation: chooses a replica, copies it with retries, and commits.
+/// Saves volumes into one numbered backup (a ``Generation``).
+///
+/// For each volume, it chooses a replica, copies the data with retries, and commits the result.
 struct VolumeSaver {
     /// The result that was committed for a volume.
     enum Outcome: CustomStringConvertible {
@@ -154,8 +156,8 @@ struct VolumeSaver {
                 "it is on no connected server, and its generations are kept; if it is gone for "
                     + "good, remove \(history.folder) and \(directory.path)/\(last.name).*")
         }
-        // An interrupted run of this generation may have saved the only copy. Keep it, and let the
-        // next generation record the deletion.
+        // An interrupted run of this generation may have saved the volume's only backup. Keep that
+        // backup, and let the next generation record the deletion.
         if last.generation == generation, let content = last.content {
             return content.loss.map(Outcome.partial)
                 ?? .whole(kind: "saved before its deletion", copied: 0)

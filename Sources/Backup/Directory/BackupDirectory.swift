@@ -6,10 +6,11 @@ package import Platform
 
 /// The layout and the locks of a backup directory.
 ///
-/// The subfolder `generations` holds all backups. The newest data file of each volume is also
-/// hard-linked at the top level, so that a volume server can serve the directory.
+/// Each backup run creates a numbered ``Generation`` in the subfolder `generations`. The newest
+/// data file of each volume is also hard-linked at the top level, so that a volume server can serve
+/// the directory.
 package struct BackupDirectory: Sendable {
-    /// How long a reader waits while a backup prunes one volume.
+    /// How long a restore or verification waits while a backup prunes one volume.
     private static let lockTimeout = Duration.seconds(300)
 
     package let path: String
@@ -18,7 +19,8 @@ package struct BackupDirectory: Sendable {
 
     var folder: String { path + "/generations" }
     private var volumesFolder: String { folder + "/volumes" }
-    /// A lock file for NFS, which shares only file locks between hosts; absent in release 0.2.
+    /// A file that is locked along with the folder, because NFS does not share folder locks between
+    /// hosts; release 0.2 did not create it.
     private var readersFile: String { folder + "/readers.lock" }
 
     package init(_ path: String, console: any Console, disk: any BackupDisk = PosixDisk()) {
@@ -68,14 +70,14 @@ package struct BackupDirectory: Sendable {
                 }
                 usleep(20_000)
             } catch .disk(let error) {
-                // Continue without the lock. A backup cannot run on such a file system anyway.
+                // Continue without the lock. A backup cannot run on a file system without locks.
                 console.notice("\(error); do not run a backup in \(path) meanwhile")
                 return ()
             }
         }
     }
 
-    /// Runs `body`, which removes generations; returns `nil` without doing so while the directory is being read.
+    /// Runs `body` under the pruning lock, or returns `nil` if a reader holds that lock.
     func unlessBeingRead<Value>(_ body: () throws -> Value) throws -> Value? {
         let lock: any Sendable
         do throws(DirectoryLock.Failure) {
@@ -100,7 +102,7 @@ package struct BackupDirectory: Sendable {
         try RecordFile.read(Generation.self, at: "\(folder)/\(number).json", on: disk)
     }
 
-    /// The newest generation whose record is intact.
+    /// Returns the newest generation whose JSON record is intact.
     func newestGeneration() throws -> Generation? {
         var damage: (any Error)?
         for number in try generations().reversed() {

@@ -1,7 +1,7 @@
 internal import Metrics
 internal import Platform
 
-/// The state of a backup directory in Prometheus's text format, for the textfile collector of the node exporter.
+/// The state of a backup directory, formatted for Prometheus's textfile collector.
 package struct BackupMetrics {
     package let text: String
 

@@ -3,15 +3,17 @@ internal import FoundationEssentials
 internal import Model
 internal import Platform
 
-/// One run of `weed backup`; see `docs/reference/format.md` for this and the other records.
+/// A numbered backup, created by one run of `weed backup`.
+///
+/// The types in this file are stored as JSON records; see `docs/reference/format.md`.
 package struct Generation: Codable, Sendable {
     package var number: Int
     /// Unix seconds; `finished` is `nil` if the run is in progress or was interrupted.
     package var started: UInt64
     package var finished: UInt64?
-    /// The cluster's topology id; empty if the master reported none.
+    /// The cluster's id; empty if the master reported none.
     var cluster: String
-    /// The largest retention count among the volumes; ``Retention`` has the count per volume.
+    /// The most generations that any volume keeps; ``Retention`` has the count per volume.
     var keeps: Int
     /// The largest ids that the cluster may have issued.
     var ids: IssuedIDs
@@ -21,7 +23,7 @@ package struct Generation: Codable, Sendable {
     package var scope: VolumeScope?
     /// The volumes without a complete backup; `nil` until the run ends, and in release 0.2.
     var failed: [VolumeID]?
-    /// A message if the cluster had volumes or files that the run could not list.
+    /// Describes a gap in the backup: volumes or files that the run could not list.
     package var gap: String?
 
     /// Whether the run finished with a complete backup of every volume in its scope.
@@ -52,7 +54,7 @@ struct VolumeBackup: Codable, Sendable {
         var source: SourcePosition
         /// Ids of the files that no replica had intact.
         var damaged: [String] = []
-        /// The size of the source's damaged regions, whose content is unknown.
+        /// The size of the source's gaps: damaged regions whose content is unknown.
         var gapBytes: UInt64 = 0
 
         var isWhole: Bool { damaged.isEmpty && gapBytes == 0 }
@@ -82,7 +84,7 @@ struct VolumeBackup: Codable, Sendable {
     var collection, replication, ttl, diskType: String
     /// Whether the settings above are those that the volume had in the cluster.
     ///
-    /// `nil` in records of release 0.2, which stored `weed backup -ttl` and `-replication` instead.
+    /// It is `nil` for release 0.2, where the flags `-ttl` and `-replication` overrode them.
     var hasOwnSettings: Bool?
     var generation: Int
     /// The volume's first and previous generations, used to detect pruned generations.
@@ -93,7 +95,6 @@ struct VolumeBackup: Codable, Sendable {
 
     var name: VolumeName { VolumeName(collection: collection, id: volume) }
 
-    /// The volume's settings.
     var info: VolumeInfo {
         VolumeInfo(
             id: volume, collection: collection,
@@ -102,10 +103,10 @@ struct VolumeBackup: Codable, Sendable {
     }
 }
 
-/// The end of a replica's data file at some moment.
+/// The offset in a replica's data file at which a backup ended, and the next one can continue.
 ///
-/// Offsets mean nothing on another replica or after a compaction. The anchor tells whether a data file is still the
-/// same one: it covers the checksum, the append time in nanoseconds and the seal of the last record.
+/// The offset is valid only in the same data file, which `anchor` identifies. The anchor is the end
+/// of the last needle, including its checksum and its append time in nanoseconds.
 struct SourcePosition: Codable, Sendable, Equatable {
     static let anchorBytes = 32
 

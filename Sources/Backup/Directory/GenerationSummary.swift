@@ -1,7 +1,7 @@
 internal import ClusterClient
 internal import Model
 
-/// The state and size of one generation, for `weed restore -list`.
+/// The state and size of one numbered backup (a ``Generation``), for `weed restore -list`.
 package struct GenerationSummary: Sendable {
     /// The raw values are part of the output of `weed restore -list`.
     package enum State: String, Sendable {
@@ -16,7 +16,7 @@ package struct GenerationSummary: Sendable {
     }
 
     package let generation: Generation
-    /// The numbers of volumes whose backup is complete, partial or missing, and pruned.
+    /// Volume counts: fully backed up, partly or not backed up, and since pruned.
     package private(set) var whole = 0, incomplete = 0, pruned = 0
     package private(set) var bytes: UInt64 = 0
     private let hasGap: Bool
@@ -77,7 +77,8 @@ package struct GenerationSummary: Sendable {
             // A deleted volume's folder is removed when its last generation is pruned.
             return numbers.isEmpty && generation.failed != nil
         }
-        // Release 0.2 did not record failures, so rely on the volume's first generation instead.
+        // Release 0.2 did not record which volumes failed. For its runs, assume pruning if the
+        // volume's first backup is no newer than this generation.
         return generation.failed != nil
             || (try? history.backup(later)).map { $0.first <= generation.number } ?? false
     }

@@ -2,9 +2,9 @@ internal import ClusterClient
 internal import Model
 internal import Platform
 
-/// The number of generations to keep for each volume.
+/// The number of generations (numbered backups) to keep for each volume.
 ///
-/// The count comes from the most recent `-generations` whose scope contained the volume.
+/// The count comes from the last run that covered the volume and had the `-generations` flag.
 struct Retention: Codable, Sendable, Equatable {
     struct Collection: Codable, Sendable, Equatable {
         var name: String

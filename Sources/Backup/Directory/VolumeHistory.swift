@@ -3,7 +3,7 @@ internal import Model
 internal import Needles
 internal import Platform
 
-/// The generations of one volume: a record for each, and the data files that they share.
+/// The generations (numbered backups) of one volume: a JSON record each, and shared data files.
 struct VolumeHistory: Sendable {
     let volume: VolumeID
     let folder: String
@@ -36,9 +36,9 @@ struct VolumeHistory: Sendable {
         try generations().reversed().lazy.compactMap { try? backup($0) }.first { $0.content != nil }
     }
 
-    /// The newest generation up to `number`; `nil` if the volume's first one is later.
+    /// Returns the volume's newest backup as of generation `number`, or `nil` if it had none yet.
     ///
-    /// Throws if it was pruned.
+    /// Throws if that backup was pruned.
     func backup(asOf number: Int) throws -> VolumeBackup? {
         let all = try generations()
         let found = all.last { $0 <= number }
@@ -66,7 +66,7 @@ struct VolumeHistory: Sendable {
             ttl: "\(info.ttl)", diskType: info.diskType, hasOwnSettings: true,
             generation: generation,
             first: last?.first ?? earlier.first ?? generation,
-            // The interrupted run of this generation may have pruned the one before it.
+            // A resumed run keeps its earlier value, since that generation may now be pruned.
             previous: last?.generation == generation ? last?.previous : earlier.last,
             content: content)
         if let last, last.name != backup.name {
@@ -100,7 +100,7 @@ struct VolumeHistory: Sendable {
         let backups = numbers.map { try? backup($0) }
         let oldest = max(0, numbers.count { $0 <= number } - count)
         var kept = Array(backups[oldest...])
-        // A damaged record may refer to any data file.
+        // Prune nothing if a kept record is unreadable, since it may refer to any data file.
         guard kept.allSatisfy({ $0 != nil }) else { return [] }
         var removed: [Int] = []
         let isWhole = kept.last??.content?.isWhole ?? true
@@ -126,8 +126,8 @@ struct VolumeHistory: Sendable {
 
     /// Removes the folder if it records nothing but the volume's deletion.
     func removeIfDeleted() throws {
-        // Keep records of release 0.2. Its runs also list deleted volumes, and without the record
-        // they would appear to have missed this volume.
+        // Keep deletion records written by release 0.2. Its generations list deleted volumes too,
+        // and without the record they would appear to have missed this volume.
         let isUnneeded = try generations().allSatisfy { number in
             (try? backup(number)).map { $0.content == nil && $0.hasOwnSettings == true } ?? false
         }

@@ -15,12 +15,12 @@ package final class ClusterSource: ExportSource {
     package let volumes: [VolumeName]
     package let gap: String?
 
-    /// Chooses the volumes of a scope; with `node`, those of that server.
+    /// Selects the volumes in `scope`, limited to those on the server `node` if it is given.
     package init(
         _ masters: MasterList, node: PeerAddress?, scope: VolumeScope, console: any Console
     ) throws(ClientFailure) {
         (self.masters, self.node, self.console) = (masters, node, console)
-        // Volumes without a connected replica count too: an export that lacks them must not succeed.
+        // Include volumes without a connected replica, so that the export fails if it lacks them.
         let found = try AdminSession.with(masters) { cluster async throws(ClientFailure) in
             try await cluster.inventory(scope.volume.map { [$0] } ?? [], isExhaustive: true)
         }
@@ -81,7 +81,9 @@ package final class ClusterSource: ExportSource {
 }
 
 extension AdminSession {
-    /// Returns the replica on `node`, or else the replicas in lookups, which excludes stale ones.
+    /// Returns the replica on `node`, or by default the replicas that a volume lookup returns.
+    ///
+    /// `hasGaps` is set for a replica that may have lost records to damage.
     fileprivate func readableReplicas(
         of id: VolumeID, on node: PeerAddress?
     ) async throws(ClientFailure) -> [(server: PeerAddress, hasGaps: Bool)] {
@@ -96,9 +98,9 @@ extension AdminSession {
         return replicas
     }
 
-    /// Copies a volume's index and then its data file, which therefore has every record of the index.
+    /// Downloads a volume, and fails if it is compacted meanwhile.
     ///
-    /// Fails if the volume is compacted in between.
+    /// The index is copied first, into `rows`, so that the data file has every indexed record.
     fileprivate func download(
         _ name: VolumeName, from node: PeerAddress, data: any DiskFile, rows: any DiskFile,
         _ meter: any ProgressMeter

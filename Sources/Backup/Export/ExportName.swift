@@ -60,7 +60,7 @@ package struct ExportPath: Equatable {
     /// The maximum length of an extension that is preserved when a name is shortened or made
     /// unique.
     private static let longestExtension = 16
-    /// The maximum length of a portable component.
+    /// The maximum length of a path component that `portable(_:)` returns.
     ///
     /// It leaves room for a file id within the 143-byte limit of encrypted file systems.
     private static let longestPortable = 100
@@ -72,13 +72,12 @@ package struct ExportPath: Equatable {
     let directories: [[UInt8]]
     let name: [UInt8]
 
-    /// The components joined with slashes.
     var bytes: [UInt8] { Array((directories + [name]).joined(separator: [ExportPath.slash])) }
 
-    /// The paths to try for a file, in order, until one is free.
+    /// Returns the paths to try for a file, in order, until one is free.
     ///
-    /// Later candidates include the file id, and then drop the directories, whose names may be
-    /// taken.
+    /// The second path adds the file id. Later ones also omit the directories, in case a file
+    /// already has a directory's name.
     static func candidates(
         for wanted: [UInt8], suffix: String, id: FileID
     ) -> some Sequence<ExportPath> {

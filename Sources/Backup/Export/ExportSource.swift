@@ -5,7 +5,7 @@ package import Needles
 package protocol ExportSource: AnyObject {
     /// The selected volumes, sorted by id.
     var volumes: [VolumeName] { get }
-    /// A message if there are further volumes to export that cannot be listed.
+    /// Describes a gap in ``volumes``: further volumes that exist but could not be listed.
     var gap: String? { get }
     /// The replicas of the volume at an index of ``volumes``, the best one first.
     func replicas(_ index: Int) throws -> [ExportReplica]
@@ -15,17 +15,15 @@ package protocol ExportSource: AnyObject {
 
 /// A replica that an export can read.
 package struct ExportReplica {
-    /// Whether the server reports that the replica has lost records.
+    /// Whether the replica may have gaps: damaged regions in which records were lost.
     var hasGaps = false
     /// Opens the replica, which may require downloading the whole volume.
     let open: () throws -> ReadOnlyVolume
 }
 
-/// Volumes in data directories.
+/// Exports from local data directories.
 package final class DirectorySource: ExportSource {
-    /// The maximum number of volumes kept open for reading chunks.
-    ///
-    /// Each uses two file descriptors and a copy of its index.
+    /// The maximum number of open volumes; each uses two file descriptors and a copy of its index.
     private static let openLimit = 64
 
     private let chosen: [VolumeOnDisk]
@@ -33,7 +31,7 @@ package final class DirectorySource: ExportSource {
     /// The open volumes, least recently used first.
     private var opened: [ReadOnlyVolume] = []
 
-    /// `locate` finds the volume of a chunk, which need not be among the chosen ones.
+    /// Creates a source; `locate` finds any volume that holds a chunk of an exported file.
     package init(_ chosen: [VolumeOnDisk], locate: @escaping (VolumeID) throws -> VolumeOnDisk) {
         (self.chosen, self.locate) = (chosen, locate)
     }

@@ -97,7 +97,8 @@ package struct Exporter {
                 try take(needle, in: volume.id, at: range, isDeleted: true, isTombstone)
             case .unreadable(let key, let cookie, let reason):
                 let id = FileID(volume: volume.id, key: key, cookie: cookie ?? 0)
-                // A listing, which has no meter, shows one replica's offsets and so uses no other.
+                // Try other replicas only when saving files, which is when `meter` is set. A
+                // listing shows offsets, and those must all refer to one replica.
                 if meter != nil, let needle = replicas.readElsewhere(key) {
                     console.notice("\(id) is damaged, and was taken from another replica")
                     try take(needle, in: volume.id, at: 0..<0)

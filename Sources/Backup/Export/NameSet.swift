@@ -2,9 +2,9 @@ internal import ClusterClient
 internal import Needles
 internal import Platform
 
-/// The paths of an export, as a hash table in a temporary file so that memory does not grow with them.
+/// The paths that an export has used, kept as a hash table in a temporary file to bound memory.
 ///
-/// Two paths with the same 64-bit hash count as one, which only gives the second a longer name.
+/// A collision of the 64-bit hashes is harmless: the second file is saved under a longer name.
 final class NameSet {
     private static let slotBytes: UInt64 = 8
 

@@ -2,7 +2,7 @@ internal import ClusterClient
 internal import Model
 internal import Needles
 
-/// The replica that is being exported, and others that are opened on demand to read damaged files.
+/// The replica being exported (`primary`), and others opened on demand to replace damaged files.
 struct OpenReplicas {
     let primary: ReadOnlyVolume
     /// Whether all damaged files of the primary can be identified, and another replica exists.
@@ -37,7 +37,7 @@ struct OpenReplicas {
             if let needle = try? volume.read(key) { return needle }
         }
         while let replica = unopened.popFirst() {
-            // A replica with gaps may have an earlier version.
+            // Skip a replica that has lost records, since its version of the file may be stale.
             guard !replica.hasGaps, let volume = try? replica.open(), !volume.hasUnknownLoss else {
                 continue
             }

@@ -42,7 +42,7 @@ package final class TarTarget: ExportTarget {
 
     deinit { close(descriptor) }
 
-    /// The directory and the name of a file, or of the one that a symbolic link leads to.
+    /// Splits `path` into its directory and file name, after resolving symbolic links.
     private static func place(of path: String) -> (directory: String, name: String) {
         var bytes = PathText.bytes(path)
         if let resolved = unsafe realpath(PathText.path(path), nil) {
@@ -81,7 +81,7 @@ package final class TarTarget: ExportTarget {
         return .saved
     }
 
-    /// Completes the archive; if it lacks volumes, it does not replace an existing archive.
+    /// Completes the archive; an export that lacks volumes never replaces an existing archive.
     package func finish(_ coverage: ExportCoverage) throws -> String? {
         buffer += [UInt8](repeating: 0, count: 2 * TarTarget.block)
         try flush()
@@ -94,7 +94,7 @@ package final class TarTarget: ExportTarget {
         } catch {
             throw ClientFailure(writing: path, code: error.code)
         }
-        // A directory that can be written but not read cannot be synced.
+        // Ignore errors, because a directory without read permission cannot be synced.
         try? PosixDisk().syncDirectory(directory)
         return isKept
             ? "the earlier \(path) is kept, and this archive is \(name).partial beside it" : nil

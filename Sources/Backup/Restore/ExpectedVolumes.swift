@@ -1,14 +1,14 @@
 internal import Model
 
-/// The volumes that a generation should contain, according to the records of its backup runs.
+/// The volumes that a restore of one numbered backup (a ``Generation``) should find.
 ///
-/// A run may cover only part of the requested scope. The other volumes then come from earlier runs,
-/// back to the newest run that covered the whole scope.
+/// The generation's own run may have covered only some of the requested volumes. Earlier runs then
+/// contribute the rest, back to the newest run that covered them all.
 struct ExpectedVolumes {
     let scope: VolumeScope
     /// The volumes that the generation's own run set out to back up.
     let planned: Set<VolumeID>
-    /// The planned volumes, and those of contributing runs that failed or were interrupted.
+    /// The planned volumes, plus any that a contributing run failed on or may not have reached.
     let required: Set<VolumeID>
     /// The contributing runs, newest first.
     private let runs: [Generation]
@@ -28,7 +28,7 @@ struct ExpectedVolumes {
         required = planned.union(missed)
     }
 
-    /// A message if the cluster had volumes or files that the oldest contributing run could not list.
+    /// Describes the volumes or files that the oldest contributing run could not list, if any.
     var gap: String? { runs.last?.gap }
 
     /// Returns whether a volume is known not to belong to the generation, so it needs no backup.

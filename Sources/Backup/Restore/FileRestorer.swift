@@ -121,7 +121,7 @@ struct FileRestorer: Sendable {
             .map { ($0.node, $0.status.file) }
     }
 
-    /// Whether a server has a file with the same content, name, type, pairs, flags and TTL.
+    /// Returns whether a server's file has the same content and metadata as `needle`.
     private func matches(_ needle: StoredNeedle, _ status: FileStatus) -> Bool {
         let own = FoundFile.there(
             cookie: needle.cookie, checksum: needle.checksum,
@@ -131,8 +131,8 @@ struct FileRestorer: Sendable {
         let ttls = needle.ttl.isNone ? [.none, volumeTTL] : [needle.ttl]
         guard ttls.contains(where: { $0.seconds == status.ttl.seconds }) else { return false }
         if let digest = status.metadataDigest { return digest == needle.metadataDigest }
-        // Older servers send no digest. Compare record sizes instead, unless the server may have
-        // added a modification time or a TTL.
+        // Older servers send no digest of the metadata. Compare record sizes instead, unless the
+        // server may have added a modification time or a TTL.
         return size == needle.recordSize || needle.lastModified == nil || needle.ttl != status.ttl
     }
 

@@ -2,13 +2,14 @@ package import ClusterClient
 package import Model
 internal import Needles
 
-/// Reads a backup directory as of one generation, using each volume's newest backup up to then.
+/// Reads a backup directory as of one numbered backup (a ``Generation``).
 ///
-/// The reader holds a shared lock on the directory, which prevents pruning.
+/// Each volume comes from its newest backup up to that generation. The reader holds a shared lock
+/// on the directory, which prevents pruning.
 package struct GenerationReader: Sendable {
     let directory: BackupDirectory
     let number: Int
-    /// The record of the newest generation, which has the largest ids.
+    /// The newest generation, which records the largest volume id and file key ever issued.
     let newest: Generation
     private let lock: any Sendable
 
@@ -25,7 +26,7 @@ package struct GenerationReader: Sendable {
         return wanted ?? last
     }
 
-    /// Chooses a generation; the newest unless one is `wanted`.
+    /// Opens generation `wanted`, or by default the newest.
     package init(_ directory: BackupDirectory, _ wanted: Int?) throws {
         self.directory = directory
         lock = try directory.lockForReading()

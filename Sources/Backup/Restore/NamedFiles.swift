@@ -4,7 +4,8 @@ internal import Needles
 
 /// Restores individual files by id.
 ///
-/// Chunks are restored before their manifest, so that readers never find it without them.
+/// A large file may be stored as chunks and a manifest that lists them. In an existing volume, the
+/// manifest is written last, so that clients do not find a file with missing chunks.
 struct NamedFiles {
     /// The maximum nesting depth of chunk manifests.
     private static let depthLimit = 8
@@ -44,7 +45,7 @@ struct NamedFiles {
         } else if let before, before.awaitsReplicas, before.members[0].files == 1,
             await (try run.restorer(of: volume, before, RestoreOptions())).restore(file) == .same
         {
-            // An interrupted run has created the volume for this file.
+            // An interrupted restore created the volume for this file, so finish replicating it.
             try await installer.complete(before, as: before.info.replication)
         }
         let row = try await run.target.requireVolume(id.volume)

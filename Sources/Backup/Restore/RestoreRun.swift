@@ -2,7 +2,6 @@ package import ClusterClient
 package import Model
 internal import Needles
 
-/// The options of a restore.
 package struct RestoreOptions: Sendable {
     package var addsMissing = false
     package var overwrites = false
@@ -15,9 +14,10 @@ package struct RestoreOptions: Sendable {
     package init() {}
 }
 
-/// Restores volumes of a generation.
+/// One run of `weed restore`, which restores volumes or files from a backup into a cluster.
 package struct RestoreRun {
-    /// The ids to skip in a different cluster, since the old one issued more after its last backup.
+    /// The number of extra ids to skip when restoring into a different cluster, because the
+    /// backed-up cluster may have issued more ids after its last backup.
     private static let margin = IssuedIDs(maxVolumeId: 1 << 10, maxFileKey: 1 << 32)
     /// The exclusive upper bound of the keys that masters issue.
     private static let keyLimit: NeedleKey = 1 << 63
@@ -89,7 +89,6 @@ package struct RestoreRun {
             target: target, volume: volume, options: options, console: reader.directory.console)
     }
 
-    /// Returns a restorer for the volume's current members.
     func restorer(
         of volume: VerifiedVolume, _ row: CatalogVolume, _ options: RestoreOptions
     ) throws -> FileRestorer {
@@ -113,7 +112,8 @@ package struct RestoreRun {
             try await installer.install(.allFiles)
         }
         var row = try await target.requireVolume(volume.backup.volume)
-        // Only verify a newly created volume: any difference is a concurrent client write.
+        // If the volume was just created, compare without writing. Any difference comes from a
+        // concurrent client write.
         var tally = try await restorer(of: volume, row, isNew ? RestoreOptions() : options)
             .restoreAll()
         if !isNew, row.awaitsReplicas, tally[.restored] + tally[.missing] + tally[.changed] == 0 {

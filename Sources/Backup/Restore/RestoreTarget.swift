@@ -7,7 +7,7 @@ package typealias ByteStream = @Sendable (([UInt8]) async throws -> Void) async 
 /// The cluster operations that a restore needs.
 package protocol RestoreTarget: Sendable {
     func topologyID() async throws -> String
-    /// Makes the masters skip all ids up to these.
+    /// Raises the masters' counters, so that they issue only ids above `ids`.
     func raise(_ ids: IssuedIDs) async throws
     /// Returns the catalog entry of a volume, or `nil` if there is none.
     func volume(_ id: VolumeID) async throws -> CatalogVolume?
@@ -23,7 +23,9 @@ package protocol RestoreTarget: Sendable {
     func replicate(_ id: VolumeID, as replication: ReplicaPlacement) async throws
     /// Has a server read and verify a file.
     func stat(_ key: NeedleKey, in volume: VolumeName, on node: PeerAddress) async -> FileStatus
-    /// Writes a record of this format version to all members; `false` if the file exists and may not be replaced.
+    /// Writes a raw needle of format `version` to all members, through the server `node`.
+    ///
+    /// Returns `false` if the file exists and may not be replaced.
     func write(
         _ record: @escaping ByteStream, version: UInt8, to id: VolumeID, on node: PeerAddress,
         overwrites: Bool

@@ -1,16 +1,18 @@
 internal import Model
 internal import Needles
 
-/// A volume of a generation, read and verified.
+/// One backup of a volume, with the result of checking its data file for damage.
 struct VerifiedVolume: Sendable {
     let backup: VolumeBackup
     let image: VolumeImage
-    /// Whether all damaged regions of the data file were repaired during the backup.
+    /// Whether the data file's gaps (unreadable regions), if any, hide no lost changes.
+    ///
+    /// This holds if the backup run recorded no unknown loss and the file is unchanged since.
     let hasHarmlessGaps: Bool
     /// A description of missing or damaged data, or `nil` if the volume is intact.
     let problem: String?
 
-    /// Whether a later version of a file, or its delete, may have been lost to damage.
+    /// Returns whether damage may have destroyed a later overwrite or delete of `file`.
     func mayBeOutdated(_ file: VolumeImage.File) -> Bool {
         let precedesGap = image.gaps.last?.upperBound ?? 0 > file.range.lowerBound
         return !hasHarmlessGaps && (precedesGap || image.length != backup.content?.length)

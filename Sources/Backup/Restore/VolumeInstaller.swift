@@ -55,7 +55,7 @@ struct VolumeInstaller {
             var unfinished: PeerAddress?
             if let row = try await inspect() {
                 if row.hasMembers { return try await complete(row, as: info.replication) }
-                // The catalog keeps the volume's TTL, and treats a replica with another as faulty.
+                // The catalog still has the volume's TTL, and a replica must match it.
                 guard row.info.ttl.seconds == info.ttl.seconds else {
                     let flag = "-ttl=\(row.ttl.isEmpty ? "0" : row.ttl)"
                     throw ClientFailure(
@@ -67,8 +67,8 @@ struct VolumeInstaller {
                 }
                 unfinished = row.replicas.first { $0.state == .opening }?.address
             }
-            // A server accepts the data again if it never mounted it, but refuses while it is
-            // mounting. After a refusal, wait for the mount.
+            // A server accepts an interrupted transfer again, unless it is already mounting the
+            // volume. So after a refusal, wait for the mount.
             if let unfinished, failed.contains(where: { $0.node == unfinished }) {
                 guard ContinuousClock.now - began < VolumeInstaller.mountTimeout else {
                     throw ClientFailure(
@@ -92,7 +92,7 @@ struct VolumeInstaller {
         }
     }
 
-    /// Accepts the replica on `node` if necessary, and waits for the leader to create the others.
+    /// Makes the replica on `node` a member, and waits for the leader to create the other replicas.
     func complete(
         _ row: CatalogVolume, from node: PeerAddress? = nil, as replication: ReplicaPlacement
     ) async throws {
@@ -105,7 +105,7 @@ struct VolumeInstaller {
                 try await target.accept(id, on: node)
                 break
             } catch {
-                // Retry: the leader may have changed the entry concurrently, to adopt the volume.
+                // Retry, since the leader may have been updating the same catalog entry.
                 attempts -= 1
                 guard attempts > 0 else { throw error }
             }
@@ -119,7 +119,7 @@ struct VolumeInstaller {
     private func ranges(of content: Content) -> [Range<UInt64>] {
         if case .file(let file) = content { return [volume.image.superBlock, file.range] }
         var (ranges, start) = ([Range<UInt64>](), UInt64(0))
-        // Skip repaired regions, which the server would mistake for lost files.
+        // Omit unreadable regions that hide no lost data, or the server would report a loss.
         for gap in volume.hasHarmlessGaps ? volume.image.gaps : [] {
             ranges.append(start..<gap.lowerBound)
             start = gap.upperBound
@@ -183,7 +183,7 @@ struct VolumeInstaller {
     ) async throws -> CatalogVolume {
         let meter = console.meter("restoring volume \(id)", total: info.size)
         defer { meter.finish() }
-        // The superblock in the backup may have the values of `weed backup -ttl` and `-replication`.
+        // Rewrite the superblock, whose settings the flags of `weed backup` may have overridden.
         let head = volume.image.head(replication: info.replication, ttl: info.ttl)
         let rest = [UInt64(head.count)..<ranges[0].upperBound] + ranges.dropFirst()
         try await target.send(info, to: node) { [image = volume.image] write in
@@ -216,7 +216,6 @@ extension CatalogVolume {
 }
 
 extension RestoreTarget {
-    /// Returns the catalog entry of a volume, or throws if there is none.
     func requireVolume(_ id: VolumeID) async throws -> CatalogVolume {
         guard let row = try await volume(id) else { throw ClientFailure.unknownVolume }
         return row

@@ -10,17 +10,15 @@ package struct DrainHealth: Sendable {
     package let directory: DirectoryRow?
     /// The server, or `nil` while the drained server or directory is disconnected.
     package let server: ConnectedServer?
-    /// The ``DrainMark`` keys of this drain.
+    /// The keys under which the masters store this drain; see ``DrainMark``.
     package let marks: [DirectoryID]
     /// The volumes that remain to be moved, with their sizes, in id order.
     package private(set) var volumes: [(id: VolumeID, bytes: UInt64)] = []
     /// The reason for each remaining volume that cannot be moved now.
     package private(set) var stuck: [VolumeID: String] = [:]
-    /// Other reasons that removal is unsafe.
-    ///
-    /// The master appends its own, such as remaining shards.
+    /// Other reasons that removal is unsafe; the master adds some, such as erasure-coded shards.
     package var problems: [String] = []
-    /// Whether a job is still working on a replica here, or the leader is warming up.
+    /// Whether a replica here still has work pending, or a new leader is waiting for its servers.
     package private(set) var isBusy = false
 
     private let directories: [DirectoryID]
@@ -135,8 +133,8 @@ package struct DrainHealth: Sendable {
         switch replica.role {
         case .joining, .excluded: return true
         case .redundant:
-            // A redundant replica that cannot be deleted, as on a read-only disk, must not block
-            // the drain forever.
+            // Only the deletion of this replica remains. If that fails, as on a read-only disk, it
+            // must not block the drain forever.
             let errors = volume.note?.errors ?? [:]
             return errors[.drain] == nil && errors[.cleanup] == nil
         default: return false

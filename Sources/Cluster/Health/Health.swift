@@ -19,7 +19,7 @@ package struct Health: Sendable {
     }
 
     package private(set) var findings: [VolumeIssue.Kind: Finding] = [:]
-    /// The number of live volumes, including lost ones.
+    /// The number of volumes, including lost ones but not those being created or deleted.
     package private(set) var volumeCount = 0
     /// The number of volumes in compatibility mode, by cause.
     package private(set) var compatibility: [CompatibilityCause: Int] = [:]

@@ -4,8 +4,7 @@ internal import ReplicaControl
 
 /// Suggests the commands that resolve a volume's health issues, in the order to run them.
 ///
-/// Status prints these commands. The simulator's operator runs only these, which tests that they
-/// work.
+/// `weed cluster status` prints the commands, and the cluster simulator runs them to test them.
 package struct Remedies<Map: ClusterMap> {
     private let planner: Planner<Map>
 

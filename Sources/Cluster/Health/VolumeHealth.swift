@@ -9,7 +9,6 @@ package struct VolumeHealth: Sendable {
 
     package let set: ReplicaSet
     package let note: VolumeSchedulingState?
-    /// The volume's running job, if any.
     package let job: Job?
     package private(set) var issues: [VolumeIssue] = []
 
@@ -61,7 +60,6 @@ package struct VolumeHealth: Sendable {
 
     package func has(_ kind: VolumeIssue.Kind) -> Bool { issues.contains { $0.kind == kind } }
 
-    /// The issues of one replica.
     package func issues(in directory: DirectoryID) -> [VolumeIssue] {
         issues.filter { $0.directory == directory }
     }
@@ -112,7 +110,8 @@ package struct VolumeHealth: Sendable {
 
     private mutating func checkMember(_ member: ObservedReplica) {
         let (info, row) = (member.info, set.row)
-        // If such a server has not reported a status yet, its replica counts as inactive.
+        // A managed server, one that executes directives, must report a status for each replica.
+        // Until it does, the replica counts as inactive.
         let isManaged = set.isManaged && member.server.takesDirectives
         if let status = member.status {
             if status.damagedFiles > 0 { add(.damaged, member, count: UInt64(status.damagedFiles)) }

@@ -26,7 +26,7 @@ package struct VolumeIssue: Sendable, Hashable {
         case underReplicated
         /// A member has files that are known to be damaged.
         case damaged
-        /// A member's index was rebuilt over damage of unknown content.
+        /// A member's index was rebuilt from a damaged data file, so records may be missing.
         case incomplete
         /// The members were compared, and differ.
         case diverged
@@ -34,7 +34,7 @@ package struct VolumeIssue: Sendable, Hashable {
         case hints
         /// A member accepted writes outside its epoch.
         case unreplicatedChanges
-        /// The last reconfiguration could not reconcile a member.
+        /// A member could not be brought in sync during the last epoch change.
         case failing
         /// A member's server sends no heartbeats.
         case silent
@@ -48,7 +48,7 @@ package struct VolumeIssue: Sendable, Hashable {
         case overReplicated
         /// A member's collection, TTL or replication is not the catalog's.
         case settingsDiffer
-        /// The volume's id is too far above the cluster's largest id to be adopted.
+        /// The volume is kept out of the catalog, as its id is too far above the cluster's largest.
         case notAdopted
         /// A member is read-only although no operator marked it.
         case readOnly
@@ -101,6 +101,6 @@ package enum CompatibilityCause: String, Sendable, CaseIterable {
     case missingMember
     case fingerprints
     case hints
-    /// The members only remain to be compared.
+    /// The volume can leave compatibility mode once its members compare equal.
     case comparison
 }

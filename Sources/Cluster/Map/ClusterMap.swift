@@ -10,9 +10,9 @@ package typealias ServerKey = Int
 /// A server that has announced its stop counts as disconnected.
 package protocol ClusterMap {
     var catalog: Catalog { get }
-    /// The active drains, and the replica sets that an earlier release committed.
+    /// Raft state that predates the catalog: the drains, and members recorded by earlier releases.
     var legacyMembership: LegacyMembership { get }
-    /// Volumes with higher ids are not adopted yet.
+    /// The highest id with which a reported volume may be adopted (added to the catalog).
     var acceptedVolumeID: VolumeID { get }
     var volumeSizeLimit: UInt64 { get }
 
@@ -50,9 +50,7 @@ package final class ConnectedServer: Sendable {
     ///
     /// A server that reports none gets a single entry named after its id.
     package let directories: [DirectoryRow]
-    /// The server's disk types, sorted.
-    ///
-    /// `hdd` is the empty string.
+    /// The server's disk types, sorted; `hdd` is the empty string.
     package let diskTypes: [String]
     /// Whether the server accepts directives and reports a ``ReplicaStatus`` for each volume.
     package let takesDirectives: Bool
@@ -110,7 +108,7 @@ package struct ObservedReplica: Sendable {
     package var server: ConnectedServer
     package var directory: DirectoryID
     package var info: VolumeInfo
-    /// `nil` if its server takes no directives, or the catalog is off.
+    /// The replication state; `nil` if the server takes no directives or the catalog is disabled.
     package var status: ReplicaStatus?
     /// Whether the replica appeared after its server connected, as when a tool copies or mounts it.
     package var isNew = false
@@ -146,8 +144,8 @@ package enum DrainMark {
 
     /// Returns the keys for the drain of a whole server.
     ///
-    /// The server is drained if any of them is stored. There is a key per directory because a
-    /// server's id changes when its first directory is removed.
+    /// The server counts as drained if any of these keys is stored. There is a key per directory
+    /// because a server's id changes when its first directory is removed.
     package static func server(id: String, directories: [String]) -> [DirectoryID] {
         [DirectoryID("server \(id)")] + directories.map { DirectoryID("server of \($0)") }
     }

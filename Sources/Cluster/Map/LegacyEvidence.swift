@@ -1,20 +1,20 @@
 internal import Model
 
-/// Heuristics that compare replicas by size and modification time when they have no digests.
+/// Heuristics that compare replicas by size and modification time, without reading their content.
 ///
-/// The result only decides whether a replica appears in lookups. It never justifies a deletion.
+/// The result only decides which replicas are members. It never justifies a deletion.
 enum LegacyEvidence {
     /// The tolerated clock skew between two servers, in seconds.
     private static let clockSlack: Int64 = 10
 
-    /// Returns the members that lag behind at least as many members as the replication requires.
+    /// Returns each member that lags behind enough other members to satisfy the replication.
     static func stale(in set: ReplicaSet) -> [ObservedReplica] {
         set.members.filter { member in
             set.members.count { isAhead($0.info, of: member.info) } >= set.wanted
         }
     }
 
-    /// Whether two replicas seem to have the same changes, the last one included.
+    /// Returns whether two replicas appear to have received the same changes.
     static func areAlike(_ one: VolumeInfo, _ other: VolumeInfo) -> Bool {
         (one.compactRevision, one.size, one.files, one.modifiedAtSecond)
             == (other.compactRevision, other.size, other.files, other.modifiedAtSecond)

@@ -24,14 +24,15 @@ extension ReplicaPlacement {
         self = settings.max { $0.copies < $1.copies } ?? .single
     }
 
-    /// Returns how many of the required replica positions these servers fill, up to ``copies``.
+    /// Returns the *fit* of these servers: how many of the required replicas they can provide.
     ///
-    /// A count, unlike a Boolean, lets the planner correct a placement one move at a time.
+    /// For `010`, two servers in one rack have a fit of 1, and in two racks a fit of 2. A count
+    /// lets the planner correct a placement one move at a time.
     package func fit(_ servers: [Location]) -> Int {
         servers.map { fit(servers, main: $0) }.max() ?? 0
     }
 
-    /// Returns how many positions the servers fill if the first replica is in the rack `main`.
+    /// Returns the fit when `main` is the rack that the setting's digits are relative to.
     func fit(_ servers: [Location], main: Location) -> Int {
         var (inRack, racks, centers) = (0, Set<String>(), Set<String>())
         for server in servers {
@@ -47,7 +48,7 @@ extension ReplicaPlacement {
             + min(centers.count, Int(otherDataCenters))
     }
 
-    /// Returns whether servers from `pool` can complete the placement without displacing `chosen`.
+    /// Returns whether candidates from `pool` can complete the placement without moving `chosen`.
     func canComplete(_ chosen: [Location], from pool: [Location]) -> Bool {
         let best = fit(chosen)
         if best == copies { return true }

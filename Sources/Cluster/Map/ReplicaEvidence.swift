@@ -1,17 +1,20 @@
 internal import Allocation
 internal import ReplicaControl
 
-/// Decides from the catalog and the stored epochs whether a non-member replica is provably stale.
+/// Decides, without reading files, whether a non-member replica is provably stale.
 ///
-/// A replica is stale if the members have every change that it acknowledged. ``ReplicaGate`` and
-/// the health report share this test, so status never calls a replica unneeded that the gate would
-/// first have to compare.
+/// A replica is stale if the members have every change that it acknowledged. The evidence is its
+/// role in the catalog and the epochs that replicas store on disk. ``ReplicaGate``, which guards
+/// deletions, and the health report share this test so that they agree.
 struct ReplicaEvidence {
     let set: ReplicaSet
 
     init(_ set: ReplicaSet) { self.set = set }
 
-    /// Returns the epoch in the replica file, or `nil` if none was stored under this authority.
+    /// Returns the epoch that a replica stored on disk, or `nil` if it has none from this catalog.
+    ///
+    /// Replicas store the sum of the epoch and the catalog's id, `authority`. Subtracting the id of
+    /// a different catalog gives an implausibly large epoch.
     static func storedEpoch(_ status: ReplicaStatus, authority: UInt64) -> Epoch? {
         let epoch = status.storedEpoch &- authority
         return status.storedEpoch != 0 && epoch < epochLimit ? epoch : nil
@@ -31,27 +34,26 @@ struct ReplicaEvidence {
         self.set.replicas.lazy.compactMap(\.observed).map(newestEpoch).max() ?? 0
     }
 
-    /// Whether a replica has a newer epoch than the catalog, which implies a restored catalog.
+    /// Whether a replica has a newer epoch than the catalog, as after restoring the masters' state.
     var isCatalogOutdated: Bool { newestEpoch > self.set.row.epoch }
 
-    /// Whether a connected member has every change that former members have acknowledged.
+    /// Whether a connected member *vouches*: it has every change that former members acknowledged.
     var doesMemberVouch: Bool { self.set.members.contains { $0.status.map(vouches) == true } }
 
-    /// Whether a member with this status has every change that former members have acknowledged.
     func vouches(_ status: ReplicaStatus) -> Bool {
         guard set.row.mode != .compatibility, !status.isIncomplete else { return false }
         let stored = ReplicaEvidence.storedEpoch(status, authority: set.authority)
         return status.isWitness || stored.map { $0 >= set.row.memberEpoch } == true
     }
 
-    /// Whether the members are known to have every change that the replica in a directory has acknowledged.
+    /// Returns whether the members provably have every change that this replica acknowledged.
     ///
-    /// `replica` is `nil` for one that its server cannot open.
+    /// `replica` is `nil` if the replica in `directory` is not open.
     func provesStale(_ directory: DirectoryID, _ replica: ObservedReplica?) -> Bool {
         guard !isCatalogOutdated else { return false }
         if let replica {
             guard let status = replica.status, !status.isOutsideCatalog else { return false }
-            // An epoch from another authority means a history that this catalog does not know.
+            // A replica with an epoch from another catalog may have changes unknown to this one.
             let stored = ReplicaEvidence.storedEpoch(status, authority: set.authority)
             guard status.storedEpoch == 0 || stored != nil else { return false }
         }
@@ -101,8 +103,8 @@ extension VolumeRow {
 
     /// Drops the missing members, so that the volume can continue without them.
     ///
-    /// If no witness remains, they and all former members become unlisted, because they may have
-    /// changes that the remaining members lack.
+    /// If no witness remains, the dropped members and all former members become unlisted, because
+    /// they may have changes that the remaining members lack.
     mutating func abandonMissing(of set: ReplicaSet) {
         let hasWitness = mode == .epochs && set.responsive.contains(where: \.isWitness)
         for member in set.missing { self[member.directory] = .excluded }

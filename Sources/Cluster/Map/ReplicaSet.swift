@@ -23,14 +23,15 @@ package struct ReplicaSet: Sendable {
         package var hasVanished: Bool { observed == nil && server != nil && absence == nil }
     }
 
-    /// The catalog row, including members that adoption has yet to commit.
+    /// The volume's catalog row, plus any newly discovered members that are not committed yet.
     ///
     /// Its revision is 0 if the volume is not in the catalog yet.
     package let row: VolumeRow
     /// Whether ``row`` differs from the committed row.
     let isProvisional: Bool
-    /// Whether the catalog is on; otherwise no replica takes directives.
+    /// Whether the catalog is enabled; until then, the leader sends no directives.
     package let isManaged: Bool
+    /// The id of the catalog, which replicas add to the epochs that they store.
     let authority: UInt64
     /// The open replicas, sorted by address, followed by the absent ones.
     package let replicas: [Replica]
@@ -94,8 +95,8 @@ package struct ReplicaSet: Sendable {
 
     /// Adds replicas as members in the two cases that need no reconciliation.
     ///
-    /// Either the volume is being adopted, or a tool has created the replica on a server that takes
-    /// no directives.
+    /// Either the volume is being adopted (first entered in the catalog from heartbeats), or a tool
+    /// has created the replica on a server that takes no directives.
     private static func admit(
         _ observed: [ObservedReplica], to row: inout VolumeRow, _ legacyMembership: LegacyMembership
     ) {
@@ -123,7 +124,7 @@ package struct ReplicaSet: Sendable {
 
     /// The members that are not open on a connected server.
     package var missing: [Replica] { replicas.filter { $0.role == .member && $0.observed == nil } }
-    /// The missing members and, if there are too few members, the disconnected excluded replicas.
+    /// The missing members and, if there are too few members, the disconnected former members.
     package var awaited: [Replica] {
         let hasOpenPlace = !members.isEmpty && row.members.count < wanted
         return missing
@@ -140,7 +141,7 @@ package struct ReplicaSet: Sendable {
 
     private var hasMissing: Bool { replicas.contains { $0.role == .member && $0.observed == nil } }
 
-    /// The open non-member replicas left behind by jobs.
+    /// The open replicas that are listed but not members: unfinished copies and former members.
     ///
     /// The leader catches them up or deletes them once they pass the ``ReplicaGate``.
     package var leftovers: [ObservedReplica] {
@@ -148,7 +149,7 @@ package struct ReplicaSet: Sendable {
             .compactMap(\.observed)
     }
 
-    /// The open unlisted and retired replicas, which only an operator may delete.
+    /// The open replicas that the catalog omits or lists as deleted, which only operators remove.
     package var unlisted: [ObservedReplica] {
         replicas.filter { $0.role == nil || $0.role == .retired }.compactMap(\.observed)
     }
@@ -167,7 +168,8 @@ package struct ReplicaSet: Sendable {
     /// Whether every connected member can take part in the epoch protocol.
     package var takesDirectives: Bool { isManaged && members.allSatisfy { $0.status != nil } }
 
-    /// Whether the responsive members have every acknowledged change between them.
+    /// Whether the responsive members together have every acknowledged change, and so can be the
+    /// source for other replicas.
     package var hasSource: Bool {
         let responsive = responsive
         guard row.mode != .compatibility else { return !responsive.isEmpty && missing.isEmpty }
@@ -183,7 +185,7 @@ package struct ReplicaSet: Sendable {
     /// Returns whether a member accepts writes in the mode and epoch that the catalog records.
     package func isActive(_ member: ObservedReplica) -> Bool {
         guard let status = member.status else { return row.mode != .epochs }
-        // A moved replica needs an activation to record its new directory in its replica file.
+        // A replica moved from another directory must be activated again to record its new one.
         guard status.movedFrom == 0 else { return false }
         switch row.mode {
         case .single: return status.phase == .single
@@ -215,11 +217,11 @@ package struct ReplicaSet: Sendable {
         row.replication.fit(members.map(\.server.location)) == min(members.count, wanted)
     }
 
-    /// The replicas that lookups return, with unresponsive servers last.
+    /// The replicas that volume lookups return, with unresponsive servers last.
     ///
     /// If no member is connected, this falls back to unlisted replicas on servers that take no
-    /// directives, as SeaweedFS would. The fallback lists fewer replicas than a replicated volume
-    /// requires, so that writes to it are rejected.
+    /// directives, as SeaweedFS would. For a replicated volume it then lists fewer replicas than
+    /// required, which makes those servers reject writes.
     package var lookup: [ObservedReplica] {
         guard isLive else { return [] }
         guard members.isEmpty else {

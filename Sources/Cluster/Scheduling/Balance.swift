@@ -1,7 +1,7 @@
 internal import Allocation
 internal import Model
 
-/// A server's actual and target disk usage for one disk type.
+/// A server's share of the data on one disk type: its actual and its target usage.
 package struct ServerShare: Sendable {
     package let server: ConnectedServer
     package let diskType: String
@@ -14,7 +14,7 @@ package struct ServerShare: Sendable {
 
     var excess: Double { bytes - wanted }
 
-    /// Returns the largest relative deviation of any server from its target usage.
+    /// Returns the *spread*: the largest relative deviation of any server from its target usage.
     package static func spread(_ shares: [ServerShare]) -> Double {
         shares.map { $0.wanted > 0 ? abs($0.excess) / $0.wanted : 0 }.max() ?? 0
     }
@@ -67,7 +67,7 @@ package struct ServerShare: Sendable {
     }
 }
 
-/// Moves volumes, one at a time and never between data centers, until servers use equal shares of their disks.
+/// Moves volumes one at a time until the servers in each data center are equally full.
 package struct Balance: Sendable {
     /// The spreads at which automatic balancing starts and stops.
     private static let begin = 0.2
@@ -75,7 +75,7 @@ package struct Balance: Sendable {
     /// The minimum time before the same volume is moved again.
     private static let restTime = Duration.seconds(600)
 
-    /// The number of candidate moves after which a search yields, checked between server pairs.
+    /// The number of candidate moves after which a search pauses, to let other scheduler work run.
     private static let searchLimit = 1024
 
     /// The position at which an interrupted search resumes, as indices into the sorted servers.
@@ -176,7 +176,7 @@ package struct Balance: Sendable {
                 $1.excess < 0 && $1.server.takesDirectives
                     && $1.server.location.dataCenter == source.server.location.dataCenter
             }
-            // Examining a server is charged as 1/64 of examining a volume.
+            // Toward the search limit, 64 examined servers count as one candidate move.
             weighed += ordered.count / 64
             guard weighed < Balance.searchLimit else {
                 search.isInterrupted = true

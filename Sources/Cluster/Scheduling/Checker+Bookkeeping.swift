@@ -3,6 +3,9 @@ internal import Model
 internal import ReplicaControl
 
 /// Catalog updates that follow directly from heartbeats and timers, without contacting a replica.
+///
+/// One of them is *adoption*: a volume that the catalog lacks is added, and for a while every
+/// reported replica becomes a member.
 extension Checker {
     /// How long adoption stays open after enough replicas appeared, so that all servers can report.
     private static var adoptionTime: Duration { .seconds(40) }
@@ -56,10 +59,10 @@ extension Checker {
         return row
     }
 
-    /// Unlists replicas that accepted unreplicated changes or whose files were replaced.
+    /// Unlists foreign replicas, which accepted unreplicated changes or whose files were replaced.
     ///
-    /// The catalog must record this, because a replica forgets both facts when it restarts or is
-    /// notified.
+    /// The catalog must record this, because a replica stops reporting these facts after a restart
+    /// or a standby directive.
     private func unlistForeignReplicas(_ row: inout VolumeRow) {
         for replica in set.replicas {
             guard let observed = replica.observed else { continue }
@@ -71,8 +74,7 @@ extension Checker {
                     && observed.status.map { $0.isOutsideCatalog && !note.isOutdated($0) } == true
             if isForeign { row[replica.directory] = nil }
         }
-        // Unlist a member whose files came from another server, or reconciliation would overwrite
-        // them.
+        // Unlist a member whose files came from another server, so that they are not overwritten.
         guard row.mode == .epochs, row.stage == .established else { return }
         let foreignReplicas = set.members.filter(hasFilesOfAnotherServer)
         guard !foreignReplicas.isEmpty, foreignReplicas.count < row.members.count else { return }
@@ -88,10 +90,7 @@ extension Checker {
             != replica.server.url
     }
 
-    /// Resolves an interrupted creation.
-    ///
-    /// No file id was assigned yet, so the volume is deleted. If it has files anyway, it is
-    /// adopted.
+    /// Resolves an interrupted creation: deletes the volume, or adopts it if it already has files.
     private func endCreation(_ row: inout VolumeRow) {
         guard row.stage == .creating else { return }
         if set.replicas.contains(where: { $0.observed?.info.fileCount ?? 0 > 0 }) {
@@ -123,8 +122,8 @@ extension Checker {
         if let status = replica.status, !status.isEarlierRelease {
             return status.movedFrom == member.directory.bits
         }
-        // Without a replica file, assume a move only if the member's directory is still connected
-        // on the same server.
+        // This server does not report where a replica came from. Assume a move only if the member's
+        // directory is still connected on the same server.
         return member.server?.key == replica.server.key
     }
 
@@ -175,7 +174,7 @@ extension Checker {
         }
     }
 
-    /// Adopts a replication setting that a tool has configured directly on the replicas.
+    /// Records a replication setting that a tool has configured directly on the replicas.
     private func followReplication(_ row: inout VolumeRow) {
         var setting = set.members.compactMap(\.status?.configured).first
         if setting == nil, row.mode != .epochs, !set.takesDirectives, set.missing.isEmpty,
@@ -207,8 +206,9 @@ extension Checker {
         } else {
             note.completeSince = nil
         }
-        // If an up-to-date source exists, keep the missing member until a repair replaces it,
-        // unless the volume has enough members without it.
+        // If the connected members are known to be current, keep a missing member until enough
+        // others exist to replace it. Otherwise it blocks writes, so drop it as soon as the rest
+        // are enough to accept them.
         let enough = row.mode == .compatibility || set.hasSource ? set.wanted : set.quorum
         if !set.missing.isEmpty, set.responsive.count >= enough, isOverdue() {
             row.abandonMissing(of: set)

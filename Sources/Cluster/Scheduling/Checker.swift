@@ -15,12 +15,12 @@ struct Checker<Map: ClusterMap> {
 
     var map: Map { planner.map }
     var now: Duration { planner.conditions.now }
-    /// The volume's job; a control job may run beside it.
+    /// The volume's running job, not counting control jobs (see ``Job/Kind/isControl``).
     var running: Job? { planner.scheduler.running[set.id] }
 
     mutating func nextJob() -> Job? {
         expireNoteEntries()
-        // Correcting a restored catalog needs every member's epoch, so wait during the warm-up.
+        // Correcting a restored catalog needs every member's epoch, so wait for them to reconnect.
         if ReplicaEvidence(set).isCatalogOutdated, awaitsLateMember() { return nil }
         if let change = bookkeeping() { return job(.record, [.record(change)]) }
         if needsReconfiguration(), let job = job(.reconfigure, [.reconfigure(MemberChange())]) {
@@ -55,8 +55,8 @@ struct Checker<Map: ClusterMap> {
         note.failing.removeAll { [set] id in
             set.members.first { $0.directory == id }.map(set.isActive) ?? true
         }
-        // If every member is failing, none can replace another, and the fault may have been in
-        // their source. Clear the list to retry them all.
+        // If every member failed to reconcile, the fault may lie with the replica that they copied
+        // from, and no member is left to repair from. Clear the list to retry them all.
         if set.responsive.allSatisfy({ note.failing.contains($0.directory) }) { note.failing = [] }
         let isDegraded = set.isLive && (!set.isWhole || !note.failing.isEmpty)
         note.degradedSince = isDegraded ? note.degradedSince ?? now : nil
@@ -87,8 +87,7 @@ struct Checker<Map: ClusterMap> {
         return note.hasReached(since + delay, now: now) && !awaitsLateMember()
     }
 
-    /// Returns whether a missing member may still report to the new leader and must not be
-    /// replaced.
+    /// Returns whether a missing member may still report to the new leader.
     private mutating func awaitsLateMember() -> Bool {
         planner.conditions.isWarmingUp && set.hasUnreportedMember
             && !note.hasReached(now + .seconds(1), now: now)
@@ -116,12 +115,13 @@ struct Checker<Map: ClusterMap> {
         return true
     }
 
-    /// Returns the standby notices that inactive replicas have not received yet.
+    /// Returns the ``Standby`` notices still to send, which tell replicas why they are inactive.
     private mutating func notices() -> [DirectoryID: Standby] {
         guard set.isManaged, set.row.stage != .creating else { return [:] }
         var notices: [DirectoryID: Standby] = [:]
         for replica in set.replicas {
-            // Skip a replica being removed: a notice would consume the epoch needed to fence it.
+            // Skip a replica that is being removed. A notice could advance it to the epoch of the
+            // removal's fence, which it would then reject as not newer.
             if case .remove(replica.directory, _) = running?.step { continue }
             guard let observed = replica.observed, let status = observed.status,
                 !observed.server.isSilent, observed.server.key != running?.target?.key,
@@ -146,8 +146,8 @@ struct Checker<Map: ClusterMap> {
         let witnesses = set.responsive.filter { $0.isWitness && $0.directory != replica.directory }
         var notice = Standby(isMember: true, witnesses: witnesses.map(\.server.url))
         guard !set.hasSource || set.responsive.count < set.quorum else {
-            // A reconfiguration is imminent. Redirect reads to a witness only if the last one
-            // failed.
+            // The replica will soon be activated. Redirect its reads to a witness only if the last
+            // reconfiguration failed.
             return note.errors[.reconfigure] == nil ? nil : notice
         }
         if !set.missing.contains(where: { $0.absence == .opening }),

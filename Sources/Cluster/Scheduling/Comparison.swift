@@ -4,9 +4,7 @@ internal import ReplicaControl
 
 /// The cached result of comparing a replica with the members, valid until any of them is reopened.
 struct Comparison: Sendable {
-    /// Identifies one opening of a replica.
-    ///
-    /// Swapping or restoring a disk changes it.
+    /// Identifies one opening of a replica, and so changes when a disk is swapped or restored.
     private struct Incarnation: Equatable {
         let directory: DirectoryID
         let server: ServerKey

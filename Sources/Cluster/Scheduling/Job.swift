@@ -6,34 +6,26 @@ package import ReplicaControl
 package enum JobRequest: Sendable, Hashable {
     /// Creates the volume on the given servers within `timeout`.
     case create(VolumeInfo, on: [ServerKey], preallocate: UInt64, timeout: Duration)
-    /// Moves a replica.
-    ///
-    /// `from` defaults to the only replica, `to` to the emptiest eligible server.
+    /// Moves a replica; `from` defaults to the only replica, `to` to the emptiest eligible server.
     case move(from: ServerKey?, to: ServerKey?)
     /// Replaces missing replicas now, without the repair delay.
     case repair
     case setReplication(ReplicaPlacement)
-    /// Makes a replica that a tool has copied a member.
+    /// Adds a replica to the members after an external tool, such as SeaweedFS's shell, copied it.
     case join(ServerKey)
-    /// Deletes one replica.
-    ///
-    /// A tool's request ignores the admin lock and may delete the last replica.
+    /// Deletes one replica; a tool's request ignores the admin lock and may delete the last one.
     case remove(ServerKey, RemovalRule, isTool: Bool)
     /// Deletes a replica that cannot be opened, and that the catalog does not list.
     case discard(ServerKey)
-    /// Deletes the volume.
-    ///
-    /// Disconnected servers delete their replicas when they return.
+    /// Deletes the volume; disconnected servers delete their replicas when they return.
     case delete
     /// Deletes the volume, unless a replica belongs to a different collection.
     case deleteInCollection(String)
     /// Merges diverged members, and optionally the unlisted replica on the server `including`.
     case merge(including: ServerKey?)
-    /// Drops the missing members.
-    ///
-    /// If no member is connected, promotes the given server's replica.
+    /// Drops the missing members; if none is connected, makes the given server's replica a member.
     case accept(ServerKey?)
-    /// Gives up a volume that has no connected replica. It is adopted again if it returns.
+    /// Removes a volume without connected replicas from the catalog, until a replica reappears.
     case forget
     /// Compacts the volume if a replica's garbage ratio exceeds `threshold`.
     case vacuum(threshold: Double, isAutomatic: Bool)
@@ -50,7 +42,7 @@ package enum RemovalRule: Sendable, Hashable {
     case force
 }
 
-/// How a reconfiguration changes a volume.
+/// The changes that a ``Reconfiguration`` makes when it moves a volume to a new epoch.
 package struct MemberChange: Sendable, Hashable {
     /// The server whose replica becomes a member.
     package var add: ServerKey?
@@ -65,9 +57,9 @@ package struct MemberChange: Sendable, Hashable {
 
 /// One part of a job.
 ///
-/// Each can be interrupted at any point, and leaves a state that the checkers resolve.
+/// A step can be interrupted at any point. ``Checker`` then finishes or cleans up the work.
 package enum Step: Sendable, Hashable {
-    /// Commits a row, unless the catalog has changed since it was planned.
+    /// Commits a catalog change, unless the volume's row has changed since the job was planned.
     case record(CatalogChange)
     case create([ServerKey], preallocate: UInt64, timeout: Duration)
     /// Copies the volume to a server, where the new replica has the role `joining`.
@@ -77,7 +69,7 @@ package enum Step: Sendable, Hashable {
     case reconfigure(MemberChange)
     /// Tells inactive replicas why they are inactive, and where to forward reads.
     case notify([DirectoryID: Standby])
-    /// Computes the members' fingerprints.
+    /// Computes the members' fingerprints: the per-file hashes by which replicas are compared.
     case prepare
     /// Replaces the members' damaged files.
     case heal
@@ -162,11 +154,9 @@ package struct Job: Sendable {
     package internal(set) var error = ""
     /// Whether the job is waiting only for other jobs, and so is certain to start.
     package internal(set) var isQueued = true
-    /// The kind of error, if the job has failed.
     package internal(set) var failure: StepError.Kind?
     /// A note for the operator, such as that the replica is leaving its data center.
     package internal(set) var remark = ""
-    /// Whether a vacuum has compacted the volume.
     package internal(set) var hasCompacted = false
     /// The server that failed to create the volume.
     package internal(set) var failedServer: ServerKey?
@@ -178,10 +168,9 @@ package struct Job: Sendable {
     /// The servers whose concurrency limits the job counts against.
     var servers: [ServerKey] = []
 
-    /// The step under way.
     package var step: Step? { state == .running && position < steps.count ? steps[position] : nil }
 
-    /// Whether the job can be cancelled now, leaving at most a joining replica behind.
+    /// Whether the job can be cancelled now, leaving at most an unfinished replica behind.
     package var isStoppable: Bool {
         switch step {
         case nil: state == .waiting
@@ -220,9 +209,7 @@ package struct Job: Sendable {
     }
 }
 
-/// The cost class of a job.
-///
-/// Each class has its own concurrency limits.
+/// The cost class of a job, each with its own concurrency limits.
 enum Load: Sendable, Hashable, CaseIterable {
     /// Only commits rows and sends directives.
     case light

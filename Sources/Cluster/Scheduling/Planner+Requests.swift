@@ -33,7 +33,7 @@ extension Planner {
             throw Obstacle(.notFound, "volume \(id) is not on any connected server")
         }
         guard id <= map.acceptedVolumeID else {
-            // The volume cannot be adopted, but its replicas can be deleted on request.
+            // The id is too high to enter the catalog, but the replicas can still be deleted.
             if case .remove(let server, let rule, let isTool) = request, isTool || rule != .proof {
                 let directory = try replica(on: server, of: set).directory
                 return Job(.remove, set, [.remove(directory, rule == .proof ? .force : rule)])
@@ -83,7 +83,8 @@ extension Planner {
             guard set.members.isEmpty else {
                 throw Obstacle(.refused, "volume \(id) is not lost: it is on \(set.urls)")
             }
-            // Without the row, a stale replica would be adopted at once as if it were current.
+            // If the volume were forgotten, a connected stale replica would at once re-enter the
+            // catalog as a member.
             if let url = set.replicas.lazy.compactMap(\.observed).first?.server.url {
                 throw Obstacle(
                     .refused,
@@ -121,8 +122,7 @@ extension Planner {
 
     /// Plans the creation of a volume.
     ///
-    /// Each server picks the directory itself, so all its directories are listed as joining at
-    /// first.
+    /// Each server picks the directory itself, so the catalog at first lists all its directories.
     private func create(_ info: VolumeInfo, _ keys: [ServerKey], _ step: Step) throws(Obstacle)
         -> Job
     {
@@ -252,7 +252,7 @@ extension Planner {
 
     /// Plans the deletion of an unlisted replica that cannot be opened.
     ///
-    /// Servers do not report the directory of such a replica, so the step names the first one.
+    /// Its directory is not reported, so the step names the server's first directory instead.
     private func discard(_ id: VolumeID, on key: ServerKey) throws(Obstacle) -> Job {
         let server = try connected(key)
         let isListed = ReplicaSet(id, in: map)?.replicas.contains { $0.server?.key == key } == true

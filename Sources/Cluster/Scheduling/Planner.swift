@@ -10,7 +10,7 @@ struct Planner<Map: ClusterMap> {
 
     // MARK: Adding replicas
 
-    /// Plans to catch up a former member or leftover replica and make it a member.
+    /// Plans to catch up a leftover (a former member or unfinished copy) and make it a member.
     func rejoin(_ set: ReplicaSet, toward relocation: Relocation? = nil) -> Job? {
         guard set.takesDirectives, set.row.mode != .compatibility, set.hasSource else { return nil }
         guard let candidate = leftover(of: set, toward: relocation) else { return nil }
@@ -117,7 +117,8 @@ struct Planner<Map: ClusterMap> {
         let key = target.key
         var steps: [Step] = []
         let isFenced = set.takesDirectives && target.takesDirectives && row.mode != .compatibility
-        // An unfenced copy is safe only because an under-replicated volume rejects writes.
+        // Without a fence, the copy would miss concurrent writes. It is safe only because an
+        // under-replicated volume rejects writes.
         if !isFenced || !set.hasSource, !set.missing.isEmpty { row.abandonMissing(of: set) }
         row.stage = .established
         if !isFenced { row.mode = .compatibility }
@@ -159,7 +160,7 @@ struct Planner<Map: ClusterMap> {
         return set.responsive.filter { !failing.contains($0.directory) }
     }
 
-    /// Returns the missing or failing member that a new one replaces, if the row is already full.
+    /// Returns the missing or failing member to drop if a new one would exceed the replica count.
     private func replaced(in set: ReplicaSet) -> [DirectoryID] {
         guard set.row.members.count >= set.wanted else { return [] }
         let healthyMembers = healthyMembers(set).map(\.directory)
@@ -265,7 +266,7 @@ struct Planner<Map: ClusterMap> {
 
     /// Returns the member whose removal harms the placement least.
     ///
-    /// Ties go to a member that is drained, then more damaged, then on a fuller server.
+    /// Ties prefer a member being drained, then the most damaged, then the fullest server.
     func leastUseful(
         _ members: [ObservedReplica], _ replication: ReplicaPlacement
     ) -> ObservedReplica {
@@ -282,9 +283,9 @@ struct Planner<Map: ClusterMap> {
 
     // MARK: Targets
 
-    /// Returns the emptiest eligible server that improves the placement of `staying`.
+    /// Returns the emptiest eligible server in a location where the volume needs a replica.
     ///
-    /// Servers in the data center `center` are preferred.
+    /// `staying` are the replicas that remain. Servers in the data center `center` are preferred.
     func target(
         for set: ReplicaSet, staying: [ObservedReplica], near center: String, mustComplete: Bool,
         requiresDirectives: Bool, toward relocation: Relocation? = nil
@@ -388,9 +389,7 @@ extension Capacity {
 }
 
 extension ObservedReplica {
-    /// A sort key for choosing the source of a copy.
-    ///
-    /// Lower is better.
+    /// A sort key for choosing the source of a copy; lower is better.
     var sourceRank: (Int, Int, UInt32, Int) {
         (
             status?.isIncomplete == true ? 1 : 0, isWitness ? 0 : 1, status?.damagedFiles ?? 0,

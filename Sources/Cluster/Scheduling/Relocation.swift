@@ -2,16 +2,17 @@ internal import Model
 
 /// The rack that a volume moves to when its current racks have too few servers for its replication.
 ///
-/// The choice is not stored. Each repair or move improves the fit of the chosen rack, so the next
-/// job chooses the same rack again.
+/// The choice is not stored. The rack that needs the fewest new replicas wins, and each repair or
+/// move toward that rack lowers its count, so the next job chooses the same rack.
 struct Relocation {
     let replication: ReplicaPlacement
-    /// The rack of the first replica.
+    /// The chosen rack, to which the digits of the replication setting are relative.
     let main: Location
 
-    /// Returns `nil` if `pool` can complete the current placement, or if no rack would work.
+    /// Chooses a rack, or returns `nil` if the volume need not move or no rack would work.
     ///
-    /// Only a volume whose members are all being drained may leave their data centers.
+    /// `pool` has the locations of the servers that can receive a replica. The rack must be in a
+    /// member's data center, unless `isDrained` says that all members are being drained.
     init?(_ replication: ReplicaPlacement, members: [Location], pool: [Location], isDrained: Bool) {
         guard !replication.canComplete(members, from: pool) else { return nil }
         let possible = (members + pool).filter {
@@ -25,10 +26,10 @@ struct Relocation {
         (self.replication, main) = (replication, nearest)
     }
 
-    /// Returns how many replica positions of the new placement these servers fill.
+    /// Returns how many of the replicas that the new placement requires these servers provide.
     func fit(_ servers: [Location]) -> Int { replication.fit(servers, main: main) }
 
-    /// Returns whether a replica in `place` would fill another position of the new placement.
+    /// Returns whether the new placement needs a replica in `place`, in addition to `staying`.
     func wants(_ place: Location, beside staying: [Location]) -> Bool {
         fit(staying + [place]) > fit(staying)
     }

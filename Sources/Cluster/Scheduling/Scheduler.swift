@@ -5,8 +5,8 @@ internal import ReplicaControl
 /// Decides which jobs run, enforcing exclusion, concurrency limits, back-off and the admin lock.
 ///
 /// The scheduler is a state machine without a clock, lock or I/O, driven by ``Executor``. A volume
-/// has at most one regular job and one control job, so a server restart during a long copy does not
-/// block writes.
+/// has at most one regular job, such as a move, and one *control job*, which keeps it available. So
+/// a member that restarts during a long copy is reactivated without waiting for that copy.
 ///
 /// A volume is checked when it is marked dirty: by a change, by a timer, by the sweep (one fast
 /// pass over the catalog per term) or by the patrol (a slow, endless pass).
@@ -17,7 +17,7 @@ package struct Scheduler: Sendable {
     package static let endedLimit = 1000
     /// The maximum number of rows, timers or blocked requests examined in one batch.
     static let pageLimit = 512
-    /// The maximum number of volumes checked per call, which bounds how long assigns are blocked.
+    /// The maximum number of volumes checked per call of `next`, during which assigns are blocked.
     static let checkLimit = 64
     /// The number of rows marked dirty per second by the patrol, and per batch by the sweep.
     static let patrolLimit = 256
@@ -26,7 +26,6 @@ package struct Scheduler: Sendable {
     static let backlogPause = Duration.microseconds(500)
 
     package let settings: SchedulerSettings
-    /// Whether the periodic vacuum is switched off.
     package var isVacuumDisabled = false
     package internal(set) var balance = Balance()
     /// The running jobs, excluding control jobs.
@@ -45,9 +44,7 @@ package struct Scheduler: Sendable {
     private var backlog = VolumeQueue()
     private var loads: [Load: Int] = [:]
     private var serverLoads: [ServerKey: [Load: Int]] = [:]
-    /// Scheduled rechecks.
-    ///
-    /// An entry is ignored unless it still equals ``VolumeSchedulingState/wakeAt``.
+    /// Scheduled rechecks; an entry counts only while it equals ``VolumeSchedulingState/wakeAt``.
     private var timers = TimerQueue()
     /// The next volume id of the sweep, or `nil` once the sweep has finished.
     private var sweepCursor: VolumeID? = 0
@@ -69,8 +66,8 @@ package struct Scheduler: Sendable {
 
     /// Whether the sweep has not started yet.
     ///
-    /// Until it does, callers need not mark ``ReplicaSet/isUndisturbed`` volumes dirty. While a
-    /// large cluster reconnects to a new leader, most would only appear to be under-replicated.
+    /// Until it does, callers need not mark ``ReplicaSet/isUndisturbed`` volumes dirty. Checking
+    /// them while servers are reconnecting to a new leader would find false under-replication.
     package var isAwaitingSweep: Bool { sweepCursor != nil && nextSweep == nil }
 
     /// The running jobs, then the queued ones, then the ended ones from newest to oldest.
@@ -127,7 +124,7 @@ package struct Scheduler: Sendable {
         return job
     }
 
-    /// Cancels a job, unless it has reached a step that changes the membership.
+    /// Cancels a job, or throws if its current step cannot be interrupted.
     package mutating func stop(_ id: Int, _ conditions: Conditions) throws(Obstacle) -> Job {
         if let index = waiting.firstIndex(where: { $0.id == id }) {
             return end(waiting.remove(at: index), StepError(.cancelled, "stopped"), conditions)
@@ -345,8 +342,7 @@ package struct Scheduler: Sendable {
         if job.load != .light { retryBacklog() }
         var note = notes[id] ?? VolumeSchedulingState()
         note.errors[job.kind] = error?.description
-        // These kinds back off even on success, so that one slow disk cannot cause a storm of
-        // epochs.
+        // The listed kinds back off even on success, so a slow disk cannot cause a storm of epochs.
         if error != nil || [.reconfigure, .notify, .heal, .prepare].contains(job.kind) {
             note.backOffs[job.kind, default: BackOff()].add(job.kind, now: conditions.now)
         } else {
@@ -366,7 +362,7 @@ package struct Scheduler: Sendable {
         )
         (job.ended, job.endedAt) = (conditions.wallSeconds, conditions.now)
         if awaited[job.id] != nil { awaited[job.id] = job }
-        // Routine work would push everything else out of the list.
+        // Omit successful routine jobs, which would push all others out of the list.
         let isRoutine =
             [.create, .audit].contains(job.kind) || job.kind == .vacuum && !job.hasCompacted
         guard job.state != .done || !isRoutine else { return job }

@@ -2,7 +2,6 @@ package import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// The scheduler's configuration.
 package struct SchedulerSettings: Sendable {
     /// How long a replica may be missing before it is replaced; `nil` never replaces one.
     package var repairDelay: Duration?
@@ -13,7 +12,8 @@ package struct SchedulerSettings: Sendable {
     /// How often the members of each volume are compared; `nil` disables audits.
     package var auditInterval: Duration?
     package var garbageThreshold = 0.3
-    /// The volume count above which a new leader defers its full sweep until after the warm-up.
+    /// The volume count above which a new leader defers its sweep (a check of every volume) until
+    /// the servers have reconnected.
     package var eagerSweepLimit = 4096
 
     package init(repairDelay: Duration?, balanceInterval: Duration?, vacuumInterval: Duration?) {
@@ -50,9 +50,7 @@ package struct Conditions: Sendable {
 package struct VolumeSchedulingState: Sendable {
     /// When the volume started to lack a member.
     package internal(set) var degradedSince: Duration?
-    /// Why a needed job, such as a repair, cannot start.
-    ///
-    /// Empty if the job is merely queued.
+    /// Why a needed job, such as a repair, cannot start; empty if the job is merely queued.
     package internal(set) var obstacle = ""
     /// Connected members that the last reconfiguration could not reconcile.
     package internal(set) var failing: [DirectoryID] = []
@@ -60,21 +58,21 @@ package struct VolumeSchedulingState: Sendable {
     package internal(set) var errors: [Job.Kind: String] = [:]
 
     var comparisons: [DirectoryID: Comparison] = [:]
-    /// For each replica, the epoch of the fence that cleared its unreplicated-changes flag.
+    /// For each replica, the epoch of the fence that reset its `hasUnreplicatedChanges` flag.
     ///
     /// An entry is kept until the replica's heartbeats reflect that fence.
     var resets: [OpenID: Epoch] = [:]
     /// The servers to which a copy has failed, oldest failure first.
     var failedTargets: [ServerKey] = []
     var backOffs: [Job.Kind: BackOff] = [:]
-    /// Start times of the timeouts for adoption, empty TTL volumes and abandoned joining replicas.
+    /// When three timeouts began: a newly discovered volume had all its replicas, a TTL volume was
+    /// found empty, and an unfinished replica was found missing from its server.
     var completeSince, emptySince, abandonedSince: Duration?
     /// When to compare diverged members again.
     var nextComparison: Duration?
     /// When to check the volume again even if nothing changes.
     var wakeAt: Duration?
 
-    /// Whether there is nothing to remember.
     var isEmpty: Bool {
         degradedSince == nil && obstacle.isEmpty && comparisons.isEmpty && failing.isEmpty
             && resets.isEmpty && backOffs.isEmpty && completeSince == nil
@@ -90,12 +88,10 @@ package struct VolumeSchedulingState: Sendable {
         return comparison.uniqueFiles
     }
 
-    /// Whether a status is from before a fence that this leader has sent.
+    /// Returns whether a status predates the fence recorded in `resets`.
     func isOutdated(_ status: ReplicaStatus) -> Bool { status.epoch < resets[status.openID] ?? 0 }
 
-    /// Returns whether `moment` has passed.
-    ///
-    /// If not, schedules a check of the volume for that time.
+    /// Returns whether `moment` has passed, and otherwise schedules a check for that time.
     mutating func hasReached(_ moment: Duration, now: Duration) -> Bool {
         if moment > now { wakeAt = min(wakeAt ?? moment, moment) }
         return moment <= now

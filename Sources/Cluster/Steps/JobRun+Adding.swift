@@ -34,8 +34,8 @@ extension JobRun {
         let set = try currentReplicas()
         var directories: [DirectoryID] = []
         for key in keys { directories.append(try set.require(on: key).directory) }
-        // Empty replicas are equal, so commit epoch mode right away. Then they cannot accept writes
-        // in compatibility mode even if this job is interrupted.
+        // New replicas are empty and so already equal. If all take directives, switch to epochs in
+        // this same commit, so that an interrupted job cannot leave them in compatibility mode.
         let areManaged = directories.allSatisfy { set.replica(in: $0)?.status != nil }
         try await update { row throws(StepError) in
             guard row.stage == .creating else {
@@ -58,7 +58,7 @@ extension JobRun {
         guard let source = ordered.min(by: { $0.sourceRank < $1.sourceRank }) else {
             throw StepError(.unreachable, "no member of volume \(id) is connected")
         }
-        // Commit the joining role before copying, so a later leader knows this is not a member.
+        // List the target as `joining` first, so that no later leader mistakes it for a member.
         try await update { row throws(StepError) in
             guard row.stage == .established else {
                 throw StepError(.stale, "volume \(id) has changed")
@@ -95,9 +95,7 @@ extension JobRun {
         }
     }
 
-    /// Brings a non-member up to date.
-    ///
-    /// Only that replica is fenced, so the members keep serving.
+    /// Brings a non-member up to date; only that replica is fenced, so the members keep serving.
     func catchUp(_ key: ServerKey) async throws(StepError) {
         var set = try currentReplicas()
         let target = try set.require(on: key)
@@ -119,7 +117,8 @@ extension JobRun {
         }
     }
 
-    /// Directs the replicas to compute any missing fingerprints.
+    /// Prepares replicas for comparison by having them compute any missing per-file hashes
+    /// (fingerprints).
     func prepare(_ replicas: [ObservedReplica]) async throws(StepError) {
         let lacking = replicas.filter { $0.status?.hasFingerprints == false }
         guard !lacking.isEmpty else { return }

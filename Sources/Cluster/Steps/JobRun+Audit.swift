@@ -2,9 +2,9 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// Anti-entropy: compares members that should be equal, without pausing writes.
+/// The audit step (anti-entropy): compares members that should be equal, without pausing writes.
 extension JobRun {
-    /// Marks the volume as diverged if its members differ for no known reason; none of them is overwritten.
+    /// Marks the volume as diverged if its members differ for no known reason; changes no replica.
     func audit() async throws(StepError) {
         guard try currentReplicas().isAuditable else { return }
         try await prepare(try currentReplicas().members)
@@ -41,7 +41,8 @@ extension JobRun {
         }) {
             digests.insert(try result.get().digest)
         }
-        // In-flight writes and expired or damaged files also change digests, so confirm by key.
+        // A digest hashes a whole replica, so it also differs for in-flight writes and for expired
+        // or damaged files. Confirm a mismatch key by key.
         guard digests.count > 1 else { return false }
         for member in set.members {
             let peers = set.members.filter { $0.directory != member.directory }.compactMap {

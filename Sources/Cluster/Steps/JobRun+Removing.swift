@@ -18,8 +18,8 @@ extension JobRun {
                 .info, "volume \(id): repaired \(reply.files) damaged files on \(member.server.url)"
             )
         }
-        // A member cannot heal a file whose version it does not know. If another member is intact,
-        // trigger a reconfiguration, which copies that member's version.
+        // Healing fails if a record is too damaged to tell which version of the file it held. If
+        // another member is intact, start a new epoch, which copies that member's version.
         guard set.isAuditable, (1..<set.members.count).contains(stillDamaged) else { return }
         try await update { row in if row.mode == .epochs { row.endEpoch() } }
     }
@@ -68,8 +68,8 @@ extension JobRun {
         let verified = staying.filter { $0.status != nil }
         let results = await verified.inParallel { [self] member throws(StepError) -> UInt32 in
             let reply = try await heal(member, in: set, readsAll: true)
-            // A leaving replica may hold the only intact copy of a damaged file. The gate can check
-            // that only if the replica is open and takes directives.
+            // A replica to be deleted may hold the only intact copy of a damaged file.
+            // `ReplicaGate` can check that only if the replica is open and takes directives.
             let cannotCheckLeaving =
                 leaving.count < directories.count || leaving.contains { $0.status == nil }
             guard reply.unresolved == 0, reply.status.damagedFiles == 0 || !cannotCheckLeaving
@@ -89,8 +89,8 @@ extension JobRun {
                     || now.replica(in: member.directory)?.status?.damagedFiles != 0
             }
         }
-        // Outside the epoch protocol, members may differ. Compare now, so that a replica which the
-        // gate would refuse keeps its membership.
+        // Outside the epoch protocol, members may differ. Compare now, so that a replica with
+        // unique files fails the job before it loses its membership.
         for replica in leaving where set.row[replica.directory] == .member && !set.isInSync {
             try await ReplicaGate(self).requireNothingUnique(on: replica, beside: staying, set)
             comparedSizes[replica.directory] = replica.info.size
@@ -102,7 +102,6 @@ extension JobRun {
         proof = (directories, staying.map { ($0.directory, $0.status?.openID) })
     }
 
-    /// Deletes one replica.
     func remove(_ directory: DirectoryID, _ rule: RemovalRule) async throws(StepError) {
         if case .discard(let key) = job.request {
             return try await delete(on: try server(key), .replica)
@@ -124,8 +123,8 @@ extension JobRun {
         try await awaitReport(within: .seconds(5)) { $0.replica(in: directory) == nil }
         guard let row = try environment.withState({ _, map, _ in map.catalog[id] }) else { return }
         if row.stage != .deleted, row.members.allSatisfy({ $0 == directory }) {
-            // Drop the row entirely, since a tool may bring the volume back, as after erasure
-            // coding.
+            // The last member is gone. Drop the catalog row instead of marking it deleted, since a
+            // tool may bring the volume back, as after erasure coding.
             return try await record(.drop(id, revision: row.revision))
         }
         try await update { row in
@@ -161,8 +160,8 @@ extension JobRun {
                 throw StepError(
                     .stale, "the replicas of volume \(id) changed after they were verified")
             }
-            // Keep unlisted and joining roles in case the deletion fails. A joining replica can
-            // pass the gate again without a member vouching for it.
+            // Keep unlisted and joining roles in case the deletion fails. A retry can prove a
+            // joining replica stale by its role, but a redundant one needs a member's evidence.
             if ![nil, .joining].contains(row[directory]) { row[directory] = .redundant }
         }
         guard let replica = victim.observed, let epoch else {
@@ -209,7 +208,7 @@ extension JobRun {
         }
     }
 
-    /// Compacts every member that has garbage, and commits only when all have finished.
+    /// Compacts every member that has garbage, and switches to the new files once all are done.
     func compact(_ threshold: Double) async throws(StepError) {
         let members = try currentReplicas().members
         var garbage: [Double] = []

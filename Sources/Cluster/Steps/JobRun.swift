@@ -12,11 +12,11 @@ struct JobRun: Sendable {
 
     let job: Job
     let environment: any ClusterEnvironment
-    /// The result of ``Step/verify(without:)``: `removable` may be deleted while `members` stay
-    /// open.
+    /// The result of ``Step/verify(without:)``: the `removable` replicas may be deleted as long as
+    /// none of the verified `members` is reopened.
     var proof: (removable: [DirectoryID], members: [(DirectoryID, OpenID?)])?
 
-    /// The sizes of leaving members at the time this job found them to have no unique changes.
+    /// The size of each member to be removed, when this job found it to have no unique changes.
     var comparedSizes: [DirectoryID: UInt64] = [:]
 
     var id: VolumeID { job.volume }
@@ -89,7 +89,6 @@ struct JobRun: Sendable {
 
     // MARK: Shared by all steps
 
-    /// Returns the volume's current replica set.
     func currentReplicas() throws(StepError) -> ReplicaSet {
         guard let set = try environment.withState({ _, map, _ in ReplicaSet(id, in: map) }) else {
             throw StepError(.notFound, "volume \(id) is gone")
@@ -121,9 +120,7 @@ struct JobRun: Sendable {
         }
     }
 
-    /// Edits and commits the latest row, retrying on conflicts.
-    ///
-    /// `edit` throws to abort.
+    /// Edits and commits the volume's catalog row, retrying on conflicts; `edit` throws to abort.
     @discardableResult
     func update(
         _ edit: (inout VolumeRow) throws(StepError) -> Void

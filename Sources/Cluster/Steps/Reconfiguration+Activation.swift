@@ -17,7 +17,7 @@ extension Reconfiguration {
                 timeout: Reconfiguration.fenceTimeout)
         }
         guard members.count >= quorum else { return }
-        // A single replica keeps its setting until a second one has joined.
+        // A lone replica keeps its old replication setting until a second replica has joined.
         let setting = mode == .single && replication.copies > 1 ? nil : replication
         try await activate(members.map(\.replica), in: epoch) { member in
             Activation(
@@ -33,7 +33,8 @@ extension Reconfiguration {
             try await job.direct(
                 member, .activate(activation(member)), epoch: epoch, timeout: .seconds(5))
         }
-        // The membership is already committed, so a failed activation fails only a control job.
+        // The membership is already committed, so a move or repair has succeeded even if activation
+        // fails. Only a control job, whose purpose is the activation, reports the error.
         if job.job.kind.isControl { for result in results { _ = try result.get() } }
         try await job.awaitReport(within: Reconfiguration.fenceTimeout) { now in
             members.allSatisfy { member in

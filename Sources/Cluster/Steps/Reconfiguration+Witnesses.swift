@@ -2,7 +2,7 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// Keeps a reconfiguration from overwriting a witness unless the protocol explains why it differs.
+/// Checks why witnesses differ before a reconfiguration overwrites one with another's content.
 extension Reconfiguration {
     /// Why fenced witnesses differ.
     enum Verdict: Equatable {
@@ -26,7 +26,8 @@ extension Reconfiguration {
         }
         let witnesses = members.filter(\.replica.isWitness)
         guard Set(witnesses.compactMap(\.digest)).count > 1 else { return .explained }
-        // Only the coordinator of a partially replicated write knows of it, and forgets on restart.
+        // Only the member that coordinated a partially replicated write knows of it, and only until
+        // it restarts. Ruling out such a write therefore needs every member to be a witness.
         guard witnesses.count == set.row.members.count else {
             return .unknown("a member that is away or restarted may have left a change unfinished")
         }

@@ -14,7 +14,7 @@ struct Reconfiguration: Sendable {
     static let fenceTimeout = Duration.seconds(2)
     /// The largest difference in file count to reconcile while writes are paused.
     ///
-    /// A member that is further behind catches up later, provided the others form a quorum.
+    /// A member that is further behind catches up later, if the others can accept writes alone.
     private static let pausedDifferences: UInt64 = 1000
 
     /// A replica that has acknowledged the fence of the new epoch.
@@ -34,9 +34,7 @@ struct Reconfiguration: Sendable {
 
     let job: JobRun
     let change: MemberChange
-    /// The replica set before the new epoch was committed.
-    ///
-    /// All directives use its open ids.
+    /// The replicas as observed before the new epoch; any reopened since then reject directives.
     let set: ReplicaSet
     let added: ObservedReplica?
 
@@ -69,7 +67,8 @@ struct Reconfiguration: Sendable {
         var outsiders = [added].compactMap(\.self)
         if let key = change.mergeSource { outsiders.append(try set.require(on: key)) }
         if invited.count + outsiders.count > 1 {
-            // Computing fingerprints is slow, so leave out members that lack them if possible.
+            // Comparing needs per-file hashes (fingerprints), which are slow to compute. Leave out
+            // members that lack them, if the others suffice.
             let ready = invited.filter { $0.status?.hasFingerprints == true }
             if isPlain, canFormEpoch(ready) { invited = ready }
             try await job.prepare(invited + outsiders)
@@ -108,7 +107,7 @@ struct Reconfiguration: Sendable {
         try await activate(members, leaving: responded + absorbed, mode, in: epoch)
     }
 
-    /// Returns whether these members include a witness and form a quorum after the change.
+    /// Returns whether these members include a witness and reach `quorum` after the change.
     private func canFormEpoch(_ members: [ObservedReplica]) -> Bool {
         set.row.mode == .epochs && members.contains(where: \.isWitness)
             && members.count { !change.drop.contains($0.directory) } + (added == nil ? 0 : 1)
@@ -133,7 +132,7 @@ struct Reconfiguration: Sendable {
         let isFanningOut =
             members.count > 1 && members.contains { $0.status?.phase == .compatibility }
         // If no member provably has the former members' changes, unlist the former members now.
-        // Once a member stores the new epoch or is activated, it would wrongly appear to have them.
+        // Storing the new epoch or activating a member would later count as such a proof.
         let hasRoles = set.row.mode != .compatibility && !set.row.formerMembers.isEmpty
         let endsRoles = hasRoles ? try await ReplicaGate(job).hasLostProof(set) : false
         let epoch = try await job.update { row throws(StepError) in
@@ -141,8 +140,8 @@ struct Reconfiguration: Sendable {
             if endsRoles { row.unlistFormerMembers() }
             row.epoch += isFanningOut ? 2 : 1
         }.epoch
-        // Compatibility-mode writes carry no epoch and bypass a fence. An extra fence first stops
-        // every member from sending them.
+        // Compatibility-mode writes carry no epoch, so a fenced replica still accepts them from
+        // peers. An extra fence first stops every member from sending such writes.
         if isFanningOut {
             _ = await members.inParallel { member throws(StepError) in
                 try await job.direct(member, .fence(resetsChanges: false), epoch: epoch - 1)
@@ -199,7 +198,7 @@ struct Reconfiguration: Sendable {
 
     // MARK: 2. Choose the content
 
-    /// Returns whether compatibility-mode members are equal.
+    /// Returns whether the members are equal, and so can leave compatibility mode.
     ///
     /// If not, reactivates them in that mode.
     private func areAdoptable(_ members: [Fenced], in epoch: Epoch) async throws(StepError) -> Bool
@@ -212,8 +211,8 @@ struct Reconfiguration: Sendable {
             return false
         }
         var differs = false
-        // Expired and damaged files also change digests, so confirm with a comparison that skips
-        // them.
+        // Digests (hashes of whole replicas) also differ for expired and damaged files, so confirm
+        // with a comparison that skips those files.
         for other in members.dropFirst() where other.digest != members[0].digest && !differs {
             for (one, two) in [(members[0], other), (other, members[0])] where !differs {
                 let peers = [two.replica.peer(fence: epoch)].compactMap(\.self)
@@ -231,8 +230,7 @@ struct Reconfiguration: Sendable {
         return false
     }
 
-    /// Returns the replica to reconcile from: a witness, or else a member with the others merged
-    /// in.
+    /// Returns the replica to reconcile from: a witness, or a member with the others merged in.
     private func chooseContent(
         _ members: [Fenced], _ all: [Fenced], in epoch: Epoch
     ) async throws(StepError) -> (source: Fenced, isMerged: Bool) {
@@ -284,7 +282,7 @@ struct Reconfiguration: Sendable {
     private func reconcile(
         _ fenced: [Fenced], to source: Fenced, isMerged: Bool, in epoch: Epoch
     ) async throws(StepError) -> [Fenced] {
-        // After a merge, reconcile leaving members too, which saves their losing versions aside.
+        // After a merge, reconcile leaving members too, which backs up their overwritten files.
         let hasWitness = hasWitness(fenced)
         let wanted = fenced.filter {
             (!hasWitness || !change.drop.contains($0.directory))
@@ -354,10 +352,10 @@ struct Reconfiguration: Sendable {
         report(try await job.direct(replica, .reconcile(mirror), epoch: epoch), of: target)
     }
 
-    /// Copies the result of a merge to the non-member merge source, saving its losing versions
-    /// aside.
+    /// Copies the result of a merge back to the non-member that took part in it.
     ///
-    /// Otherwise those versions would be reported as unique files after every merge.
+    /// The versions that lost the merge are backed up and replaced. Otherwise they would be
+    /// reported as unique files after every merge.
     private func absorb(_ fenced: [Fenced], into source: Fenced, in epoch: Epoch) async -> [Fenced]
     {
         guard let outsider = fenced.first(where: { $0.replica.server.key == change.mergeSource })
@@ -373,7 +371,7 @@ struct Reconfiguration: Sendable {
 
     // MARK: 4. Commit
 
-    /// Persists the epoch on the members before a commit that adds a member or leaves former ones.
+    /// Has the members store the epoch on disk, if a member is added or former members exist.
     ///
     /// After a crash, the stored epoch proves that a member has the former members' changes. A disk
     /// error is fatal only on the added replica, whose first activation must not need disk space.
@@ -406,8 +404,8 @@ struct Reconfiguration: Sendable {
             guard row.epoch == epoch else {
                 throw StepError(.stale, "volume \(id) has a newer epoch")
             }
-            // Compatibility mode cannot prove former members stale, so their roles do not carry
-            // over.
+            // In compatibility mode, former members may have unique changes. Unlist them, or their
+            // roles would count as proof of staleness in the new mode.
             if row.mode == .compatibility { row.unlistFormerMembers() }
             for member in row.members where !directories.contains(member) {
                 row[member] = unlisted.contains(member) ? nil : .excluded

@@ -34,7 +34,8 @@ struct ReplicaGate {
             return nil
         }
         guard replica.status != nil else {
-            // Without fingerprints a comparison reads every file, so it is not repeated for an unchanged replica.
+            // On such a server a comparison reads every file, so skip it if this job has already
+            // compared the replica at its current size.
             if job.comparedSizes[directory] != replica.info.size {
                 try await requireNothingUnique(on: replica)
             }
@@ -50,7 +51,8 @@ struct ReplicaGate {
         }
         try requireMember(in: now)
 
-        // The second fence clears the unreplicated-changes flag, so unlist the replica first.
+        // The second fence clears the replica's unreplicated-changes flag. Unlist the replica
+        // first, or the catalog could then wrongly prove it stale.
         epoch = try await beginEpoch(for: directory, unlisting: true)
         try await job.direct(replica, .fence(resetsChanges: true), epoch: epoch)
         try await requireNothingUnique(on: replica)
@@ -66,8 +68,7 @@ struct ReplicaGate {
         return epoch
     }
 
-    /// Waits until a member vouches or it is certain that none can, since unlisting is
-    /// irreversible.
+    /// Waits until a member vouches or none ever can, so that no replica is unlisted prematurely.
     private func awaitVerdictOfMembers() async throws(StepError) {
         let set = try job.currentReplicas()
         if ReplicaEvidence(set).doesMemberVouch { return }
@@ -94,7 +95,7 @@ struct ReplicaGate {
         return true
     }
 
-    /// Whether a stale replica has a file that is damaged on every member, and that healing could not identify.
+    /// Returns whether a stale replica has a file that is damaged beyond healing on every member.
     private func hasOnlyIntactCopy(_ replica: ObservedReplica, in set: ReplicaSet)
         async throws(StepError) -> Bool
     {
@@ -114,8 +115,8 @@ struct ReplicaGate {
                 throw StepError(.stale, "the members of volume \(id) have changed")
             }
             row.epoch += 1
-            // Keep the role during adoption, which would make an unlisted replica a member and does
-            // not treat roles as proof.
+            // Keep the role while the volume is being adopted into the catalog, when an unlisted
+            // replica would become a member. Roles prove nothing at that time anyway.
             if unlisting, row.stage != .adopting { row[directory] = nil }
         }.epoch
     }
@@ -140,9 +141,10 @@ struct ReplicaGate {
                 + "volume merge \(isMember ? "" : "-node=\(replica.server.url.shellWord) ")\(id)")
     }
 
-    /// Counts the files and deletes unique to `replica`, and caches the result for status.
+    /// Counts the files and deletes unique to `replica`, and caches the count for health reports.
     ///
-    /// Without fingerprints, only a thorough comparison reads the checksums of the files.
+    /// If a server has no fingerprints (per-file hashes), files are compared by size, and with
+    /// `isThorough` also by checksum.
     func compare(
         _ replica: ObservedReplica, with others: [ObservedReplica], _ set: ReplicaSet,
         isThorough: Bool

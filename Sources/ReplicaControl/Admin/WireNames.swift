@@ -1,7 +1,7 @@
 // The enum values in the masters' JSON API, shared by masters and commands. Raw values are explicit
 // so that renaming a case cannot change the API.
 
-/// A volume's `stage`.
+/// A volume's `stage` in its life cycle; `adopting` means that its replicas are being discovered.
 package enum StageName: String, Sendable, CaseIterable {
     case creating = "creating"
     case adopting = "adopting"
@@ -9,7 +9,7 @@ package enum StageName: String, Sendable, CaseIterable {
     case deleted = "deleted"
 }
 
-/// A volume's `mode`.
+/// A volume's `mode`: the replication protocol that it uses; see ``VolumeMode``.
 package enum ModeName: String, Sendable, CaseIterable {
     case single = "single"
     case epochs = "epochs"
@@ -24,7 +24,7 @@ package enum ModeName: String, Sendable, CaseIterable {
     }
 }
 
-/// A replica's `role`.
+/// A replica's `role` in the catalog: whether it is, will be or was a member.
 package enum RoleName: String, Sendable, CaseIterable {
     case member = "member"
     case joining = "joining"
@@ -34,7 +34,10 @@ package enum RoleName: String, Sendable, CaseIterable {
     case unlisted = "unlisted"
 }
 
-/// A replica's `state`: its phase if it is open, or else why it is not.
+/// A replica's `state` field.
+///
+/// An open replica shows whether and how it accepts writes (``ReplicaPhase``). Any other replica
+/// shows why it is not open (``Absence``).
 package enum ReplicaStateName: String, Sendable, CaseIterable {
     case inactive = "inactive"
     case fenced = "fenced"
@@ -42,14 +45,14 @@ package enum ReplicaStateName: String, Sendable, CaseIterable {
     case active = "active"
     case compatibility = "compatibility"
     case suspended = "suspended"
-    /// The replica is open on a server that reports no phase.
+    /// The replica is open, but its server reports no replication state, as with SeaweedFS.
     case open = "open"
     case opening = "opening"
     case unmounted = "unmounted"
     case failed = "failed"
     case expired = "expired"
     case removed = "removed"
-    /// The replica's directory is connected, but does not contain it.
+    /// The server and its data directory are online, but the replica's files are missing.
     case gone = "gone"
     case disconnected = "disconnected"
 

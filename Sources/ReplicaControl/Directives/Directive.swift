@@ -2,11 +2,11 @@ package import Model
 
 /// A command from the leader to one replica.
 ///
-/// Directives may be lost, delayed or duplicated. A replica rejects a directive with the wrong open
-/// id or, where the action requires a specific epoch, with the wrong epoch.
+/// Directives may be lost, delayed or duplicated. A replica therefore rejects a directive that has
+/// the wrong epoch for its action, or the wrong ``OpenID``, which changes when the replica reopens.
 package struct Directive: Sendable, Hashable {
     package enum Action: Sendable, Hashable {
-        /// Rejects older epochs, finishes queued writes, syncs, and replies with the digest.
+        /// Rejects older epochs, finishes queued writes, syncs, and replies with a content digest.
         ///
         /// `resetsChanges` clears ``ReplicaStatus/hasUnreplicatedChanges``, because the leader is
         /// about to accept the replica's current content.
@@ -20,7 +20,7 @@ package struct Directive: Sendable, Hashable {
         case standBy(Standby)
         /// Copies differing files from other replicas; requires a fence in the same epoch.
         case reconcile(Reconciliation)
-        /// Computes the per-file fingerprints that make up the digest; valid in any epoch.
+        /// Computes the per-file hashes (fingerprints) that make up the digest; valid in any epoch.
         case prepare
         /// Replaces damaged files with intact records from the peers; valid in any epoch.
         ///
@@ -52,7 +52,7 @@ package struct Directive: Sendable, Hashable {
     }
 
     package var volume: VolumeID
-    /// The receiver's open id as the leader knew it before it committed the epoch.
+    /// The target replica's open id, as reported before the leader committed the epoch.
     package var openID: OpenID
     package var epoch: Epoch
     package var action: Action
@@ -71,8 +71,7 @@ package enum VolumeMode: UInt8, Sendable, CaseIterable {
     case single = 0
     /// Several replicas under the epoch protocol.
     case epochs = 1
-    /// SeaweedFS's fan-out with hints, used if a replica lacks directives or the replicas never
-    /// compared equal.
+    /// SeaweedFS's replication, used if a server takes no directives or the replicas may differ.
     case compatibility = 2
 }
 
@@ -106,7 +105,7 @@ package struct Standby: Sendable, Hashable {
         self.reason = reason
     }
 
-    /// A nonzero checksum of the fields, which the replica reports to confirm receipt.
+    /// A nonzero checksum of the fields, which the replica reports to confirm that it has them.
     package var id: UInt64 {
         let text = ([isMember ? "member" : "", reason] + witnesses).joined(separator: "\n")
         return text.stableHash | 1
@@ -139,7 +138,7 @@ package struct Reconciliation: Sendable, Hashable {
 
     package var rule: Rule
     package var sources: [ReplicaPeer]
-    /// Whether live records that are replaced or deleted are saved aside first.
+    /// Whether to back up displaced records: live records that are replaced or deleted.
     package var savesDisplaced: Bool
 
     package init(_ rule: Rule, sources: [ReplicaPeer], savesDisplaced: Bool = false) {
@@ -158,7 +157,7 @@ package struct DirectiveReply: Sendable, Hashable {
     package var files: UInt64 = 0
     /// The number of live records that were saved before being replaced or deleted.
     package var displaced: UInt64 = 0
-    /// The number of files that remain damaged and could not be requested from every peer.
+    /// The number of files that remain damaged and that an unresponsive peer may have intact.
     package var unresolved: UInt64 = 0
 
     package init(status: ReplicaStatus) { self.status = status }

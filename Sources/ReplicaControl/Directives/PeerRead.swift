@@ -29,9 +29,9 @@ package struct PeerRead: Sendable, Hashable {
     package static let byteLimit = 2 << 20
 
     package var volume: VolumeID
-    /// The receiver refuses the read if it has another open id.
+    /// The peer's expected ``OpenID``; the read fails if its replica was reopened since.
     package var openID: OpenID
-    /// The receiver refuses the read unless it is fenced in this epoch; `nil` reads it in any state.
+    /// The epoch in which the peer must be fenced; `nil` allows the read in any state.
     package var fence: Epoch?
     package var query: Query
 
@@ -43,7 +43,7 @@ package struct PeerRead: Sendable, Hashable {
     }
 }
 
-/// The digest of the live files in a range of keys.
+/// A hash of the live files in a range of keys.
 package struct RangeDigest: Sendable, Hashable {
     package var keys: ClosedRange<NeedleKey>
     package var digest: ReplicaDigest
@@ -56,7 +56,7 @@ package struct RangeDigest: Sendable, Hashable {
 
 /// The response to a ``PeerRead``; only the list that matches the query is filled.
 package struct PeerReadReply: Sendable, Hashable {
-    /// A file or a tombstone.
+    /// The state of one key: a file, identified by its hash (`fingerprint`), or a tombstone.
     package struct Key: Sendable, Hashable {
         package var key: NeedleKey
         package var fingerprint: UInt64
@@ -80,7 +80,7 @@ package struct PeerReadReply: Sendable, Hashable {
     /// All or part of a raw record from the data file.
     package struct Piece: Sendable, Hashable {
         package enum Condition: UInt8, Sendable, CaseIterable {
-            /// The bytes follow; the reader verifies them.
+            /// The record is in `bytes`, which the requesting replica verifies.
             case present = 0
             /// The key is unknown, deleted or expired.
             case absent = 1
@@ -107,7 +107,7 @@ package struct PeerReadReply: Sendable, Hashable {
         }
     }
 
-    /// The replica may lack files, or have outdated ones; see ``ReplicaStatus/isIncomplete``.
+    /// Whether the peer may have lost records to damage; see ``ReplicaStatus/isIncomplete``.
     package var isIncomplete = false
     /// Positions, in the query, of the ranges that differ or the keys that are changing.
     package var differences: [UInt32] = []

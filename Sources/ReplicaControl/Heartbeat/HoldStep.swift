@@ -1,4 +1,4 @@
-/// A step in pausing and resuming a volume's writes, with which release 0.1 moves a volume.
+/// A step of a *hold*: the pause of a volume's writes while a master of release 0.1 moves it.
 public enum HoldStep: UInt32, Sendable {
     /// Changes nothing; succeeds only on servers that support these steps.
     case ask

@@ -16,9 +16,9 @@ public protocol MasterPeer: Sendable {
     ) async -> Found?
     /// Asks the leader to add or remove a replica on the calling server, and waits for the result.
     func requestReplicaChange(_ change: ReplicaChange) async throws(PeerError)
-    /// Registers `observer` to receive the catalog authority of every heartbeat response, in order.
+    /// Registers `observer` to receive the id of the leader's catalog, called its *authority*.
     ///
-    /// The authority identifies the leader's catalog. It is 0 if the leader has no catalog.
+    /// It is called for each heartbeat response in order, with 0 if the leader has no catalog.
     func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void)
 }
 

@@ -13,8 +13,9 @@ package struct ListedReplica: Sendable, Equatable {
         self.isMarked = isMarked
     }
 
-    /// This entry's contribution to the list digest; the hashed fields and their order are part of
-    /// the protocol.
+    /// This entry's hash for ``ReplicaList/digest``, the checksum of the server's whole list.
+    ///
+    /// The hashed fields and their order are part of the protocol.
     package var digest: UInt64 {
         var hash = WordHash(seed: 1)
         hash.add(info.size, info.fileCount, info.deleteCount)
@@ -53,11 +54,11 @@ extension Absence {
 
 /// The changes to a server's replica list, to be applied in field order.
 package struct ReplicaDelta: Sendable {
-    /// New or changed replicas; each clears any ``Absence`` recorded for its volume.
+    /// New or changed replicas; each replaces any entry that lists its volume as absent.
     package var changed: [ListedReplica] = []
     /// The volumes that are no longer listed as either present or absent, in ascending order.
     package var removed: [VolumeID] = []
-    /// New or changed absences.
+    /// The volumes that are not being served, with their new or changed reasons.
     package var absences: [VolumeID: Absence] = [:]
     /// The digest of the whole list afterwards.
     package var digest: UInt64 = 0

@@ -1,9 +1,12 @@
 package import Model
 
-/// A counter of a volume's reconfigurations, which is 0 before the first.
+/// The number of a period in which a volume's members do not change; 0 before the first.
 package typealias Epoch = UInt64
 
-/// An upper bound on epochs; a stored epoch that decodes to more comes from another catalog.
+/// An upper bound on epochs.
+///
+/// If ``ReplicaStatus/storedEpoch`` minus the catalog's id is not below it, the epoch was stored
+/// under a different catalog.
 package let epochLimit: Epoch = 1 << 40
 
 /// A random, nonzero id that changes whenever a replica is opened or the masters' catalog is
@@ -43,7 +46,7 @@ package struct ReplicaStatus: Sendable, Hashable {
     package var isWitness = false
     /// Whether the replica accepted writes outside an epoch, which other replicas may lack.
     package var hasUnreplicatedChanges = false
-    /// Whether the per-file fingerprints, and thus the digest, are available.
+    /// Whether the per-file hashes (fingerprints) by which replicas are compared are computed.
     package var hasFingerprints = false
     /// Whether the index was rebuilt from a damaged data file, so that records may be missing.
     package var isIncomplete = false
@@ -51,7 +54,7 @@ package struct ReplicaStatus: Sendable, Hashable {
     package var damagedFiles: UInt32 = 0
     /// The number of hints awaiting replay.
     package var hints: UInt32 = 0
-    /// The replication that `VolumeConfigure` set and no activation has confirmed yet.
+    /// A replication setting from the `VolumeConfigure` RPC that the leader has not confirmed yet.
     package var configured: ReplicaPlacement?
     /// The ``Standby/id`` of the standby directive in effect; 0 if there is none.
     package var standby: UInt64 = 0
@@ -60,16 +63,14 @@ package struct ReplicaStatus: Sendable, Hashable {
     /// Whether any record has not been verified within the server's scrub period.
     package var isScrubOverdue = false
 
-    // The remaining fields come from the replica file. They are excluded from the list digest,
-    // because masters of release 0.2 do not read them.
+    // The remaining fields concern the `.replica` file. They are left out of the heartbeat's
+    // checksum (`ReplicaList.digest`), because masters of release 0.2 do not read them.
 
     /// Whether the replica has ever been allowed to accept client writes.
     package var wasActive = false
-    /// The catalog's id (its authority) plus the last epoch in which the replica was a member; 0
-    /// for none.
+    /// The sum of the catalog's id and the last epoch in which the replica was a member, or 0.
     package var storedEpoch: UInt64 = 0
-    /// The checksum of the id of the directory that the replica was moved from; 0 if it was created
-    /// in place.
+    /// The hashed id of the directory that the replica's files were moved from; 0 if not moved.
     package var movedFrom: UInt64 = 0
     /// Whether the server runs release 0.2, which has no replica file and ignores deletes in
     /// comparisons.
@@ -92,7 +93,7 @@ package enum Absence: UInt8, Sendable, CaseIterable {
     case removed = 4
 }
 
-/// A summary of a replica's content, equal for replicas with the same live files.
+/// A hash of a replica's content, equal for replicas with the same live files.
 package struct ReplicaDigest: Sendable, Hashable {
     /// The wrapping sum of the files' fingerprints.
     package var sum: UInt64

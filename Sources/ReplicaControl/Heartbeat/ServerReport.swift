@@ -51,7 +51,7 @@ public struct ServerReport: Sendable, Hashable {
     package var markedReadOnly: Set<VolumeID> = []
     /// Why the server cannot replicate writes to other servers, by their `host:port`.
     package var peerFailures: [String: String] = [:]
-    /// The `TokenKeys.marks` of the server's write tokens.
+    /// Short hashes (marks) of the server's write-token keys, by which the leader compares keys.
     package var keyMarks: [UInt32] = []
     /// Whether the server's last reload of its security settings failed.
     package var hasFailedReload = false

@@ -12,7 +12,7 @@ struct DifferenceCopier {
     private let saved: DisplacedRecords
     /// The number of files written, deleted or recorded as lost.
     private(set) var files: UInt64 = 0
-    /// The number of local records that were backed up before being replaced or deleted.
+    /// The number of displaced records: local ones backed up before being replaced or deleted.
     private(set) var displaced: UInt64 = 0
 
     private var access: ReplicaAccess { reconciler.access }
@@ -93,8 +93,8 @@ struct DifferenceCopier {
         try await recover(damaged, from: others)
     }
 
-    /// Throws for an unexpected record if its source is fenced; an unfenced source may have
-    /// replaced the record since listing it.
+    /// Tolerates an unexpected record from an unfenced source, where a client may have overwritten
+    /// the file; throws if the source is fenced.
     private func tolerate(
         _ problem: String, _ key: NeedleKey, from peer: ReplicaPeer
     ) throws(StepError) {
@@ -110,8 +110,8 @@ struct DifferenceCopier {
     private mutating func recover(
         _ versions: [DamagedVersion], from others: [ReplicaPeer]
     ) async throws(StepError) {
-        // Only a version without a fingerprint can match the local record; the others are known to
-        // differ.
+        // Versions with a known fingerprint (file hash) were already found to differ from the local
+        // record. Only the rest may match it, so compare their checksums.
         let wanted = try await access.run { volume in
             try versions.filter { version in
                 guard version.fingerprint == KeyState.unknownFingerprint,

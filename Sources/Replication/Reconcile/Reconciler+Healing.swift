@@ -8,8 +8,7 @@ internal import Synchronization
 struct DamagedVersion: Sendable {
     let key: NeedleKey
     let fingerprint: UInt64
-    /// The surviving checksums and length, which identify the version if the fingerprint is
-    /// unknown.
+    /// The surviving checksums and length, used if the file's hash (`fingerprint`) is unknown.
     let remains: RecordRemains?
 
     func matches(_ record: FetchedRecord) -> Bool {
@@ -23,8 +22,8 @@ struct DamagedVersion: Sendable {
 extension Reconciler {
     /// Replaces the records that are known to be damaged with intact ones of the same version.
     ///
-    /// The peers need no fingerprints; this replica computes its own if it has damage. With `readsAll`, every record
-    /// is verified first.
+    /// With `readsAll`, every record is first verified to find damage. This replica computes its
+    /// fingerprints if it has damage; the peers need not have computed theirs.
     /// - Returns: The number of files repaired, and the number still damaged for which some peer
     ///   did not respond.
     func heal(

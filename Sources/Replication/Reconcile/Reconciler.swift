@@ -2,11 +2,11 @@ internal import Model
 internal import Needles
 internal import ReplicaControl
 
-/// Synchronizes, heals or compares the local replica against its peers.
+/// Brings the local replica in sync with its peers, compares it with them, or repairs its damage.
 ///
 /// Every step is idempotent, so interrupted work is simply restarted.
 struct Reconciler {
-    /// Runs a change of the volume on a thread that may block; throws if the replica may no longer be changed.
+    /// Runs a volume write on a thread that may block, or throws if writing is no longer allowed.
     typealias Write =
         @Sendable (@escaping @Sendable () throws -> Void) async throws(StepError) -> Void
 
@@ -18,7 +18,7 @@ struct Reconciler {
         self.write = write
     }
 
-    /// Mirrors or merges the sources.
+    /// Makes the local replica equal to the first source (mirror), or merges all sources into it.
     ///
     /// A source that is not fenced may change meanwhile; its changes may then be missed.
     /// - Returns: The number of files written, deleted or repaired, and the number of replaced
@@ -92,7 +92,7 @@ struct Reconciler {
         var served = Set<NeedleKey>()
         for (position, peer) in peers.enumerated() {
             let keys = deleted.filter { $0.others[position] != nil }.map(\.key)
-            // Only the record tells whether a file has expired.
+            // Fetch the records, because a key listing does not show whether a file has expired.
             var fetcher = RecordFetcher(keys.filter { !served.contains($0) }, from: peer, access)
             while let outcomes = try await fetcher.next() {
                 for (key, outcome) in outcomes {
@@ -117,8 +117,8 @@ struct Reconciler {
                         let own = try? volume.read(key, cookie: other.cookie),
                         own.isCompressed || other.content.isCompressed
                     else { return nil }
-                    // Fingerprint the local metadata with the peer's data, to compare the metadata
-                    // alone.
+                    // Hash the local metadata with the peer's data. The result equals the peer's
+                    // hash (fingerprint) only if the metadata is the same.
                     var mixed = NeedleContent(copying: own, body: other.content.body)
                     (mixed.isCompressed, mixed.checksum) = (
                         other.content.isCompressed, other.content.checksum

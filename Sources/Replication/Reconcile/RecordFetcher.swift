@@ -7,7 +7,7 @@ struct FetchedRecord: Sendable {
     let key: NeedleKey
     let cookie: UInt32
     let content: NeedleContent
-    /// The fingerprint that the file will have in the local replica.
+    /// The hash of content and metadata that the file will have in the local replica.
     let fingerprint: UInt64
     /// The length and append time of the record on the peer.
     let length, stamp: UInt64

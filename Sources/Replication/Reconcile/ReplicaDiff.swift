@@ -4,8 +4,8 @@ internal import ReplicaControl
 
 /// Iterates, in key order, over the differences between the local replica and its peers.
 ///
-/// It compares digests of key ranges, and lists only the ranges that differ, a page at a time. It
-/// reads no file data.
+/// Each file has a hash, its *fingerprint*, and a key range's *digest* sums those hashes. Only
+/// ranges whose digests differ are listed, a page at a time. No file data is read.
 struct ReplicaDiff {
     /// A key that is missing, damaged or different on some replica.
     struct Row: Sendable {

@@ -2,13 +2,11 @@ internal import Model
 internal import Needles
 internal import ReplicaControl
 
-/// Serves the local replica's digests, key lists and records to other replicas.
+/// Serves key lists, records and digests (hashes of key ranges) of the local replica to its peers.
 struct ReplicaSource {
     let volume: Volume
 
-    /// Returns the reply to a query.
-    ///
-    /// Blocks.
+    /// Returns the response to a query, blocking on disk reads.
     func respond(_ query: PeerRead.Query) throws(NeedleError) -> PeerReadReply {
         var reply = PeerReadReply()
         reply.isIncomplete = volume.isIncomplete
@@ -27,7 +25,7 @@ struct ReplicaSource {
         case .changing:
             throw .invalid("volume \(volume.id): only its server knows the changes under way")
         }
-        // Check again, because a read may have rebuilt the index.
+        // Check again, because a read may have triggered an index rebuild that lost records.
         if volume.isIncomplete { reply.isIncomplete = true }
         return reply
     }
@@ -100,7 +98,8 @@ struct ReplicaSource {
 
     /// Reads a piece of a record.
     ///
-    /// The record is verified only for its first piece; the receiver detects any later change.
+    /// The record is verified only for its first piece. If it changes between pieces, the
+    /// requesting peer finds a wrong length or checksum.
     private func piece(
         of key: NeedleKey, from offset: UInt64
     ) throws(NeedleError) -> PeerReadReply.Piece {
