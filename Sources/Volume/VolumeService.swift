@@ -35,7 +35,7 @@ public final class VolumeService: Sendable {
     private let address: OwnAddress
     /// The replication layer, through which changes, directives and reads between replicas pass.
     let replicas: ReplicaHost
-    private let replicaEnvironment: ServerEnvironment
+    let replicaEnvironment: ServerEnvironment
     /// The persistent maintenance flag.
     let serverState: ServerState
     let logger: Logger
