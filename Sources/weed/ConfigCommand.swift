@@ -57,8 +57,6 @@ private struct ShownSettings<Task: Runnable & ServerRunnable>: Runnable {
         } catch {
             throw CommandFailure.state(error.description)
         }
-        // Use standard error, so that scripts find only the settings on standard output.
-        Terminal.error("weed: security settings: \(SecurityFile.summary(of: security))")
         for line in warnings { Terminal.error("weed: warning: \(line)") }
         // A flag that is also a security setting is shown once, with its effective value.
         let given = Set(self.settings.filter { $0.value != nil }.map(\.name))
@@ -66,10 +64,12 @@ private struct ShownSettings<Task: Runnable & ServerRunnable>: Runnable {
             security[$0] != nil && !given.contains($0)
         }
         let settings = self.settings.filter { !names.contains($0.name) }
-        let more = names.map { name in
+        var more = names.map { name in
             let value = AccessSettings.isSecret(name) ? "(hidden)" : security[name] ?? ""
             return (name, value, security.source(of: name))
         }
+        let source = security.path == nil ? SecurityFile.summary(of: security) : "found by search"
+        more.append(("security.file", security.path ?? "none", source))
         switch format {
         case .text:
             var table = TextTable("FLAG", "VALUE", "SOURCE")

@@ -159,8 +159,8 @@ def missing_settings(lab):
     """A file that is not read and a setting that a command lacks are named."""
     (lab.place("beside") / "weed.toml").write_text("")
     lab.configure("beside", KEYS)
-    said = run(lab, "config", "server", f"-options={lab.place('beside')}/weed.toml").stderr
-    assert "no security.toml found" in said and "beside/security.toml is ignored" in said, said
+    said = run(lab, "config", "server", f"-options={lab.place('beside')}/weed.toml")
+    assert "no security.toml found" in said.stdout and "beside/security.toml is ignored" in said.stderr, said
 
     start_secured(lab)
     lab.start("plain", "master", "-port=9444")
