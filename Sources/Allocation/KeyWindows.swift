@@ -47,8 +47,9 @@ package struct KeyWindows {
         return first
     }
 
-    /// Returns whether the caller should now reserve the next window; one such refill runs at a
-    /// time.
+    /// Returns whether the caller must now reserve the next window, which is called a refill.
+    ///
+    /// After returning `true`, this returns `false` until the caller has called `finishRefill`.
     package mutating func startRefill() -> Bool {
         guard !isRefilling, standby == nil, UInt64(current.count) * 2 <= currentSize else {
             return false
@@ -88,7 +89,7 @@ package struct KeyWindows {
         current.contains(key) || standby?.contains(key) == true
     }
 
-    /// Returns whether a window reserved for a single request starts above every reported key.
+    /// Returns whether `window` starts above every key that volume servers have reported as in use.
     package func isUsable(_ window: Range<NeedleKey>) -> Bool { window.lowerBound > maxReportedKey }
 
     /// Discards all keys up to and including `key`, which a volume server has reported as in use.

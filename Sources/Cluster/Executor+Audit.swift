@@ -6,9 +6,14 @@ internal import ReplicaControl
 extension Executor {
     /// The number of volumes audited concurrently, as one batch.
     private static let auditWindow = 8
-    /// The maximum pause between batches; a round's pauses total at most half the audit interval.
+    /// The maximum pause between batches.
+    ///
+    /// With many volumes the pause is shorter, so that all pauses of a round (one pass over all
+    /// volumes) take at most half of the audit interval.
     private static let auditPause = Duration.milliseconds(200)
-    /// The maximum delay before a term's first round, so frequent elections cannot starve audits.
+    /// The maximum delay before a new leader's first audit.
+    ///
+    /// If each leader waited a full interval, frequent elections could prevent all audits.
     private static let firstAuditDelay = Duration.seconds(600)
 
     /// Compares the members of every volume once per interval, skipping volumes with a running job.

@@ -27,8 +27,9 @@ public struct ClientRequest {
     /// The inactivity timeout.
     public var timeout = Duration.seconds(30)
 
-    /// The maximum number of redirects to follow if there is no body; with 0, the caller gets the
-    /// 3xx.
+    /// The maximum number of redirects to follow; with 0, the caller gets the 3xx response.
+    ///
+    /// A request with a body never follows redirects.
     public var redirects = 0
     /// The number of redirects followed so far.
     var followed = 0

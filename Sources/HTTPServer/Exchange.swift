@@ -69,8 +69,9 @@ public final class Exchange: @unchecked Sendable {
     /// Whether the client is still connected.
     public var isConnected: Bool { connection.isCurrent(id) }
 
-    /// The flag that is set when the client closes, which is noticed only after the body has been
-    /// read.
+    /// A flag that is set when the client closes its side of the connection.
+    ///
+    /// The server notices the close only after reading the body, or in `lookForInputEnd()`.
     package var inputEnd: InputEnd { connection.inputEnd }
 
     /// Polls the socket and sets `inputEnd` if the client has closed, even if input is unread.

@@ -49,7 +49,7 @@ public final class Environment: Sendable {
     public let path: String
     let options: Options
     let gate = Gate()
-    /// The current LMDB handle and its readers, replaced only with shared access to the ``Gate``.
+    /// The current LMDB handle and its readers; hold `gate` in shared mode to replace the handle.
     let opening: Mutex<Opening>
     /// The number of pending writes, during which ``rest()`` must not make the file read-only.
     let writers = Mutex(0)

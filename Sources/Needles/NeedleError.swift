@@ -81,7 +81,7 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
 
 func hex(_ value: some BinaryInteger) -> String { String(value, radix: 16) }
 
-/// Runs a disk operation and turns its error into the engine's.
+/// Runs a disk operation, and converts its ``DiskError`` to a ``NeedleError``.
 @inline(__always)
 func disk<R>(_ body: () throws(DiskError) -> R) throws(NeedleError) -> R {
     do {

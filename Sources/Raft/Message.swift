@@ -1,6 +1,6 @@
 /// A Raft protocol message.
 ///
-/// A vote or acknowledgement is sent only once the state behind it is durable; see ``Ready``.
+/// The sender makes a vote or entry durable before it confirms it in a message; see ``Ready``.
 public struct Message: Sendable, Hashable {
     /// The sender.
     public var from: NodeID

@@ -26,7 +26,7 @@ import Platform
 /// - `advertise`: version 8, date 8, source 1, address.
 enum Schema {
     static let version: UInt32 = 2
-    /// The version while the state machine table, `sm`, has pages; release 0.1 refuses to open it.
+    /// The schema version while the snapshot is stored in pages; release 0.1 cannot open it.
     static let pagedVersion: UInt32 = 3
     /// The version of the earlier single-master format; see ``Contents/upgrade()``.
     static let singleMasterVersion: UInt32 = 1

@@ -11,8 +11,10 @@ extension ReplicaHost {
         return phase ?? (Replica.isAlone(volume) ? .single : .compatibility)
     }
 
-    /// Returns the other members if this replica is a witness in an epoch, and so has every
-    /// acknowledged change.
+    /// Returns the addresses of the other members in this replica's epoch.
+    ///
+    /// Returns `nil` if there are none, or if this replica is not a witness. A result therefore
+    /// also shows that this replica has every acknowledged change.
     package func members(of volume: Volume) -> [String]? {
         replica(volume)?.state.withLock { state in
             state.status.isWitness && !state.isUnmanaged && !state.peers.isEmpty ? state.peers : nil

@@ -263,16 +263,16 @@ public final class Connection {
         }
     }
 
-    /// Whether anything waits for the socket, handshake messages and alerts included.
+    /// Whether any output is unsent, including TLS handshake messages and alerts.
     private var hasUnsent: Bool { !outgoing.isEmpty || tls?.hasOutput == true }
 
     /// The number of queued bytes that the socket has not accepted yet.
     public var unsentBytes: Int { outgoing.count }
 
-    /// Calls `then` with true once the data queued so far is sent, or with false on an earlier
-    /// close.
+    /// Calls `then(true)` once the data queued so far is sent.
     ///
-    /// The call is immediate if nothing is queued.
+    /// The call is immediate if nothing is queued. If the connection closes first, `then(false)` is
+    /// called instead.
     public func whenWritten(_ then: @escaping (Bool) -> Void) {
         if isClosed { return then(false) }
         if outgoing.isEmpty { return then(true) }

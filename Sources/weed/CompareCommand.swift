@@ -123,7 +123,7 @@ struct CompareCommand: Runnable {
 
     private typealias Missing = (volume: VolumeName, side: String)
 
-    /// Returns the `volumes` that are absent from `others`, the volumes of `side`.
+    /// Returns the entries of `volumes` that `side` lacks; `others` lists the volumes on `side`.
     private func missing(
         _ volumes: [VolumeName: UInt64], in others: [VolumeName: UInt64], _ side: any ComparedSide
     ) -> [Missing] {

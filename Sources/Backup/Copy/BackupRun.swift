@@ -66,7 +66,9 @@ package struct BackupRun {
         try await plan(volumes, unfinished: resumed?.names ?? [])
     }
 
-    /// Throws unless the directory may be reused although the cluster's id has changed.
+    /// Checks that backups may continue in this directory after a change of the cluster id.
+    ///
+    /// Throws unless `-rebind` was given or the volumes show that the cluster is the same.
     private func rebind(from earlier: String) async throws {
         let facts =
             "\(directory.path) has backups of cluster \"\(earlier)\", and \(source.name) leads "

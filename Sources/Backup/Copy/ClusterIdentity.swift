@@ -60,8 +60,8 @@ struct ClusterIdentity {
             }
             let replica = SourceReplica(node: node, epoch: nil, status: status, cluster: source)
             if try await replica.continues(end) { return .continues }
-            // SeaweedFS, which reports no `gapBytes`, cannot send a byte range of a data file. A
-            // file that has grown there therefore cannot be compared with the backup.
+            // A status without `gapBytes` comes from SeaweedFS, which cannot send a byte range. If
+            // its data file has grown, the file therefore cannot be compared with the backup.
             let hasGrownUnseen =
                 !status.hasGapBytes && node.http == end.node && status.datFileSize > end.length
             let wasVacuumed = status.compactionRevision > end.revision

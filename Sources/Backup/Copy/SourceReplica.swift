@@ -5,10 +5,11 @@ internal import WireMessages
 
 /// An in-sync replica from which a volume can be backed up.
 ///
-/// Its data file is recognized by an *anchor*: the bytes just before the end of the last backup.
+/// Each backup stores an *anchor*: the last bytes that it copied from the data file. The next
+/// backup looks for the anchor at the same offset, to check that it is reading the same data file.
 struct SourceReplica: Sendable {
     let node: PeerAddress
-    /// See ``SourcePosition/epoch``.
+    /// The volume's epoch in the catalog, if known.
     let epoch: UInt64?
     let status: VolumeTransfer.FileStatus
     let cluster: any BackupSource
@@ -55,9 +56,10 @@ struct SourceReplica: Sendable {
         return "no longer has the last record that was backed up"
     }
 
-    /// Reads the bytes just before `end`.
+    /// Reads the anchor that ends at offset `end` of the data file.
     ///
-    /// Returns `nil` for an empty volume, and for SeaweedFS, which sends only whole files.
+    /// Returns `nil` if the volume was empty at that offset. Also returns `nil` if the server runs
+    /// SeaweedFS, which can send a data file only from its beginning.
     private func anchor(at end: UInt64) async throws -> [UInt8]? {
         let count = SourcePosition.anchorBytes
         guard end > count else { return nil }

@@ -18,10 +18,10 @@ struct Retention: Codable, Sendable, Equatable {
     /// Counts for single volumes, keyed by volume id.
     private var volumes: [String: Int] = [:]
 
-    /// Reads the retention settings of a directory.
+    /// Reads the retention settings of a backup directory.
     ///
-    /// If the file is damaged or missing, as in release 0.2, each volume gets the count of the last
-    /// run that saved it.
+    /// The settings file may be damaged, or missing because release 0.2 did not write one. Each
+    /// volume then keeps as many generations as its most recent backup run did.
     init(of directory: BackupDirectory, newest: Generation?) throws {
         let path = "\(directory.folder)/\(Retention.fileName)"
         if directory.disk.exists(path) {

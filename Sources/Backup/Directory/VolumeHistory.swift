@@ -3,7 +3,10 @@ internal import Model
 internal import Needles
 internal import Platform
 
-/// The generations (numbered backups) of one volume: a JSON record each, and shared data files.
+/// The generations (numbered backups) of one volume.
+///
+/// Each generation has a JSON metadata file that names its data file. Several generations can share
+/// one data file.
 struct VolumeHistory: Sendable {
     let volume: VolumeID
     let folder: String
@@ -23,10 +26,10 @@ struct VolumeHistory: Sendable {
         try RecordFile.read(VolumeBackup.self, at: path(of: "\(generation).json"), on: disk)
     }
 
-    /// The newest generation; `nil` if there is none, or its record is damaged.
+    /// Returns the newest generation, or `nil` if there is none or its metadata file is damaged.
     func newest() throws -> VolumeBackup? { try generations().last.flatMap { try? backup($0) } }
 
-    /// The newest generation whose record is intact.
+    /// Returns the newest generation, skipping those whose metadata file is damaged.
     func newestIntact() throws -> VolumeBackup? {
         try generations().reversed().lazy.compactMap { try? backup($0) }.first
     }
@@ -53,9 +56,10 @@ struct VolumeHistory: Sendable {
         return try found.map(backup)
     }
 
-    /// Makes `content` a generation of the volume; `nil` records that the volume was deleted.
+    /// Saves `content` as a generation of the volume; `nil` means that the volume was deleted.
     ///
-    /// `replication` is the setting for a volume server that opens the backup directory.
+    /// The data file is also linked into the backup directory, so that a volume server can serve it
+    /// from there. `replication` overrides the replication setting that this server will see.
     func commit(
         _ content: VolumeBackup.Content?, of info: VolumeInfo, generation: Int,
         servedAs replication: ReplicaPlacement? = nil
@@ -66,14 +70,15 @@ struct VolumeHistory: Sendable {
             ttl: "\(info.ttl)", diskType: info.diskType, hasOwnSettings: true,
             generation: generation,
             first: last?.first ?? earlier.first ?? generation,
-            // A resumed run keeps its earlier value, since that generation may now be pruned.
+            // A resumed run reuses the `previous` that it saved before the interruption, because
+            // the previous generation may have been pruned since.
             previous: last?.generation == generation ? last?.previous : earlier.last,
             content: content)
         if let last, last.name != backup.name {
             try DetachedCopy.unlink(last.name, from: root, on: disk)
         }
-        // Sync the data file's directory entry first, so that a power failure cannot leave a record
-        // without its file.
+        // Sync the data file's directory entry first, so that a power failure cannot leave a
+        // metadata file without its data file.
         try disk.syncDirectory(folder)
         try RecordFile.write(backup, to: "\(generation).json", in: folder, on: disk)
         try discardIncoming()
@@ -91,16 +96,18 @@ struct VolumeHistory: Sendable {
         try disk.remove(incoming)
     }
 
-    /// Keeps the newest `count` generations up to `number` and all later ones, and removes the rest.
+    /// Removes all but the newest `count` of the generations up to `number`.
     ///
-    /// If the newest generation lacks files, the last generation before each loss is also kept.
-    /// - Returns: the numbers of the generations that were removed.
+    /// Generations after `number` are always kept. If the newest generation is incomplete, every
+    /// generation whose successor lost files is kept too, so that those files can be restored.
+    ///
+    /// - Returns: The numbers of the removed generations.
     func prune(keeping count: Int, upTo number: Int) throws -> [Int] {
         let numbers = try generations()
         let backups = numbers.map { try? backup($0) }
         let oldest = max(0, numbers.count { $0 <= number } - count)
         var kept = Array(backups[oldest...])
-        // Prune nothing if a kept record is unreadable, since it may refer to any data file.
+        // Prune nothing if a kept metadata file is unreadable, since it may name any data file.
         guard kept.allSatisfy({ $0 != nil }) else { return [] }
         var removed: [Int] = []
         let isWhole = kept.last??.content?.isWhole ?? true
@@ -118,7 +125,8 @@ struct VolumeHistory: Sendable {
         let unused = try disk.listIfPresent(folder).filter {
             $0.hasSuffix(".dat") && !files.contains($0)
         }
-        // Sync the removal of the records first, or a crash could restore one without its file.
+        // Sync the removal of the metadata files first, or a crash could bring one back without its
+        // data file.
         if !unused.isEmpty { try disk.syncDirectory(folder) }
         for file in unused { try disk.remove(path(of: file)) }
         return removed
@@ -126,8 +134,9 @@ struct VolumeHistory: Sendable {
 
     /// Removes the folder if it records nothing but the volume's deletion.
     func removeIfDeleted() throws {
-        // Keep deletion records written by release 0.2. Its generations list deleted volumes too,
-        // and without the record they would appear to have missed this volume.
+        // Keep the folder if release 0.2, which sets no `hasOwnSettings`, noted the deletion. That
+        // release lists deleted volumes in its generations, so without the folder those generations
+        // would appear to have missed this volume.
         let isUnneeded = try generations().allSatisfy { number in
             (try? backup(number)).map { $0.content == nil && $0.hasOwnSettings == true } ?? false
         }

@@ -11,10 +11,13 @@ internal import Platform
 package final class DirectoryTarget: ExportTarget {
     private let path: String
     private let root: CInt
-    /// The paths used by this run, so that identical files with the same name are both exported.
+    /// The paths that this run has exported to.
+    ///
+    /// Without them, a second file with the same name and content would seem to be exported
+    /// already.
     private let names: NameSet
 
-    /// Creates the directory if its parent exists.
+    /// Opens the directory, creating it if necessary; throws if it is a server's data directory.
     package init(_ path: String) throws(ClientFailure) {
         names = try NameSet()
         self.path = path
@@ -70,7 +73,7 @@ package final class DirectoryTarget: ExportTarget {
         return nil
     }
 
-    /// An error of the target, as opposed to one of reading the content.
+    /// An error in writing to the directory, as opposed to an error in reading from the volume.
     private struct OutputError: Error { let code: CInt }
 
     private func save(
@@ -114,7 +117,9 @@ package final class DirectoryTarget: ExportTarget {
         return isSame
     }
 
-    /// Opens a subdirectory, creating it if necessary; `nil` if the name belongs to something else.
+    /// Opens a subdirectory, creating it if necessary.
+    ///
+    /// Returns `nil` if the name is taken by a file, a symbolic link or a server's data directory.
     private func enter(_ bytes: [UInt8], in parent: CInt) throws(OutputError) -> CInt? {
         let name = DirectoryTarget.terminated(bytes)
         guard unsafe mkdirat(parent, name, 0o777) == 0 || errno == EEXIST else {

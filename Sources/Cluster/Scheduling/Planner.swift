@@ -10,7 +10,10 @@ struct Planner<Map: ClusterMap> {
 
     // MARK: Adding replicas
 
-    /// Plans to catch up a leftover (a former member or unfinished copy) and make it a member.
+    /// Plans a job that brings a *leftover* replica up to date and makes it a member.
+    ///
+    /// A leftover is a former member or an unfinished copy. If the volume is moving to another rack
+    /// (`relocation`), the leftover must fit the new placement. Returns `nil` if none is suitable.
     func rejoin(_ set: ReplicaSet, toward relocation: Relocation? = nil) -> Job? {
         guard set.takesDirectives, set.row.mode != .compatibility, set.hasSource else { return nil }
         guard let candidate = leftover(of: set, toward: relocation) else { return nil }
@@ -35,7 +38,7 @@ struct Planner<Map: ClusterMap> {
         }
     }
 
-    /// Plans to admit an unlisted replica that has no changes which the members lack.
+    /// Plans a job that makes an unlisted replica a member, if the members have all its changes.
     func readmission(_ set: ReplicaSet) -> Job? {
         guard set.isManaged, set.hasSource || set.row.mode == .compatibility,
             let candidate = readmissible(in: set)
@@ -117,8 +120,8 @@ struct Planner<Map: ClusterMap> {
         let key = target.key
         var steps: [Step] = []
         let isFenced = set.takesDirectives && target.takesDirectives && row.mode != .compatibility
-        // Without a fence, the copy would miss concurrent writes. It is safe only because an
-        // under-replicated volume rejects writes.
+        // Without a fence, the copy would miss concurrent writes. Copying is then safe only because
+        // an under-replicated volume rejects writes.
         if !isFenced || !set.hasSource, !set.missing.isEmpty { row.abandonMissing(of: set) }
         row.stage = .established
         if !isFenced { row.mode = .compatibility }
@@ -139,7 +142,9 @@ struct Planner<Map: ClusterMap> {
         return job
     }
 
-    /// Returns the rack to move to if the placement cannot be completed around these members.
+    /// Returns a plan to move the whole volume to another rack, if one is needed and possible.
+    ///
+    /// It is needed when the replication setting cannot be met while `members` stay where they are.
     private func relocation(of set: ReplicaSet, members: [ObservedReplica]) -> Relocation? {
         // A relocation ends with moves, which require directives.
         guard set.takesDirectives else { return nil }
@@ -160,7 +165,9 @@ struct Planner<Map: ClusterMap> {
         return set.responsive.filter { !failing.contains($0.directory) }
     }
 
-    /// Returns the missing or failing member to drop if a new one would exceed the replica count.
+    /// Returns the missing or failing member that a new member replaces.
+    ///
+    /// The result is empty if the volume has fewer members than its replication setting requires.
     private func replaced(in set: ReplicaSet) -> [DirectoryID] {
         guard set.row.members.count >= set.wanted else { return [] }
         let healthyMembers = healthyMembers(set).map(\.directory)
@@ -283,9 +290,13 @@ struct Planner<Map: ClusterMap> {
 
     // MARK: Targets
 
-    /// Returns the emptiest eligible server in a location where the volume needs a replica.
+    /// Chooses the server for a new replica, which will join the replicas in `staying`.
     ///
-    /// `staying` are the replicas that remain. Servers in the data center `center` are preferred.
+    /// The server must be in a location that the replication setting, or `relocation` if given,
+    /// still needs. Servers in the data center `center` are preferred, and then emptier ones.
+    ///
+    /// With `mustComplete`, this throws unless all other missing replicas could be placed too. With
+    /// `requiresDirectives`, only servers that support directives are eligible.
     func target(
         for set: ReplicaSet, staying: [ObservedReplica], near center: String, mustComplete: Bool,
         requiresDirectives: Bool, toward relocation: Relocation? = nil

@@ -51,7 +51,10 @@ extension JobRun {
         )
     }
 
-    /// Verifies every record of the remaining members, and stores the result in ``proof``.
+    /// Verifies the members that will remain after the replicas in `directories` are deleted.
+    ///
+    /// Members that support directives read all their records. The result is stored in ``proof``,
+    /// which the deletion step checks.
     mutating func verify(without directories: [DirectoryID]) async throws(StepError) {
         let set = try currentReplicas()
         let staying = set.members.filter { !directories.contains($0.directory) }
@@ -82,7 +85,7 @@ extension JobRun {
             return reply.status.damagedFiles
         }
         for result in results { _ = try result.get() }
-        // The gate reads damage counts from heartbeats, so wait until they are reported.
+        // `ReplicaGate` gets the counts of damaged files from heartbeats, so wait for them.
         try await awaitReport { now in
             zip(verified, results).allSatisfy { member, result in
                 (try? result.get()) == 0
@@ -160,8 +163,9 @@ extension JobRun {
                 throw StepError(
                     .stale, "the replicas of volume \(id) changed after they were verified")
             }
-            // Keep unlisted and joining roles in case the deletion fails. A retry can prove a
-            // joining replica stale by its role, but a redundant one needs a member's evidence.
+            // Leave an unlisted or joining replica as it is, in case the deletion fails. On a
+            // retry, the joining role alone proves a replica stale, whereas the redundant role also
+            // needs evidence from a member; see `ReplicaEvidence`.
             if ![nil, .joining].contains(row[directory]) { row[directory] = .redundant }
         }
         guard let replica = victim.observed, let epoch else {
@@ -208,7 +212,9 @@ extension JobRun {
         }
     }
 
-    /// Compacts every member that has garbage, and switches to the new files once all are done.
+    /// Compacts the volume if the garbage ratio of any member exceeds `threshold`.
+    ///
+    /// Every member with garbage is compacted. They switch to their new files once all are done.
     func compact(_ threshold: Double) async throws(StepError) {
         let members = try currentReplicas().members
         var garbage: [Double] = []

@@ -4,9 +4,12 @@ internal import ReplicaControl
 
 /// The safety check that precedes every overwrite or deletion of a non-member replica.
 ///
-/// A replica passes if the catalog proves it stale, or if a comparison finds nothing that the
-/// members lack. For a former member, the catalog's proof needs a member that vouches: one known to
-/// have every change that former members acknowledged. Only a forced deletion bypasses the gate.
+/// A replica passes if it is *stale*, meaning that the members have all of its changes. The gate
+/// proves this from the replica's role in the catalog or, failing that, by comparing files. Only a
+/// forced deletion bypasses the gate.
+///
+/// The role of a former member is proof only if a current member *vouches*, that is, is known to
+/// have every change that former members acknowledged.
 struct ReplicaGate {
     let job: JobRun
 
@@ -14,12 +17,13 @@ struct ReplicaGate {
 
     init(_ job: JobRun) { self.job = job }
 
-    /// Fences and checks the replica in a directory.
+    /// Fences the replica in `directory`, and throws if it has changes that the members lack.
     ///
-    /// If it has unique changes, this throws and leaves it unlisted.
+    /// A fenced replica that fails the check is left unlisted. With `toDelete`, even a replica that
+    /// the catalog proves stale is compared if it has a file that is damaged on every member.
     ///
-    /// - Returns: The epoch of the fence, or `nil` if the replica is not open or takes no
-    ///   directives.
+    /// - Returns: The epoch of the fence. It is `nil` if the replica cannot be fenced, because it
+    ///   is not open or its server does not support directives.
     @discardableResult
     func pass(_ directory: DirectoryID, toDelete: Bool) async throws(StepError) -> Epoch? {
         let set = try job.currentReplicas()
@@ -34,8 +38,8 @@ struct ReplicaGate {
             return nil
         }
         guard replica.status != nil else {
-            // On such a server a comparison reads every file, so skip it if this job has already
-            // compared the replica at its current size.
+            // This server does not support directives, so a comparison must read every file. Skip
+            // the comparison if this job has already made one at the replica's current size.
             if job.comparedSizes[directory] != replica.info.size {
                 try await requireNothingUnique(on: replica)
             }
@@ -68,7 +72,9 @@ struct ReplicaGate {
         return epoch
     }
 
-    /// Waits until a member vouches or none ever can, so that no replica is unlisted prematurely.
+    /// Waits for a heartbeat in which a member vouches, so that no replica is unlisted needlessly.
+    ///
+    /// Returns at once if no member will ever vouch. Throws if the members do not report in time.
     private func awaitVerdictOfMembers() async throws(StepError) {
         let set = try job.currentReplicas()
         if ReplicaEvidence(set).doesMemberVouch { return }
@@ -84,7 +90,7 @@ struct ReplicaGate {
         throw StepError(.unreachable, "no member of volume \(id) is connected")
     }
 
-    /// Returns whether no member can vouch, even after reconnecting or sending another heartbeat.
+    /// Returns whether it is certain that no member will vouch, so that waiting is pointless.
     func hasLostProof(_ set: ReplicaSet) async throws(StepError) -> Bool {
         let evidence = ReplicaEvidence(set)
         guard set.row.mode != .compatibility else { return true }
@@ -115,8 +121,8 @@ struct ReplicaGate {
                 throw StepError(.stale, "the members of volume \(id) have changed")
             }
             row.epoch += 1
-            // Keep the role while the volume is being adopted into the catalog, when an unlisted
-            // replica would become a member. Roles prove nothing at that time anyway.
+            // Do not unlist while the volume is being adopted into the catalog, because adoption
+            // makes every unlisted replica a member. Roles prove nothing at that stage anyway.
             if unlisting, row.stage != .adopting { row[directory] = nil }
         }.epoch
     }
@@ -127,7 +133,7 @@ struct ReplicaGate {
         try await requireNothingUnique(on: replica, beside: set.members, set)
     }
 
-    /// Throws if a replica has a file or a delete that none of these others has.
+    /// Throws if `replica` has a file or a delete that no replica in `others` has.
     func requireNothingUnique(
         on replica: ObservedReplica, beside others: [ObservedReplica], _ set: ReplicaSet
     ) async throws(StepError) {

@@ -11,7 +11,7 @@ package struct CatalogVolume: Sendable, Decodable {
         package var grpcPort: Int?
         /// The size in bytes and the file count; `nil` unless a server has the replica open.
         package var size, files: UInt64?
-        /// Whether the replica's disk is known not to have been swapped for an older one.
+        /// Whether the replica is a witness: a member activated since its server last opened it.
         package var witness: Bool?
         var issues: [String]
 
@@ -43,7 +43,7 @@ package struct CatalogVolume: Sendable, Decodable {
     /// Whether no up-to-date replica is connected.
     package var isUnavailable: Bool { has(.lost) || has(.onlyStale) }
     package var wanted: Int { (try? ReplicaPlacement(parsing: replication))?.copies ?? 1 }
-    /// The in-sync replicas that a server has open; `missing` lists those that are not open.
+    /// The members that are open on a connected server.
     package var members: [Replica] { replicas.filter { $0.role == .member && $0.isOpen } }
     package var missing: [Replica] { replicas.filter { $0.role == .member && !$0.isOpen } }
     /// Whether the replication protocol keeps the members equal, so that they need no comparison.
@@ -66,7 +66,7 @@ package struct CatalogVolume: Sendable, Decodable {
 
     package func has(_ issue: VolumeIssue.Kind) -> Bool { issues.contains(issue.rawValue) }
 
-    /// Returns the first listed replica on `node`.
+    /// Returns the first replica on `node`, whatever its role.
     package func replica(on node: PeerAddress) -> Replica? {
         replicas.first { $0.node == node.http }
     }

@@ -8,7 +8,7 @@ package struct ServerSide: ComparedSide {
 
     /// The maximum size of a `/status` response in bytes.
     private static let statusLimit = 256 << 20
-    /// The bytes of a record that its size field does not count, for the progress bar.
+    /// The approximate overhead of a record in bytes, added to each file's size to report progress.
     private static let recordBytes: UInt64 = 32
 
     package init(address: PeerAddress, channels: PeerChannels) {

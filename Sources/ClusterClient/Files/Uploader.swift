@@ -80,7 +80,7 @@ package struct Uploader: Sendable {
         _ body: UploadBody, _ what: String, _ query: String, _ size: UInt64,
         _ first: Assignment?
     ) async throws(ClusterError) -> Assignment {
-        // An earlier assignment's write token may have expired, so reuse only one without a token.
+        // A write token in `first` may have expired by now, so use `first` only if it has no token.
         var assignment = first?.token == nil ? first : nil
         for attempt in 1... {
             let target: Assignment

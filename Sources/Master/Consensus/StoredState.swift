@@ -6,7 +6,7 @@ public import Raft
 public struct StoredState: Sendable {
     let state: MasterState
 
-    /// Applies a log to its snapshot; throws for a record that this release cannot read.
+    /// Replays the log on top of its snapshot; throws if this release cannot decode either.
     public init(_ image: LogImage) throws {
         var state =
             try image.snapshot.map { try MasterState(decoding: $0.state, pages: $0.pages) }
@@ -26,7 +26,9 @@ public struct StoredState: Sendable {
             + "\(catalog.directories.count) directories"
     }
 
-    /// The commands that restore the active drains, which ``RescueMargins/recovery`` clears.
+    /// The encoded Raft commands that restore the active drains after a forced recovery.
+    ///
+    /// They are needed because ``RescueMargins/recovery`` clears all drains.
     public var drainCommands: [[UInt8]] {
         guard let marks = state.legacyMembership.members[LegacyMembership.drained] else {
             return []

@@ -2,14 +2,14 @@ import Cluster
 import ReplicaControl
 import Synchronization
 
-/// Batches concurrent directives into one message per server, except for long-running ones.
+/// Batches concurrent directives into one message per server; long-running directives go alone.
 ///
 /// Messages do not wait for earlier ones, and each result is delivered as soon as it arrives.
 final class DirectiveQueue: Sendable {
     /// The batching delay for a server that already has a message in flight.
     private static let collectionTime = Duration.milliseconds(1)
 
-    /// Directives share a message only if they share its timeout.
+    /// The key by which directives are batched, since a message has one server and one timeout.
     private struct Destination: Hashable {
         let server: ServerKey
         let timeout: Duration

@@ -5,7 +5,7 @@ import Glibc
 enum Route: Sendable, Hashable, CaseIterable {
     case assign, lookup, status
     case volumeGrow, volumeStatus, volumeVacuum, volumeLookup, volumeAccept
-    /// The catalog's records of a volume server's directories.
+    /// Lists the data directories of a volume server that the catalog knows.
     case directories
     case move, moveStop, moves, drain, drainStop, drains, balance
     case job, jobStop, jobs, replicas, forgetServer
@@ -13,7 +13,9 @@ enum Route: Sendable, Hashable, CaseIterable {
     case collectionDelete, collectionInfo
     case submit, delete
     case clusterStatus, clusterReport, clusterHealth, health, ready
-    /// `page` is the leader's status page if there is a leader; `ownPage` is always this master's.
+    /// `page` is the leader's status page, or this master's if there is no leader.
+    ///
+    /// `ownPage` is always this master's status page.
     case page, ownPage, favicon
     case statsCounter, statsMemory, statsTLS
     /// Any other path with a single segment, which is treated as a file id.

@@ -8,16 +8,17 @@ import Synchronization
 /// Prevents the reuse of volume ids that this cluster did not allocate.
 ///
 /// New masters may replace SeaweedFS masters, or masters whose directories were lost. An offline
-/// server may then hold volumes whose ids the new masters would allocate again. At the first sign
-/// of such volumes, the leader skips a range of ids and briefly pauses volume creation. An empty
-/// cluster starts at id 1 without delay.
+/// server may then hold volumes whose ids the new masters would allocate again. So when the leader
+/// learns of an id that it did not allocate, it skips a range of ids and briefly pauses volume
+/// creation. An empty cluster starts at id 1 without delay.
 extension MasterCore {
-    /// The maximum number of Raft commands (steps) with which one heartbeat raises the largest id.
+    /// The maximum number of Raft commands that one heartbeat may use to raise the largest id.
     static let volumeIDSteps = 16
 
-    /// Raises the largest volume id to cover a heartbeat, plus a margin for offline servers.
+    /// Raises the largest allocated volume id to the largest id in `heartbeat`, plus a margin.
     ///
-    /// Each Raft command raises it by at most ``MasterState/volumeIDJump``.
+    /// The margin covers the volumes of offline servers. The increase is split into *steps*,
+    /// because one Raft command can add at most ``MasterState/volumeIDJump``.
     func raiseVolumeID(_ heartbeat: Heartbeat) async throws(ProposalError) {
         let known = shared.withLock { $0.topology.acceptedVolumeID }
         let seaweedFS = known == 0 ? await findSeaweedFSState() : nil
@@ -47,7 +48,9 @@ extension MasterCore {
         if range.upperBound > 0 { noteUnknownVolumes(seaweedFS, heartbeat, upTo: largest, first) }
     }
 
-    /// Appends the steps that cover a heartbeat's volume ids, stopping at an implausibly large gap.
+    /// Raises `largest` to the heartbeat's largest volume id, and appends the steps that reach it.
+    ///
+    /// An id that is implausibly far above the previous one is ignored, as are all larger ids.
     private func raise(
         _ largest: inout VolumeID, by steps: inout [VolumeID], toWhatIsIn heartbeat: Heartbeat
     ) {
@@ -122,8 +125,9 @@ extension MasterCore {
     func admitsOrphanedServer(_ heartbeat: Heartbeat) async throws(ProposalError) -> Bool {
         try requireLeadership()
         let state = consensus.state
-        // A predecessor id without the mark would stop this cluster from enforcing the access
-        // policy by default, so the mark is set whichever release created the lost cluster.
+        // A `marked` cluster id makes a cluster enforce its access policy by default. Always store
+        // the predecessor's id in marked form: an unmarked id from an earlier release would turn
+        // that default off for this cluster.
         guard let lost = ClusterID(heartbeat.topologyID)?.marked.description else { return false }
         if let known = state.predecessor { return known == lost || known == heartbeat.topologyID }
         guard state.maxVolumeID == 0,

@@ -10,10 +10,10 @@ extension MasterCore {
     /// Whether this master is the leader and serves requests.
     var isLeading: Bool { leading.load(ordering: .relaxed) }
 
-    /// The time to add to a wait for an election or a few commits; zero on fast disks and networks.
+    /// The extra time to allow for an election or a few commits when disks or networks are slow.
     var extraWait: Duration { consensus.raftStatus.extraWait }
 
-    /// Whether a leader term has not ended.
+    /// Returns whether this master is still leading in `term`.
     func isCurrent(_ term: LeaderTerm) -> Bool { shared.withLock { $0.leader?.term == term } }
 
     /// Starts to observe Raft, and makes every term begin by reserving needle keys.

@@ -11,7 +11,10 @@ extension MasterCore {
     /// The delay before subscribing again, and the interval between checks of pending removals.
     private static let recallPause = Duration.seconds(1)
 
-    /// Fills the cache while this master has no cluster, or began to lead with an empty cache.
+    /// Subscribes to the other masters' volume locations whenever needed, until it is cancelled.
+    ///
+    /// A subscription is needed while this master has no cluster, and during a leader term that
+    /// began with an empty cache.
     func recallLocations(_ source: any LocationSource) async {
         while !Task.isCancelled {
             let isAlone = topologyID.isEmpty
@@ -106,7 +109,8 @@ final class PendingRemovals: Sendable {
 extension MasterShared {
     /// Caches a location change from another master.
     ///
-    /// A leader without connected servers thereby learns that some exist, and waits for them.
+    /// The change shows that volume servers exist. If none has connected to this leader yet, the
+    /// leader starts a ``WarmUp`` to wait for them.
     fileprivate mutating func recall(
         _ change: LocationChange, _ configuration: MasterConfiguration
     ) {

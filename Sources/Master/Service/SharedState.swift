@@ -23,7 +23,9 @@ struct MasterShared {
     var cookies = CookieSource()
     /// The servers whose reported largest key was ignored as implausibly large.
     var implausibleKeyServers: Set<String> = []
-    /// Why a volume server of another cluster was refused; cleared when one of this cluster connects.
+    /// The reason why a volume server of another cluster was refused.
+    ///
+    /// It is cleared when a volume server of this cluster connects.
     var foreignClusterRefusal: String?
     var identityConflicts = IdentityConflicts()
     /// The volumes that were ignored because their id is too far above all others.

@@ -25,7 +25,10 @@ extension ServerNode {
     /// Applies the volumes of a heartbeat, and returns which of them changed.
     ///
     /// The first heartbeat of a stream (`isFirst`) is a baseline, so its replicas count as neither
-    /// new nor removed. `isManaged` is whether the catalog is enabled.
+    /// new nor removed.
+    ///
+    /// `isManaged` is whether the catalog is enabled. A server that supports directives then
+    /// reports removals explicitly, so none is inferred from a volume's absence.
     mutating func take(_ heartbeat: Heartbeat, isFirst: Bool, isManaged: Bool) -> ReplicaChanges {
         let isFirst = isFirst || isLoading
         switch heartbeat.part {
@@ -34,7 +37,7 @@ extension ServerNode {
         case .middle: break
         }
         var changes = ReplicaChanges()
-        // Clearing bounds the set; the scheduler has long since seen the older removals.
+        // Clear `removed` to bound its size. The scheduler has already seen the older removals.
         if isFirst || removed.count >= Topology.serverVolumeLimit { removed = [] }
         var gone = heartbeat.removed
         func listed(_ info: VolumeInfo) -> ReportedReplica {
@@ -127,7 +130,7 @@ extension ServerNode {
         }
     }
 
-    /// Whether a replica is read-only only because an operator or a tool marked it.
+    /// Returns whether a replica is read-only solely because an operator or a tool marked it so.
     func isMarkedReadOnly(_ replica: ReportedReplica) -> Bool {
         guard let reason = replica.info.readOnlyReason else { return false }
         guard !takesDirectives else { return replica.isMarked }

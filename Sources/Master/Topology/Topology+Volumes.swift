@@ -121,7 +121,7 @@ extension Topology {
         servers.index(forKey: key).map { matches(servers.values[$0], constraint) } ?? false
     }
 
-    /// The number of replicas that the cluster can hold in total, and still has room for.
+    /// The cluster's capacity in replicas: the total, and the part that is still free.
     var slots: (max: Int, free: Int) {
         var total = (max: 0, free: 0)
         for server in servers.values {

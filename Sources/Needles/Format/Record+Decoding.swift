@@ -62,7 +62,7 @@ struct RecordFields {
 }
 
 extension Record {
-    /// Whether data and fields are those of ``emptyFile``.
+    /// Returns whether a record's data and fields encode an empty file; see ``emptyFile``.
     static func isEmptyFile(_ data: ByteBuffer, _ fields: RecordFields) -> Bool {
         data.readableBytes == emptyFile.count && fields.length == 1 && fields.flags == .compressed
             && data.readableBytesView.elementsEqual(emptyFile)
@@ -150,8 +150,9 @@ extension StoredNeedle {
         if case .confirmed = seal { isSealed = true }
     }
 
-    /// Creates a needle with an empty body; `nil` for corrupt fields or a damaged file's
-    /// ``Envelope``.
+    /// Creates a needle with the metadata of `frame` and an empty body.
+    ///
+    /// Returns `nil` if the fields are corrupt or the record is an ``Envelope``.
     init?(withoutData frame: RecordFrame) {
         guard !frame.isEnvelope, let fields = frame.fields else { return nil }
         self.init(
@@ -189,8 +190,9 @@ extension StoredNeedle {
 
     /// Returns whether the needle has expired at `now` (Unix seconds).
     ///
-    /// The TTL normally counts from the append time, and rounding never ends it early. By the
-    /// format's rules, only a needle with both a TTL and a last-modified time expires.
+    /// The TTL counts from the append time, unless `expiresFromLastModified` is set. Rounding to
+    /// seconds never makes a needle expire early. The format specifies that a needle without a
+    /// last-modified time never expires.
     func isExpired(at now: UInt64) -> Bool {
         guard !ttl.isNone, let lastModified else { return false }
         if expiresFromLastModified { return now > lastModified + Record.storingDelay + ttl.seconds }

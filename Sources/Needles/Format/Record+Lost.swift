@@ -3,13 +3,14 @@ internal import Model
 internal import Platform
 
 extension Record {
-    /// The ASCII text "LOST", which begins and ends the data of a lost file's stand-in.
+    /// The ASCII text "LOST", which begins and ends the data of a lost file's ``Envelope``.
     ///
-    /// It keeps any sector of that record from being all zeros, which would look like a torn write.
+    /// It keeps any sector of the envelope from being all zeros, which would look like a torn
+    /// write.
     fileprivate static let lostMagic: UInt32 = 0x4c4f_5354
     fileprivate static let lostLength = 24
 
-    /// Appends a stand-in (an ``Envelope``) for a file of which no replica has an intact record.
+    /// Appends an ``Envelope`` for a lost file: a file of which no replica has an intact record.
     ///
     /// Its data is the file's fingerprint, the hash by which replicas compare the file.
     ///
@@ -31,7 +32,7 @@ extension Record {
 }
 
 extension DataFile {
-    /// Returns the fingerprint in a stand-in from `Record.encodeLost`; `nil` for other records.
+    /// Returns the fingerprint stored in a lost file's envelope, or `nil` for any other record.
     func lostFingerprint(in frame: RecordFrame) throws(NeedleError) -> UInt64? {
         guard frame.isSealed, frame.data.count == Record.lostLength else { return nil }
         var data = try readBuffer(file, at: frame.data.lowerBound, count: Record.lostLength)

@@ -18,7 +18,7 @@ struct RecordFrame {
     /// Whether the record is an ``Envelope``, the stand-in for a damaged or lost file.
     let isEnvelope: Bool
 
-    /// The flags of an envelope: a bit that other records have only together with a TTL.
+    /// The flags byte that identifies an envelope; other records set this bit only with a TTL flag.
     static let envelopeFlags: UInt8 = 0x40
 }
 
@@ -95,7 +95,7 @@ extension DataFile {
         return (0..<room).map { $0 < 4 ? UInt8(truncatingIfNeeded: seal >> (24 - 8 * $0)) : 0 }
     }
 
-    /// Whether damage may have changed these bits of a record's cookie.
+    /// Returns whether corruption could have flipped exactly `bits` in the record's stored cookie.
     func isCookieDamaged(_ entry: IndexEntry, by bits: UInt32) -> Bool {
         // An envelope copies its cookie from a damaged header, so any bit may be wrong.
         (try? sealFault(entry))?.cookieChange == bits
@@ -162,10 +162,10 @@ extension DataFile {
 }
 
 extension IndexBuilder {
-    /// Writes a no-op delete at `offset`, after a damaged record, and applies it.
+    /// Writes and indexes a no-op delete at `offset`, so that a damaged record is not the last one.
     ///
-    /// Without an index, a damaged last record looks like an unfinished write and would be
-    /// truncated.
+    /// If the index were lost, recovery would mistake a damaged last record for a torn write and
+    /// truncate it.
     ///
     /// - Returns: The end offset of the new record.
     mutating func appendTerminator(at offset: UInt64, time: UInt64) throws(NeedleError) -> UInt64 {

@@ -7,9 +7,9 @@ internal import Platform
 /// corruption, because another program may have written the padding or changed the append time. It
 /// counts as corruption only if a change of one byte, or of the cookie, explains it exactly.
 struct SealFault {
-    /// The maximum covered length at which any single-byte change is accepted as the cause.
+    /// The maximum length of sealed metadata for which one changed byte may explain a mismatch.
     ///
-    /// Longer records accept only a single-bit change, to keep false matches rare.
+    /// For longer metadata only one changed bit is accepted, to keep false matches rare.
     private static let bytewiseLength = 1024
     private static let polynomial: UInt32 = 0x82f6_3b78
 
@@ -20,8 +20,10 @@ struct SealFault {
     /// Whether one byte of the seal itself was changed.
     let isInSeal: Bool
 
-    /// Compares a seal with the checksum of `length` covered bytes; `nil` when they agree, or when the
-    /// padding is one that SeaweedFS writes.
+    /// Analyzes the difference between `seal` and `expected`, the checksum of `length` bytes.
+    ///
+    /// Returns `nil` if they are equal. Also returns `nil` if `seal` is 0 or the record's `size`,
+    /// because SeaweedFS leaves those values in the padding.
     init?(seal: UInt32, expected: UInt32, length: Int, size: UInt32) {
         guard seal != expected, seal != size, seal != 0 else { return nil }
         // CRC-32C is linear, so running it backwards over the difference recovers the change.
@@ -49,7 +51,9 @@ struct SealFault {
         var fault: SealFault? { if case .broken(let fault) = self { fault } else { nil } }
     }
 
-    /// Checks a record's seal, given the bytes before its data and those after, including padding.
+    /// Checks the seal of a record, given everything except its data.
+    ///
+    /// `head` has the bytes before the data. `rest` has the bytes after it, including the padding.
     static func check(head: RawSpan, rest: ByteBuffer, size: UInt32, version: UInt8) -> Check {
         let padding = Record.padding(size: size, version: version)
         let length = rest.readableBytes - padding
@@ -59,7 +63,8 @@ struct SealFault {
         let crc = CRC32C.checksum(
             rest.readableBytesSpan.extracting(0..<length), continuing: CRC32C.checksum(head))
         guard padding >= 4 else {
-            // The seal is the low two or three bytes of the record's last four.
+            // The padding has room for only two or three seal bytes. Read the record's last four
+            // bytes, and mask out those that precede the padding.
             let stored = rest.getInteger(at: rest.writerIndex - 4, as: UInt32.self) ?? 0
             let spare = UInt32(32 - 8 * padding)
             let seal = Record.seal(crc: crc, isDelete: false, room: padding)
@@ -71,7 +76,7 @@ struct SealFault {
             .map(Check.broken) ?? .unknown
     }
 
-    /// Checks the seal of the whole record that `record` begins with, whose data has `dataLength` bytes.
+    /// Checks the seal of the complete record at the start of the buffer `record`.
     static func check(record: ByteBuffer, size: UInt32, dataLength: Int, version: UInt8) -> Check {
         let headLength = RecordHeader.length + (size > 0 ? 4 : 0)
         let start = headLength + dataLength

@@ -34,7 +34,7 @@ struct SuperBlock: Equatable {
         self.ttl = ttl
     }
 
-    /// Decodes the first eight bytes of `volume`.
+    /// Decodes the first eight bytes of a data file; `volume` is used only in errors.
     init(_ bytes: [UInt8], volume: VolumeID) throws(NeedleError) {
         guard bytes.count >= SuperBlock.length else {
             throw .damaged(

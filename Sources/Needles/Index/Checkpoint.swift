@@ -93,7 +93,7 @@ struct Counts: Equatable {
     /// Append times after this (the year 2262) are treated as corrupt.
     static let latestTime = UInt64(Int64.max)
 
-    /// Needles written, replaced and deleted ones included.
+    /// The number of needles written, including those that were later replaced or deleted.
     var files: UInt64 = 0
     /// Needles replaced or deleted.
     var deletes: UInt64 = 0
@@ -104,11 +104,13 @@ struct Counts: Equatable {
     var lastAppend: UInt64 = 0
     /// Append time of the newest record that is not a delete, unix nanoseconds.
     var lastWrite: UInt64 = 0
-    /// See ``Volume/lostBytes``.
+    /// The number of damaged or missing bytes that recovery could not attribute to any file.
     var damagedBytes: UInt64 = 0
     /// Whether an index rebuild met a gap (damage of unknown content); see ``Volume/isIncomplete``.
     var wasRebuiltOverGap = false
-    /// The end offset of the last gap whose entries no older index could supply, or 0 if none.
+    /// The end offset of the last gap, or 0 if there is none.
+    ///
+    /// A gap does not count if an older index showed which records it held.
     var gapEnd: UInt64 = 0
 
     /// The offset below which a record may have been superseded by one lost in a gap.

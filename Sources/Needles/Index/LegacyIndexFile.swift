@@ -53,10 +53,10 @@ extension Volume {
 }
 
 extension Volume {
-    /// Returns whether any empty file has a zero-size record, as release 0.1 wrote them.
+    /// Returns whether the volume has an empty file in release 0.1's form: a record of size 0.
     ///
-    /// Without an `.idx`, SeaweedFS takes such a record for a delete. Blocks, and returns `true` if
-    /// `deadline` passes first.
+    /// Without an `.idx`, SeaweedFS mistakes a record of size 0 for a delete. Blocks, and returns
+    /// `true` if `deadline` passes first.
     fileprivate func hasEmptyFiles(
         until deadline: ContinuousClock.Instant
     ) throws(NeedleError) -> Bool {

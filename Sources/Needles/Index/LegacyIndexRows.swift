@@ -4,17 +4,18 @@ internal import Synchronization
 
 /// Generates a volume's index in SeaweedFS's `.idx` format, piece by piece.
 ///
-/// As in SeaweedFS, the length shows whether the volume has changed: there is one row for each
-/// needle written, and one for each needle replaced or deleted. No-op filler rows stand in for old
-/// versions that the LMDB index no longer has. Rows are in key order, except that the last row
-/// points to the last record, which SeaweedFS checks for completeness.
+/// An `.idx` is an array of fixed-size entries (``LegacyIndex/Row``): one for each needle written,
+/// and one for each needle replaced or deleted. Its length therefore shows whether the volume has
+/// changed. The LMDB index keeps no old versions, so *filler* entries, which have no effect, take
+/// their place.
 ///
-/// No transaction stays open between pieces.
+/// Entries are in key order, except that the last entry points to the last record of the data file,
+/// because SeaweedFS checks that record for completeness. No transaction stays open between pieces.
 public struct LegacyIndexRows: Sendable {
-    /// The total length of the rows in bytes.
+    /// The total length of the `.idx` in bytes.
     public let length: UInt64
 
-    /// The number of index entries read for one piece.
+    /// The number of LMDB entries read for one piece.
     private let entriesPerPiece: Int
     private let volume: Volume
     private let generation: Volume.Generation
@@ -26,10 +27,9 @@ public struct LegacyIndexRows: Sendable {
     private var nextRecent = 0
     /// The key at which to resume, or `nil` after the last index entry.
     private var nextKey: NeedleKey? = 0
-    /// The rows of the needle that the last record belongs to.
+    /// The `.idx` entries for the key of the data file's last record, which are written last.
     private var last: [LegacyIndex.Row] = []
-    /// The count and length of the old versions that the index has forgotten, which need filler
-    /// rows.
+    /// The number and total size of the old needle versions that still need filler entries.
     private var forgotten: (needles: UInt64, bytes: UInt64)
     /// The minimum number of entries that the iteration must find.
     private let entries: Int
@@ -54,7 +54,7 @@ public struct LegacyIndexRows: Sendable {
             if entry == nil { entry = try generation.index.lookup(header.id) }
             if let entry { last = LegacyIndexRows.rows(header.id, entry) }
             if entry?.offset != place, entry?.isDeleted ?? true {
-                // The last record is a tombstone, so the last row must point to the tombstone.
+                // The last record is a tombstone, so the last `.idx` entry must point to it.
                 if last.count == 2 { last.removeLast() }
                 last.append(.init(key: header.id, offset: place, size: -1))
                 // A SeaweedFS compaction can leave deletes of needles that are not in the index.
@@ -144,17 +144,18 @@ public struct LegacyIndexRows: Sendable {
         if rows.count == 2 { forget(rows[0]) }
     }
 
-    /// Subtracts a deleted needle that has real rows from the needles that need filler rows.
+    /// Subtracts a deleted needle from `forgotten`, because it has real entries and needs no
+    /// filler.
     private mutating func forget(_ row: LegacyIndex.Row) {
         let length = generation.data.length(size: UInt32(row.size))
         forgotten.needles -= min(1, forgotten.needles)
         forgotten.bytes -= min(length, forgotten.bytes)
     }
 
-    /// Appends filler rows that write and delete the last record's key, whose real rows follow.
+    /// Appends a pair of filler entries, a write and a delete, for each old version in this piece.
     ///
-    /// Their sizes add up to the replaced bytes, so that SeaweedFS can estimate the gain of a
-    /// compaction.
+    /// The fillers use the last record's key, so the real entries that follow override them. Their
+    /// sizes add up to the replaced bytes, so that SeaweedFS can estimate the gain of a compaction.
     private mutating func appendFillerRows(to buffer: inout ByteBuffer) {
         let first = generation.data.superBlock.firstRecord
         let count = min(forgotten.needles, UInt64(entriesPerPiece))

@@ -3,9 +3,13 @@ public import Model
 internal import Synchronization
 
 extension Volume {
-    /// Reads a needle from the page cache, without waiting for the disk.
+    /// Reads a needle from the page cache, or returns `.wouldBlock` if the data is not cached.
     ///
-    /// A large needle is returned only if its data was verified earlier. Callable from any thread.
+    /// A large needle is returned only if its data was verified earlier. With `includeDeleted`, a
+    /// deleted needle is returned too. Callable from any thread.
+    ///
+    /// The index lookup avoids disk I/O only if the volume has a ``DiskMonitor``, which servers use
+    /// to detect stalled disks. Without a monitor, the lookup may block.
     public func readCached(
         _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false
     ) throws(NeedleError) -> ReadOutcome {
@@ -29,10 +33,12 @@ extension Volume {
         }
     }
 
-    /// Reads a needle.
+    /// Reads a needle, blocking on the disk if necessary.
     ///
-    /// Blocks on the disk; a damaged index is repaired first, which reads the whole volume.
-    /// - Returns: `nil` for a needle that is unknown, deleted, expired, or has another cookie.
+    /// A damaged index is rebuilt first, which reads the whole volume.
+    ///
+    /// - Returns: `nil` if the needle is unknown, has expired or has another cookie. A deleted
+    ///   needle is returned only with `includeDeleted`.
     public func read(
         _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false
     ) throws(NeedleError) -> StoredNeedle? {
@@ -82,11 +88,13 @@ extension Volume {
         return needle.ttl.isNone || !needle.isExpired(at: environment.now() / 1_000_000_000)
     }
 
-    /// Returns the newest committed entry of a key, and the data file and index that it belongs to.
+    /// Returns the newest committed entry of a key, and the index generation that it belongs to.
     ///
     /// Memory is searched before the index, so that an entry is not missed while a checkpoint moves
-    /// it to the index. If `mayBlock` is false and the volume has a ``DiskMonitor``, throws
-    /// `.index` instead of waiting for the disk.
+    /// it to the index. `forWriting` selects a lookup that is faster for runs of new keys.
+    ///
+    /// If `mayBlock` is false, this throws `.index` instead of waiting for the disk. A volume
+    /// without a ``DiskMonitor`` does not guard against stalled disks, and ignores `mayBlock`.
     func locate(_ key: NeedleKey, forWriting: Bool = false, mayBlock: Bool = true)
         throws(NeedleError) -> (
             Generation, IndexEntry
@@ -114,7 +122,10 @@ extension Volume {
         return found.map { (generation, $0) }
     }
 
-    /// Returns whether a key can be located without I/O; always true if the disk is not monitored.
+    /// Returns whether the index entry of a key can be looked up without disk I/O.
+    ///
+    /// A volume without a ``DiskMonitor`` does not guard against stalled disks, so it skips the
+    /// check and returns `true`.
     func isInMemory(_ key: NeedleKey) -> Bool {
         guard environment.monitor != nil else { return true }
         let index = state.withLock { key <= $0.largestIndexedKey ? $0.generation.index : nil }
@@ -123,7 +134,7 @@ extension Volume {
 
     /// Like ``isInMemory(_:)``, but for the key's ``RecordSummary``.
     ///
-    /// A read needs the hash in the summary to verify a record that has no metadata checksum.
+    /// A read needs the summary's fingerprint to verify a record that has no seal.
     func isSummaryInMemory(_ key: NeedleKey) -> Bool {
         guard environment.monitor != nil else { return true }
         let index = state.withLock { $0.tally == nil ? nil : $0.generation.index }

@@ -23,8 +23,8 @@ public struct LiveNeedles: Sendable {
 
     /// Returns the next batch of files with their data in memory, or an empty array at the end.
     ///
-    /// Blocks. Damage is skipped and thrown after the last batch, so the caller learns that files
-    /// are missing.
+    /// Blocks. Damaged ranges are skipped. After the last batch, this throws an error for the first
+    /// damaged range, so that the caller learns that files are missing.
     public mutating func next() throws(NeedleError) -> [StoredNeedle] {
         var cursor = cursor
         defer { self.cursor = cursor }

@@ -23,11 +23,11 @@ package final class Scrubber: Sendable {
         var unopened: [VolumeID: ScrubState]?
         var startedAt: UInt64 = 0
         var pass: ScrubPass?
-        /// The volumes that were due at `plannedAt`, the most urgent one last, and the rate that they need.
+        /// The volumes that were due for a scrub at `plannedAt`, with the most urgent one last.
         var queue: [Volume] = []
         var rate = 0
         var plannedAt: UInt64 = 0
-        /// When volumes whose pass failed are tried again.
+        /// The time of the next attempt, in Unix seconds, for each volume whose scrub failed.
         var retries: [VolumeID: UInt64] = [:]
         var saved = ""
         var savedAt: UInt64 = 0
@@ -43,10 +43,10 @@ package final class Scrubber: Sendable {
     /// Creates a scrubber; `periodSeconds` must be positive.
     package init(periodSeconds: UInt64) { period = periodSeconds }
 
-    /// Does a bounded piece of work, and returns how long to wait before the next call.
+    /// Scrubs a bounded amount of data, and returns how long to wait before the next call.
     ///
-    /// Blocks, at the pace that the period needs and the maintenance budget allows. `volumes` lists the open volumes of
-    /// the directory.
+    /// Blocks. Reads are throttled to the rate needed to finish within the period, and by the
+    /// maintenance rate limit. `volumes` returns the open volumes of the directory.
     package func step(_ volumes: () -> [Volume]) -> Duration {
         state.withLock { state in
             if state.pass == nil { begin(&state, volumes) }
@@ -118,9 +118,10 @@ package final class Scrubber: Sendable {
         ) { [weak self] in self?.isStopped.load(ordering: .relaxed) ?? true }
     }
 
-    /// Queues the volumes that are due, oldest first, at the lowest rate at which all volumes are done in time.
+    /// Queues the volumes that are due, and computes the lowest rate that meets every deadline.
     ///
-    /// A volume is due after half of the period, and should be done after four fifths: the rest is for restarts and for
+    /// The volume that has gone unchecked longest is scrubbed first. A volume is due after half of
+    /// the period, and its deadline is at four fifths. The remaining time allows for restarts and
     /// other maintenance.
     private func plan(_ volumes: [Volume], _ state: inout State) {
         state.queue = []

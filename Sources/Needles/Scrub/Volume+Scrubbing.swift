@@ -36,10 +36,13 @@ extension Volume {
 
     /// Reads every record, bypassing the page cache, and updates ``damagedKeys``.
     ///
-    /// Blocks, and obeys the maintenance rate limit. Files written meanwhile are skipped.
+    /// Blocks, and obeys both the maintenance and the compaction rate limit. Files written during
+    /// the call are skipped.
     package func verifyRecords() throws(NeedleError) { _ = try countDamagedFiles() }
 
-    /// Verifies every record and returns the number of damaged files, including unlisted ones.
+    /// Like ``verifyRecords()``, but returns the number of damaged files.
+    ///
+    /// The number can exceed the count of ``damagedKeys``, because that list has a size limit.
     func countDamagedFiles() throws(NeedleError) -> Int {
         var pass = ScrubPass(self, pacer: makePacer())
         while try !pass.advance(bytes: RecordCursor.bytesPerBatch) {
@@ -48,10 +51,12 @@ extension Volume {
         return pass.damagedFiles
     }
 
-    /// Checks that each index entry points to its record and, if `isReading`, verifies the data.
+    /// Checks every live file in the index against the data file, and returns the problems found.
     ///
-    /// Blocks, and obeys the compaction rate limit. Reads and writes continue; files written
-    /// meanwhile are skipped.
+    /// With `isReading`, whole records are verified, under the rate limits of ``verifyRecords()``.
+    /// Otherwise only the key and size in each record header are checked, without a rate limit.
+    ///
+    /// Blocks. Reads and writes continue, and files written during the call are skipped.
     public func scrub(isReading: Bool) throws(NeedleError) -> ScrubResult {
         let damagedCount = isReading ? try countDamagedFiles() : 0
         let (generation, recent, end, damaged, isClosed) = state.withLock {
@@ -61,7 +66,9 @@ extension Volume {
         var reader = HeaderReader(data: generation.data, length: end)
         var result = ScrubResult()
         func check(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
-            // An entry beyond the current end belongs to a truncated record, so check it too.
+            // Skip files written since this check began, which lie between `end` and the current
+            // end. An entry beyond even the current end has lost its record to truncation, so it
+            // must be checked.
             guard !entry.isDeleted, entry.offset < end || entry.offset >= state.withLock({ $0.end })
             else { return }
             result.files += 1

@@ -17,7 +17,7 @@ struct MissingVolume: Sendable {
 /// enough. If the directory at a path has a new id, the volumes recorded for the old id are
 /// missing.
 final class Inventory: Sendable {
-    /// The file with the records of all directories.
+    /// The name of the inventory file, which holds a ``DirectoryRecord`` for every directory.
     static let name = "volume-inventory"
     /// The file that lists a directory's missing volumes; operators remove it to accept the loss.
     static let missingName = DirectoryRecord.missingListName
@@ -25,7 +25,7 @@ final class Inventory: Sendable {
     private static let replacedLimit = 16
 
     private struct State {
-        /// The newest record of each directory.
+        /// The last known id and volume list of each directory.
         var records: [DirectoryRecord?]
         var isSaved = false
         /// The content of each directory's `missing-volumes`.
@@ -40,7 +40,7 @@ final class Inventory: Sendable {
     /// Whether the set of volumes may have changed since the last update.
     let isStale = Atomic(false)
 
-    /// Loads the newest record of each directory, ignoring unreadable inventory files.
+    /// Loads each directory's newest ``DirectoryRecord``, ignoring unreadable inventory files.
     init(_ configuration: StoreConfiguration, logger: Logger) {
         self.configuration = configuration
         self.logger = logger
@@ -102,7 +102,7 @@ final class Inventory: Sendable {
         recall(configuration.recalledDirectories, table, ids: ids)
     }
 
-    /// Compares the master's records of this server's directories with the actual directories.
+    /// Detects replaced directories, given the ids and volume lists that the master remembers.
     func recall(_ records: [DirectoryRecord], _ table: VolumeStore.Table, ids: [String]) {
         state.withLock { state in
             for record in records.sorted(by: { $0.time > $1.time }) {
@@ -114,7 +114,9 @@ final class Inventory: Sendable {
         update(table, ids: ids)
     }
 
-    /// Reports the volumes of `earlier` as missing if directory `number` has replaced it.
+    /// Marks the volumes of the directory `earlier` as missing if that directory has disappeared.
+    ///
+    /// `number` is the position, in the configuration, of the directory that is now at its path.
     private func compare(
         _ earlier: DirectoryRecord, with number: Int, ids: [String], _ table: VolumeStore.Table,
         _ state: inout State
@@ -123,8 +125,8 @@ final class Inventory: Sendable {
         guard !ids.contains(earlier.id), let replaced = state.records[number]?.replaced else {
             return
         }
-        // Report each loss only once. If the record is newer than the last report, the disk came
-        // back and was lost again.
+        // Report each loss only once. If `earlier` was saved after the last reported loss, the disk
+        // came back and was lost again.
         let prefix = earlier.id + "@"
         let handled = replaced.last { $0.hasPrefix(prefix) }.flatMap {
             UInt64($0.dropFirst(prefix.count))
@@ -238,7 +240,7 @@ final class Inventory: Sendable {
         return failures
     }
 
-    /// Updates the record of each usable directory with its current and missing volumes.
+    /// Updates the volume list of each usable directory, which includes its missing volumes.
     private func refresh(
         _ slots: [VolumeStore.Slot], _ missing: [MissingVolume], ids: [String], _ state: inout State
     ) {
@@ -284,7 +286,9 @@ final class Inventory: Sendable {
 }
 
 extension VolumeStore {
-    /// Returns an error message if creating `path` would hide a missing directory of the store.
+    /// Returns an error message if creating `path` would recreate a missing data directory.
+    ///
+    /// Only a directory that held volumes counts, because its disk may just not be mounted.
     package static func refusal(toCreate path: String, _ configuration: StoreConfiguration)
         -> String?
     {
@@ -318,9 +322,9 @@ extension VolumeStore {
         if isChanged { changed() }
     }
 
-    /// Applies the master's records of this server's directories, if they arrive after startup.
+    /// Detects replaced directories, given the ids and volume lists that the master remembers.
     ///
-    /// Blocks.
+    /// Use this when the master's response arrives after startup. Blocks.
     package func recall(_ records: [DirectoryRecord]) {
         guard !table.state.withLock({ $0.isClosed }) else { return }
         inventory?.recall(records, table, ids: directoryIDs)

@@ -179,7 +179,7 @@ public final class VolumeStore: Sendable {
                     .success(
                         try UsableDirectory(directory, configuration.disk, inventory: inventory)))
             } catch {
-                // This is fatal, because another server may be running with the same `-dir`.
+                // A locked directory is fatal, because another server may be using the same `-dir`.
                 if case .inUse = error { throw error }
                 found.append(.failure(error))
                 failures.append(error)

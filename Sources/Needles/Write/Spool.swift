@@ -11,15 +11,16 @@ public final class Spool: Sendable {
     private let closers: WorkerPool
     private let progress = Mutex((length: UInt64(0), checksum: UInt32(0)))
 
-    /// A spool in an empty file, whose space is freed on a thread of `closers`.
+    /// Creates a spool in the empty `file`; the pool `closers` frees its disk space after use.
     init(file: any DiskFile, closers: WorkerPool) {
         self.file = file
         self.closers = closers
     }
 
     deinit {
-        // Freeing 2 GB takes 0.07 s, too long for an event loop. The worker truncates the file: if
-        // it only dropped its reference, this thread could be the last owner and do the freeing.
+        // Freeing 2 GB takes 0.07 s, too long for an event loop, so a worker truncates the file.
+        // Just passing the reference to the worker is not enough: this thread might release its own
+        // reference last, and would then free the space itself.
         let file = file
         closers.submit { try? file.truncate(to: 0) }
     }

@@ -110,7 +110,7 @@ private struct OpenCall: Sendable {
 
     func end(_ error: any Error) { call.run { $0.end(error) } }
 
-    /// Ends the call when `body` has returned, or is cancelled.
+    /// Runs `body`, and ends the call when `body` finishes or the task is cancelled.
     func whileOpen<R: Sendable>(_ body: () async throws -> R) async throws -> R {
         defer { call.run { $0.end(CancellationError()) } }
         return try await withTaskCancellationHandler(operation: body) {

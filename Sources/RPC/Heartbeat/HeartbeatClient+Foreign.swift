@@ -21,10 +21,10 @@ public struct ForeignMaster: Sendable, Equatable {
     }
 }
 
-/// Handles *foreign* masters, which belong to another cluster than this volume server.
+/// Handles *foreign* masters, which belong to a different cluster than this volume server.
 ///
-/// The server is *orphaned* if foreign masters have replaced all of its own. Their cluster may then
-/// adopt the server.
+/// The server is *orphaned* if foreign masters respond at the addresses of all its former masters.
+/// The foreign cluster may then adopt the server.
 extension HeartbeatClient {
     /// The timeout for asking a master for its cluster id at startup.
     private static let checkTime = Duration.seconds(1)
@@ -88,8 +88,8 @@ extension HeartbeatClient {
 
     /// Forgets this server's cluster if the server has no volumes, and returns whether it did.
     ///
-    /// A lone master that has allocated nothing can join another cluster. This lets its volume
-    /// servers follow.
+    /// The only master of an unused cluster may leave to join another cluster. Its volume servers
+    /// can follow only after forgetting the old cluster id.
     private func forgetClusterIfEmpty(for found: ForeignMaster) -> Bool {
         guard let report = state.withLock({ $0.report }), report.volumes.isEmpty,
             report.openingVolumes.isEmpty, report.heldVolumes.isEmpty,

@@ -26,9 +26,9 @@ public struct Departure: Sendable, Hashable {
 
 // Detects foreign masters, which belong to another cluster, and reports them or joins them.
 extension Bootstrap {
-    /// How long a master of another cluster must be connected before this node moves there.
+    /// How long another cluster's master must stay connected before this node joins that cluster.
     private static let departureDelay: Milliseconds = 1000
-    /// The longer delay that applies when the other master is also alone and may move here.
+    /// The longer delay that applies when the other master is also alone and may join this cluster.
     ///
     /// If two lone masters have each other in `-peers`, the one with the smaller id waits longer.
     private static let departureGrace: Milliseconds = 5000
@@ -108,8 +108,7 @@ extension Bootstrap {
         ]
     }
 
-    /// The warnings about nodes of other clusters, or nodes that missed a forced recovery of this
-    /// one.
+    /// The warnings about masters that are in another cluster or missed a forced recovery.
     var foreignLines: [RepeatedLogLine] {
         var lines: [RepeatedLogLine] = []
         var named: [NodeID] = []

@@ -1,8 +1,9 @@
 /// The command and snapshot formats that a master can read.
 ///
-/// Release 0.1 rejects a handshake with an added field, so the value travels in the upper half of
-/// the boot id, the random process id in ``Hello/boot``. Release 0.1 picks all 64 bits at random,
-/// so once in 300 million starts it hits `marker` and is mistaken for a later release.
+/// Masters exchange this value in their handshake. Release 0.1 would reject a new handshake field,
+/// so the value and a fixed `marker` are encoded in the upper half of ``Hello/boot``, the random id
+/// of a process. Release 0.1 picks all 64 bits at random, so once in 300 million starts its id
+/// contains the marker, and the master is mistaken for a later release.
 public struct FormatSupport: Sendable, Hashable {
     private static let marker: UInt64 = 0xD35_7464
     /// The highest ``level`` that can be encoded.

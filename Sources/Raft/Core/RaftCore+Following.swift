@@ -58,10 +58,9 @@ extension RaftCore {
         }
     }
 
-    /// Throws if two genesis entries differ.
+    /// Throws if `entry` is a genesis entry (the first entry of a log) and differs from `known`.
     ///
-    /// Every cluster's log starts with one at index 1 and term 1, so only the content tells them
-    /// apart.
+    /// Every cluster's genesis has index 1 and term 1, so only its content reveals another cluster.
     private func checkSame(_ known: Entry, _ entry: Entry) throws(RaftCodingError) {
         guard entry.type != EntryType.genesis.rawValue || known == entry else {
             throw .invalid(
@@ -118,8 +117,8 @@ extension RaftCore {
             acknowledge(snapshot.index, to: leader)
             return
         }
-        // The leader resends a snapshot that is not acknowledged soon. Ignore it while another is
-        // being written, or a slow disk would never finish one.
+        // The leader resends a snapshot that is not acknowledged soon. Ignore this snapshot while
+        // an earlier one is being written, or a slow disk would never finish writing any.
         guard !persistence.outstanding.contains(where: { $0.snapshot != nil }) else { return }
         let wasMember = history.asOf(commit).membership[id] != nil
         log = EntryLog(baseIndex: snapshot.index, baseTerm: snapshot.term)

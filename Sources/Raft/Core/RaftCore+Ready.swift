@@ -45,7 +45,7 @@ extension RaftCore {
         return ready == Ready() ? nil : ready
     }
 
-    /// Returns the index to compact to, if enough entries were applied since the last request.
+    /// Returns the index up to which the log should be compacted, or `nil` if no compaction is due.
     private mutating func compaction() -> LogIndex? {
         let kept = LogIndex(max(settings.keptEntries, 0))
         var target = appliedIndex - min(appliedIndex, kept)

@@ -145,7 +145,7 @@ extension Driver {
         return bootstrap.hello(to: other, dialedAs: dialedAs)
     }
 
-    /// Updates the addresses to dial, and resends the handshake where it has changed.
+    /// Updates the addresses to dial, and sends each peer a new handshake if the last is outdated.
     func connect() {
         guard !isClosed else { return }
         discover(now)

@@ -37,8 +37,7 @@ struct RecordFetcher {
         /// The file is unknown, deleted or expired.
         case absent
         case damaged(RecordRemains)
-        /// The peer's record is intact, but was replaced during the transfer or corrupted in
-        /// transit.
+        /// The record was replaced on the peer during the transfer, or was corrupted in transit.
         case garbled(String)
     }
 

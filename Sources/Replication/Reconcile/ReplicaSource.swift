@@ -63,8 +63,8 @@ struct ReplicaSource {
 
     /// Returns whether the local digest of a range differs from the peer's.
     ///
-    /// It stops once the local file count is higher, so that an empty peer does not cause a full
-    /// index scan.
+    /// The scan stops once it has counted more files than the peer has, so that an empty peer does
+    /// not cause a full index scan.
     private func differs(_ range: RangeDigest) throws(NeedleError) -> Bool {
         var total = ReplicaDigest()
         var rest: ClosedRange<NeedleKey>? = range.keys

@@ -4,7 +4,9 @@ import HTTPServer
 struct AcceptedCodings: Sendable, Equatable {
     /// Whether gzip is acceptable and weighted at least as high as `identity`.
     var acceptsGzip = false
-    /// Whether `identity` is acceptable; it is also sent if the client rejects both encodings.
+    /// Whether the client accepts uncompressed data (`identity`).
+    ///
+    /// A client that rejects both gzip and `identity` gets uncompressed data anyway.
     var acceptsIdentity = true
 
     /// Creates the default for a request without the header.

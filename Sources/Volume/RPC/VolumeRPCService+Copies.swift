@@ -17,8 +17,7 @@ extension VolumeRPCService {
     /// The maximum size of a fetched `.vif` (volume info) file, in bytes.
     static let infoBytes: UInt64 = 1 << 20
 
-    /// Streams a volume's `.dat` up to its current end, its `.idx` in SeaweedFS format, or its
-    /// `.vif`.
+    /// Streams the file of a volume that `request.ext` names, such as its `.dat`, `.idx` or `.vif`.
     ///
     /// Each piece is read only after the previous one was written to the stream.
     func copyFile(
@@ -71,8 +70,8 @@ extension VolumeRPCService {
                 if pause > .zero { try await Task.sleep(for: pause) }
             }
         case ".idx":
-            // Send no index if the caller can do without one. A weed server then asks again without
-            // a stop offset, which works even while the volume changes.
+            // If the caller accepts a missing index, send none. A caller that runs weed then
+            // repeats the request without a stop offset, which works even while the volume changes.
             guard !request.ignoreSourceFileNotFound else { return }
             try await sendIndex(of: volume, upTo: request.stopOffset, head, response)
         case ".vif":
@@ -121,10 +120,11 @@ extension VolumeRPCService {
         }
     }
 
-    /// Streams the index in SeaweedFS format.
+    /// Streams the index in SeaweedFS's `.idx` format.
     ///
-    /// A caller that passes an exact `end` has already copied the matching part of the data file.
-    /// The call fails if the volume has changed since, because the copy would lack files.
+    /// `end` is the index length that the caller expects, or a larger value to accept any length. A
+    /// caller that expects an exact length has already copied the data file. If the volume has
+    /// changed since then, this call fails, because the copied data file would lack files.
     private func sendIndex(
         of volume: Volume, upTo end: UInt64, _ head: VolumeServerPb_CopyFileResponse,
         _ response: RPCWriter<VolumeServerPb_CopyFileResponse>

@@ -15,7 +15,9 @@ struct ReadMisses {
     var hasFailed = false
     /// A server did not say whether the file exists.
     var isUncertain = false
-    /// The last epochs that peers stored on disk; sent by peers that have not heard from a leader.
+    /// The epochs that peers have stored on disk, as reported in ``epochHeader``.
+    ///
+    /// A peer sends that header when it refuses a read because it has not heard from a leader yet.
     var storedEpochs: [UInt64] = []
 
     static let epochHeader: StaticString = "x-stored-epoch"
@@ -129,10 +131,9 @@ enum RemoteRead {
         var refusal = ReadResponse.unavailable
         refusal.extras.append((ReadMisses.epochHeader, "\(epoch)"))
         ask(members, job, skipsSlowPeers: true, refusal: refusal) { misses in
-            // A stored epoch is the epoch number plus a 64-bit hash that identifies the catalog.
-            // Within one catalog the hash cancels out, so a small positive difference means that
-            // the peer is ahead. Any other difference means that it is not, or is from another
-            // catalog.
+            // A stored epoch is the epoch number plus the catalog's 64-bit id (its authority).
+            // Within one catalog the id cancels out, so a small positive difference means that the
+            // peer has a newer epoch. An epoch of another catalog gives a huge difference.
             let isBehind = misses.storedEpochs.contains {
                 $0 != 0 && (1..<epochLimit).contains($0 &- epoch)
             }
@@ -182,7 +183,7 @@ enum RemoteRead {
         }
     }
 
-    /// Sends `missing`, and logs the reason if the volume may be in an unusable directory.
+    /// Sends the error response `missing`, and logs if the volume may be in an unusable directory.
     private static func giveUp(_ job: ReadJob, _ missing: ReadResponse) {
         if case .outOfReach(let reason) = job.context.store.lookup(job.fileID.volume) {
             job.context.failures.report(job.fileID, VolumeUnusable(reason: reason))
@@ -190,10 +191,10 @@ enum RemoteRead {
         job.send(missing)
     }
 
-    /// Sends the response `missing`, but a 404 only if the master confirms that the volume does not
-    /// exist.
+    /// Sends the error response `missing`, but first confirms a 404 with the master.
     ///
-    /// Otherwise sends 503, because a peer would take a 404 as proof that the file does not exist.
+    /// Unless the master says that the volume does not exist, 503 replaces the 404, because a peer
+    /// would take a 404 as proof that the file does not exist.
     private static func giveUpIfUnknown(
         _ job: ReadJob, _ missing: ReadResponse, _ locationCache: LocationCache
     ) {

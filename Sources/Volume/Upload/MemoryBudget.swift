@@ -7,7 +7,7 @@ import Synchronization
 final class MemoryBudget: Sendable {
     /// The default capacity; with several directories, each gets half of this.
     static let defaultBytes = 96 << 20
-    /// The bytes that must stay free for a large upload to use memory instead of a temporary file.
+    /// The reserve for small uploads: a large upload goes to a spool if it would leave less free.
     static let headroomBytes = 32 << 20
     /// The capacity of the separate budget for uploads that other servers replicate to this one.
     ///

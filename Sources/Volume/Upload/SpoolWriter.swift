@@ -102,8 +102,7 @@ final class SpoolWriter {
         }
     }
 
-    /// Writes any queued data to the spool, if there is one, and then calls `completion` with the
-    /// file.
+    /// Ends the upload, and calls `completion` with the file once all disk writes have finished.
     func finish(_ completion: @escaping (Result<UploadedFile, NeedleError>) -> Void) {
         guard !isDiscarded else { return }
         guard usesSpool else { return completion(.success(inMemory())) }

@@ -21,10 +21,10 @@ final class ReplicatedWrite: Change {
         var targets: Set<String> = []
     }
 
-    /// A shorter timeout for small changes when the volume has at least three members, so that two
-    /// can continue without a slow one.
+    /// The shorter timeout for the first attempt at a small change with three or more members.
     ///
-    /// Retries use the normal timeout, so that slow disks delay a change but do not fail it.
+    /// If one member is slow, the others can soon continue without it. Retries use the normal
+    /// timeout, so that slow disks delay a change but do not fail it.
     static let spareMemberTimeout = Duration.seconds(3)
 
     private let path: WritePath
@@ -68,7 +68,8 @@ final class ReplicatedWrite: Change {
         }
         path.compatibility.replicate(self, replicaCount: count, admission) { [self] outcome in
             switch outcome {
-            // The master lists other replicas but not this one. Such a change is forwarded only once.
+            // The master lists other replicas but not this one. Forward the change to them, unless
+            // another server has already forwarded it here.
             case .failure(.notMember) where mutation.hops == 0: forward(to: [])
             default: finish(outcome)
             }
@@ -81,8 +82,9 @@ final class ReplicatedWrite: Change {
 
     /// Whether the local replica must accept the change before it is sent to other members.
     ///
-    /// This includes changes that only the local replica is likely to refuse. If the others applied
-    /// such a change, the replicas would differ, and the leader would have to start a new epoch.
+    /// This applies to a change with preconditions, and to a delete on a read-only replica. If the
+    /// local replica refused a change that the other members had applied, the replicas would
+    /// differ, and the leader would have to start a new epoch.
     var isConditional: Bool {
         switch mutation.kind {
         case .put: mutation.conditions != nil

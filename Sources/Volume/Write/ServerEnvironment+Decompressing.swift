@@ -3,7 +3,7 @@ import Needles
 import Platform
 
 extension ServerEnvironment {
-    /// The maximum size to which a file is decompressed to compare replicas; a needle's size limit.
+    /// The maximum decompressed size of a compared file, which equals the maximum size of a needle.
     private static let decompressedLimit = UInt64(Int32.max)
 
     /// Returns whether two files have the same length and CRC-32C after decompression.
