@@ -8,9 +8,9 @@ public struct AccessPolicy: Sendable {
     public var ownAddress = ""
     /// The `guard.enforce` setting; if it is `nil`, ``isEnforced(inNewCluster:)`` picks a default.
     public var enforces: Bool?
-    /// Keys of the tokens for writes and deletes.
+    /// The signing keys of the JSON Web Tokens for writes and deletes.
     public var writeTokens = TokenKeys()
-    /// Keys of the tokens for reads.
+    /// The signing keys of the JSON Web Tokens for reads.
     public var readTokens = TokenKeys()
     /// Whether a volume server shows its status page even when writes need tokens.
     public var showsPage = false
@@ -25,17 +25,21 @@ public struct AccessPolicy: Sendable {
     /// Whether a key for write tokens or read tokens is configured.
     public var hasKeys: Bool { writeTokens.hasKey || readTokens.hasKey }
 
-    /// Returns whether a caller is admitted, that is, trusted with the cluster and issued tokens.
+    /// Returns whether a caller is admitted: trusted to administer the cluster and to receive
+    /// tokens.
     ///
-    /// If there is a white list, only its addresses are admitted. Otherwise this machine and
-    /// callers with a certificate are admitted, or all callers with ``isInsecure``.
+    /// If there is a white list, only its addresses are admitted. Without a white list, this
+    /// machine and callers with a certificate are admitted, and ``isInsecure`` admits every caller.
     public func admits(_ caller: Caller) -> Bool {
         whiteList.admits(caller.address)
             ?? (isInsecure || caller.hasCertificate
                 || IPAddress(caller.address)?.isLoopback == true || isOwn(caller.address))
     }
 
-    /// Returns whether a caller has a permission, ignoring tokens; `isMaster` is evaluated lazily.
+    /// Returns whether a caller has a permission, without checking tokens.
+    ///
+    /// `isMaster` returns whether the caller is a master, and is called only if the result depends
+    /// on it.
     public func grants(
         _ permission: Permission, to caller: Caller, isMaster: () -> Bool = { false }
     ) -> Bool {

@@ -23,7 +23,7 @@ package struct LegacyMembership: Sendable, Hashable {
     /// The maximum number of directories in ``members``; beyond it, the lowest volume ids are
     /// evicted.
     package static let limit = 1 << 20
-    /// The maximum number of volumes with a pending copy, and of directories for each.
+    /// The maximum number of volumes in ``expected``, and of directories per volume there.
     package static let expectedLimit = 256
 
     /// The reserved volume id under which the active drains are stored.
@@ -33,8 +33,9 @@ package struct LegacyMembership: Sendable, Hashable {
 
     /// The directories with a valid replica of each volume, as sorted, non-empty lists.
     package private(set) var members: [VolumeID: [DirectoryID]] = [:]
-    /// The directories that each volume is being copied to, invalid until ``set(_:of:)`` lists
-    /// them.
+    /// The directories that each volume is being copied to.
+    ///
+    /// A replica in one of these directories is invalid until ``set(_:of:)`` lists the directory.
     package private(set) var expected: [VolumeID: [DirectoryID]] = [:]
     private var count = 0
 

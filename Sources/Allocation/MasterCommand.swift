@@ -15,10 +15,10 @@ package struct RequestID: Sendable, Hashable {
 ///
 /// Anything that depends on randomness or time is decided before the command is proposed.
 package enum MasterCommand: Sendable, Hashable {
-    /// Makes this cluster the successor of a cluster that lost its masters, given by its id.
+    /// Makes this cluster the successor of the cluster with the given id, whose masters are lost.
     ///
-    /// This cluster then takes over those volume servers. Only the first such command has an
-    /// effect.
+    /// This cluster then takes over that cluster's volume servers. Only the first `succeed` command
+    /// has an effect.
     case succeed(String)
     /// Allocates the next `count` volume ids, which are computed when the command is applied.
     case allocateVolumeIDs(count: UInt32, request: RequestID)
@@ -35,15 +35,15 @@ package enum MasterCommand: Sendable, Hashable {
     case clearLegacyMembers
     /// Records that a replica is being copied to these directories and is not valid yet.
     case expectCopy(VolumeID, [DirectoryID])
-    /// Turns the catalog on, or takes it over after a recovery; see ``Catalog/enable(authority:)``.
+    /// Enables the catalog, or gives it a new authority after the masters were recovered.
     ///
-    /// A master of release 0.1 cannot apply this command, and exits.
+    /// A master of release 0.1 cannot apply this command, and exits. See
+    /// ``Catalog/enable(authority:)``.
     case enableCatalog(authority: UInt64)
-    /// Applies each change to the catalog independently; ``CatalogChange/batches(_:)`` bounds the
-    /// size.
+    /// Applies changes to the catalog; each change succeeds or fails on its own.
     ///
-    /// A master of release 0.1 cannot apply this either, so it is proposed only while the catalog
-    /// is on.
+    /// Use ``CatalogChange/batches(_:)`` to limit the command's size. A master of release 0.1
+    /// cannot apply this command, so it is proposed only after the catalog was enabled.
     case changeCatalog([CatalogChange])
 }
 

@@ -1,5 +1,5 @@
 extension ByteBuffer {
-    /// All readable bytes.
+    /// The readable bytes as a raw span.
     @inlinable
     public var readableBytesSpan: RawSpan {
         @_lifetime(borrow self)
@@ -9,7 +9,7 @@ extension ByteBuffer {
         }
     }
 
-    /// All readable bytes.
+    /// The readable bytes as a span of `UInt8`.
     @inlinable
     public var readableBytesUInt8Span: Span<UInt8> {
         @_lifetime(borrow self)
@@ -27,7 +27,7 @@ extension ByteBuffer {
         try unsafe body(memory(readerIndex, readableBytes))
     }
 
-    /// Calls `body` with the readable bytes, and advances the reader index by its result.
+    /// Calls `body` with the readable bytes, and consumes the number of bytes that `body` returns.
     @inlinable
     public mutating func readWithUnsafeMutableReadableBytes<E: Error>(
         _ body: (UnsafeMutableRawBufferPointer) throws(E) -> Int
@@ -39,7 +39,8 @@ extension ByteBuffer {
         return count
     }
 
-    /// Calls `body` with the writable region, and advances the writer index by its result.
+    /// Calls `body` with the writable region, and advances the writer index by the count that
+    /// `body` returns.
     ///
     /// The region has at least `minimumWritableBytes` bytes.
     @inlinable @inline(__always) @discardableResult

@@ -30,7 +30,9 @@ package protocol ClusterEnvironment: Sendable {
     /// applied only in the leader's memory.
     func commit(_ change: CatalogChange) async throws(StepError) -> CatalogOutcome
 
-    /// Sends a directive; concurrent short directives to one server share a message.
+    /// Sends a directive and returns the reply.
+    ///
+    /// Quick directives that are sent to one server at the same time are batched into one message.
     func perform(
         _ directive: Directive, on server: ConnectedServer, timeout: Duration
     ) async throws(StepError) -> DirectiveReply
@@ -58,7 +60,7 @@ package enum ServerOperation: Sendable, Hashable {
     /// Deletes a volume; fails with ``StepError/Kind/notFound`` if the server does not have it.
     case delete(VolumeID, DeletionScope)
     case configure(VolumeID, ReplicaPlacement)
-    /// Resumes the writes that were paused for a move by an earlier release.
+    /// Resumes the writes that a leader of an earlier release paused in order to move the volume.
     case resume(VolumeID)
     case countUniqueFiles(LegacyComparison)
     case measureGarbage(VolumeID)
@@ -81,8 +83,9 @@ package enum DeletionScope: Sendable, Hashable {
 package struct LegacyComparison: Sendable, Hashable {
     package let volume: VolumeName
     package let others: [PeerAddress]
-    /// Whether the replica is a member and should equal the others; a non-member may have older
-    /// versions.
+    /// Whether the compared replica is a member, and so should equal the replicas on `others`.
+    ///
+    /// A non-member may have older versions of files.
     package let isMember: Bool
     /// Whether checksums are compared; otherwise files of the same size count as equal.
     package let isThorough: Bool

@@ -73,8 +73,8 @@ final class ClientConnection: ConnectionEvents {
 
     // MARK: - Events
 
-    /// Reads below this size are copied, so that a small response does not retain the loop's read
-    /// buffer.
+    /// The size below which received bytes are copied, so that a small response does not retain the
+    /// loop's read buffer.
     private static let copiedBytes = 32 << 10
 
     func received(_ bytes: ByteBuffer) {

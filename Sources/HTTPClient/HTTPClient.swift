@@ -60,7 +60,8 @@ public final class HTTPClient: Sendable {
         return call
     }
 
-    /// Makes and sends a request on one of the client's loops, and returns the whole response.
+    /// Builds a request by calling `make` on one of the client's loops, sends it, and returns the
+    /// whole response.
     public func send(
         _ make: @escaping @Sendable () -> ClientRequest
     ) async throws(ClientError) -> ClientResponse {

@@ -2,8 +2,9 @@ internal import Bytes
 
 /// A pool for one event loop that reuses a buffer once all other references to it are gone.
 ///
-/// Requests that complete synchronously all reuse `last`. While `last` is still referenced, buffers
-/// come from `earlier` in round-robin order.
+/// Requests that complete synchronously all reuse the most recently returned buffer (`last`). If
+/// that buffer is still referenced, the pool takes the next one from a ring of older buffers
+/// (`earlier`).
 struct BufferPool {
     /// The maximum capacity of a buffer in `earlier`.
     static let smallBytes = 8 << 10
@@ -26,7 +27,7 @@ struct BufferPool {
         return buffer
     }
 
-    /// Returns a buffer, which may still be referenced elsewhere, to the pool.
+    /// Puts a buffer back into the pool; the buffer may still be referenced elsewhere.
     mutating func keep(_ buffer: consuming ByteBuffer) {
         if buffer.capacity <= BufferPool.keptBytes { last = buffer }
     }

@@ -32,13 +32,16 @@ public struct Limits: Sendable {
     static let headerLines = 1_000
     /// The largest request body collected in one buffer, even if the request handler allows more.
     static let collectedBytes: UInt64 = 1 << 30
-    /// The largest body allocation made on the basis of `Content-Length` alone.
+    /// The maximum buffer size to allocate for a request body before it arrives, however large its
+    /// `Content-Length` is.
     static let announcedBytes = 9 << 20
     /// The largest response body that is joined to its head, so that both are sent in one write.
     static let joinedBytes = 32 << 10
-    /// The largest body that is copied out of a record buffer, which holds a needle read from disk.
+    /// The largest response body that is copied out of its record buffer, the buffer into which the
+    /// needle was read from disk.
     ///
-    /// A larger body stays in place, and the response head is written in front of it.
+    /// A larger body is sent without copying: the response head is written into the record buffer,
+    /// in front of the body.
     static let copiedBytes = 4 << 10
     /// The space reserved for the response head at the front of a record buffer.
     static let headRoom = 1 << 10

@@ -18,10 +18,10 @@ import Synchronization
     private static let closed: UInt64 = 1 << 42
     private static let dead: UInt64 = 1 << 43
 
-    /// How long a new transaction yields to a pending resize.
+    /// The longest time that a new transaction waits for a pending resize to go first.
     ///
-    /// The limit prevents a deadlock if the new transaction is nested in one that blocks the
-    /// resize.
+    /// The limit prevents a deadlock: the new transaction may be nested in an open transaction that
+    /// the resize is waiting for.
     static let yieldMilliseconds = 100
 
     /// Why a transaction may not start.

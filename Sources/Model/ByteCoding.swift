@@ -1,4 +1,4 @@
-/// Encodes the binary records that masters store and exchange.
+/// Encodes the binary data that masters store and exchange.
 ///
 /// Integers are big-endian, and strings have a 16-bit length prefix.
 public struct ByteWriter: Sendable {
@@ -28,13 +28,14 @@ public struct ByteWriter: Sendable {
     public mutating func put(raw value: [UInt8]) { bytes.append(contentsOf: value) }
 }
 
-/// Creates the errors of a ``ByteReader``, so that each record format can have its own error type.
+/// Creates the errors of a ``ByteReader``, so that each format can have its own error type.
 public protocol ByteFaults: Sendable {
     /// The error type.
     associatedtype Failure: Error
     /// Returns the error for reading `wanted` bytes at `position`, beyond the input's `length`.
     func truncated(at position: Int, wanted: Int, length: Int) -> Failure
-    /// Returns the error for a record that ends at `position`, before the input's `length`.
+    /// Returns the error for leftover bytes: decoding ended at `position`, before the input's
+    /// `length`.
     func trailing(at position: Int, length: Int) -> Failure
     /// Returns the error for a string at `position` that is not valid UTF-8.
     func notText(at position: Int) -> Failure

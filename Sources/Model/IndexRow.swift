@@ -1,4 +1,6 @@
-/// A row of SeaweedFS's `.idx`, a log of rows of 16 or 17 bytes (`docs/reference/format.md`, index rows).
+/// One entry of the legacy index, SeaweedFS's `.idx` file.
+///
+/// The file is a log of entries of 16 or 17 bytes; see "index rows" in `docs/reference/format.md`.
 package struct IndexRow: Sendable, Equatable {
     package var key: NeedleKey
     /// Where the record begins in the data file; 0 for a delete without a record.
@@ -14,7 +16,7 @@ package struct IndexRow: Sendable, Equatable {
         self.size = size
     }
 
-    /// Decodes the `width` bytes at `start`; `nil` if there are fewer.
+    /// Decodes an entry of `width` bytes at `start`, or returns `nil` if `bytes` is too short.
     package init?(_ bytes: RawSpan, at start: Int, width: Int) {
         guard start >= 0, bytes.byteCount - start >= width, width >= 16 else { return nil }
         key = unsafe bytes.unsafeLoadUnaligned(fromByteOffset: start, as: UInt64.self).bigEndian

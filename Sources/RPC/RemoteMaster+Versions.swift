@@ -7,8 +7,11 @@ extension RemoteMaster {
     /// The maximum number of volume servers to query.
     private static let askedServers = 32
 
-    /// Passes the software versions of the cluster's SeaweedFS filers, S3 gateways and a sample of
-    /// its volume servers to `body`, and returns the first result that is not `nil`.
+    /// Calls `body` with the software version of each server, and returns the first result that is
+    /// not `nil`.
+    ///
+    /// The servers are the cluster's SeaweedFS filers and S3 gateways, and a random sample of its
+    /// volume servers.
     public func firstVersion<Found: Sendable>(
         _ body: @Sendable (String) -> Found?
     ) async -> Found? {

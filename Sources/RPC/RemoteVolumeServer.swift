@@ -53,6 +53,9 @@ package struct RemoteVolumeServer: Sendable {
     }
 
     /// Makes the server copy a volume from `source`; `progress` receives the bytes copied so far.
+    ///
+    /// With `isJoining`, the new replica may lack the latest changes, and waits for the leader to
+    /// activate it.
     package func copyVolume(
         _ id: VolumeID, from source: PeerAddress, isJoining: Bool,
         progress: @escaping @Sendable (UInt64) -> Void
@@ -121,7 +124,10 @@ package struct RemoteVolumeServer: Sendable {
         return (response.isReadOnly, response.volumeSize)
     }
 
-    /// Pauses (holds) or resumes a volume's writes; the leader with the later Raft `term` wins.
+    /// Pauses, seals or resumes a volume's writes, according to `step`.
+    ///
+    /// `term` is this leader's Raft term. The server refuses if it has recently seen a later term
+    /// for the volume.
     package func hold(_ id: VolumeID, _ step: HoldStep, term: UInt64) async throws(PeerError) {
         _ = try await channels.call(
             address, timeout: Self.changeTimeout, Methods.volumeHold,

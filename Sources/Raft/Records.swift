@@ -73,7 +73,7 @@ public struct Snapshot: Sendable, Hashable {
     public var index: LogIndex
     /// The term of the last included entry.
     public var term: Term
-    /// The cluster's id and recovery epoch.
+    /// The cluster's id, and the counter that increases each time the masters are recovered.
     public var identity: ClusterIdentity
     /// The members as of ``index``.
     public var membership: Membership

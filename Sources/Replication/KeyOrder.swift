@@ -49,14 +49,17 @@ final class KeyQueues: Sendable {
 
 /// The newest version of each recently changed key, so a late change never replaces a newer one.
 ///
-/// The table is bounded. A key that is not in it must exceed `floor`, which is at least every
-/// evicted version. A refused change is retried with a higher version. Versions follow the wall
-/// clock only to make such retries rare; correctness does not depend on it.
+/// The table is bounded. If a key is not in the table, its change must have a version above
+/// `floor`, an upper bound of all evicted versions. A refused change is retried with a higher
+/// version. Versions follow the wall clock only to make retries rare; correctness does not depend
+/// on the clock.
 struct VersionTable {
     /// Versions at or above this limit are rejected, because they could soon overflow.
     static let versionLimit: UInt64 = 1 << 63
 
-    /// The size at which `recent` replaces `earlier`, whose keys are then evicted.
+    /// The maximum number of keys in `recent`.
+    ///
+    /// When `recent` is full, the keys in `earlier` are evicted and `recent` becomes `earlier`.
     let limit: Int
     private var recent: [KeyRef: UInt64] = [:]
     private var earlier: [KeyRef: UInt64] = [:]

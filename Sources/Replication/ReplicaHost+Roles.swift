@@ -6,7 +6,7 @@ internal import Synchronization
 package enum ReplicaRole: Sendable, Hashable {
     /// The masters keep no catalog, or the volume is in compatibility mode: replicas may differ.
     case compatibility
-    /// The replica and these other members (`host:port`) have every acknowledged change.
+    /// The replica is a member; `peers` are the `host:port` addresses of the other members.
     case member(peers: [String])
     /// The leader has declared that the replica is not a member.
     case outsider

@@ -15,8 +15,8 @@ extension SecuritySettings {
                     "\(entry.source): \(name) is already set at \(first.source) (names ignore case)"
                 )
             }
-            // Invalid UTF-8 was decoded as U+FFFD, so a secret would differ from that of other
-            // servers.
+            // U+FFFD means that the file had invalid UTF-8. Reject the value, because a secret
+            // altered by decoding would not match the secret on other servers.
             guard !entry.values.contains(where: { $0.unicodeScalars.contains("\u{FFFD}") }) else {
                 throw SecurityError("\(entry.source): \(name) is not UTF-8: save the file as UTF-8")
             }

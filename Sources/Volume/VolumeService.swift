@@ -33,7 +33,8 @@ public final class VolumeService: Sendable {
     let expiredVolumes: ExpiredVolumes
     let instruments = Instruments()
     private let address: OwnAddress
-    /// The replication layer, through which changes, directives and reads between replicas pass.
+    /// The replication layer, which handles changes, the leader's directives, and reads by other
+    /// replicas.
     let replicas: ReplicaHost
     let replicaEnvironment: ServerEnvironment
     /// The persistent maintenance flag.

@@ -4,7 +4,9 @@ internal import Platform
 
 /// Removes a command's temporary files when SIGINT, SIGTERM or SIGHUP ends it.
 enum InterruptCleanup {
-    /// Installs the signal handler; call this before starting threads, so they inherit the mask.
+    /// Starts handling the signals.
+    ///
+    /// Call this before starting any thread, so that all threads inherit the signal mask.
     static func install() {
         var signals = sigset_t()
         unsafe sigemptyset(&signals)

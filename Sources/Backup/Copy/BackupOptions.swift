@@ -13,7 +13,10 @@ package struct BackupOptions: Sendable {
     package var isFull = false
     /// Whether to use the directory even if it seems to belong to another cluster.
     package var rebinds = false
-    /// Overrides for a volume server that serves the backup directory; a restore ignores them.
+    /// The replication setting to write into the saved volumes instead of their own.
+    ///
+    /// Like `ttl`, it matters only if a volume server serves the backup directory. A restore
+    /// ignores both.
     package var replication: ReplicaPlacement?
     package var ttl: TimeToLive?
     /// The pause before a volume is tried again.

@@ -9,14 +9,16 @@ package protocol BackupSource: Sendable {
     var name: String { get }
     /// Returns the id that identifies the cluster, or an empty string if the leader reports none.
     func topologyID() async throws -> String
-    /// Returns the volumes in `scope`, including unreachable ones, or throws if they are unknown.
+    /// Returns the volumes in `scope`, including unreachable ones; throws if they cannot be listed.
     func volumes(in scope: VolumeScope) async throws -> SourceVolumes
-    /// Returns the largest ids that may have been issued, or zeros if the leader reports none.
+    /// Returns the largest volume id and key that the masters may have issued, or zeros if the
+    /// leader reports none.
     func issuedIDs() async throws -> IssuedIDs
     /// Returns the in-sync replicas of a volume, or `nil` if the leader does not know the volume.
     func members(of id: VolumeID) async throws -> VolumeMembers?
     func status(of id: VolumeID, on node: PeerAddress) async throws -> VolumeTransfer.FileStatus
-    /// Reads a short range of a data file; returns `nil` for SeaweedFS, which sends whole files.
+    /// Reads a short range of a data file; returns `nil` if the server is SeaweedFS, which cannot
+    /// send a range.
     func bytes(
         _ range: Range<UInt64>, of status: VolumeTransfer.FileStatus, on node: PeerAddress
     ) async throws -> [UInt8]?
@@ -48,7 +50,8 @@ package struct SourceVolumes: Sendable {
     var sizes: [VolumeName: UInt64]
     /// SeaweedFS's erasure-coded volumes, which a backup cannot read.
     var erasureCoded: [VolumeName] = []
-    /// Describes a gap in the listing: volumes or files that exist but could not be listed.
+    /// A message about volumes or files that exist but could not be listed; `nil` if the listing is
+    /// complete.
     var gap: String?
 }
 

@@ -131,9 +131,10 @@ struct VolumeSaver {
         return .whole(kind: kind, copied: UInt64(copied.load(ordering: .relaxed)))
     }
 
-    /// Returns whether `backup` records a deletion, or has a TTL and only expired files.
+    /// Returns whether a volume's last `backup` explains why the cluster no longer has the volume.
     ///
-    /// The cluster keeps no record of an expired volume, so its absence is expected.
+    /// It does if the backup marks the volume as deleted, or if the volume has a TTL and all its
+    /// files have expired. The cluster forgets an expired volume instead of listing it as deleted.
     private func hasExpired(_ backup: VolumeBackup, in history: VolumeHistory) -> Bool {
         guard let content = backup.content else { return true }
         guard !backup.ttl.isEmpty else { return false }

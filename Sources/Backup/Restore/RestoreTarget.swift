@@ -9,7 +9,7 @@ package protocol RestoreTarget: Sendable {
     func topologyID() async throws -> String
     /// Raises the masters' counters, so that they issue only ids above `ids`.
     func raise(_ ids: IssuedIDs) async throws
-    /// Returns the catalog entry of a volume, or `nil` if there is none.
+    /// Returns a volume's row in the catalog, or `nil` if there is none.
     func volume(_ id: VolumeID) async throws -> CatalogVolume?
     /// Servers that have room for the replicas of a volume; throws if there are too few.
     func placement(of info: VolumeInfo, excluding servers: [PeerAddress]) async throws
@@ -17,15 +17,18 @@ package protocol RestoreTarget: Sendable {
     /// Sends a data file of `info.size` bytes and mounts it; an interrupted transfer is discarded.
     func send(_ info: VolumeInfo, to node: PeerAddress, _ content: @escaping ByteStream)
         async throws
-    /// Makes the replica on `node` a member or, without `node`, drops the missing members.
+    /// Makes the replica on `node` a member.
+    ///
+    /// If `node` is `nil`, drops the volume's missing members instead.
     func accept(_ id: VolumeID, on node: PeerAddress?) async throws
     /// Sets the replication of a volume, and waits while the leader makes the replicas.
     func replicate(_ id: VolumeID, as replication: ReplicaPlacement) async throws
-    /// Has a server read and verify a file.
+    /// Asks the server `node` to read and verify a file, and returns the file's status.
     func stat(_ key: NeedleKey, in volume: VolumeName, on node: PeerAddress) async -> FileStatus
-    /// Writes a raw needle of format `version` to all members, through the server `node`.
+    /// Writes a raw record of format `version` to all members, through the server `node`.
     ///
-    /// Returns `false` if the file exists and may not be replaced.
+    /// Returns `false` if the file exists and was not replaced. A file is replaced only if
+    /// `overwrites` is set.
     func write(
         _ record: @escaping ByteStream, version: UInt8, to id: VolumeID, on node: PeerAddress,
         overwrites: Bool

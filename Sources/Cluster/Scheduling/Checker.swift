@@ -15,12 +15,14 @@ struct Checker<Map: ClusterMap> {
 
     var map: Map { planner.map }
     var now: Duration { planner.conditions.now }
-    /// The volume's running job, not counting control jobs (see ``Job/Kind/isControl``).
+    /// The volume's running job, not counting the control jobs that may run alongside it
+    /// (``Job/Kind/isControl``).
     var running: Job? { planner.scheduler.running[set.id] }
 
     mutating func nextJob() -> Job? {
         expireNoteEntries()
-        // Correcting a restored catalog needs every member's epoch, so wait for them to reconnect.
+        // The catalog is older than the replicas, as after a restore of the masters. Correcting it
+        // needs every member's epoch, so wait for the members to reconnect.
         if ReplicaEvidence(set).isCatalogOutdated, awaitsLateMember() { return nil }
         if let change = bookkeeping() { return job(.record, [.record(change)]) }
         if needsReconfiguration(), let job = job(.reconfigure, [.reconfigure(MemberChange())]) {
@@ -120,8 +122,9 @@ struct Checker<Map: ClusterMap> {
         guard set.isManaged, set.row.stage != .creating else { return [:] }
         var notices: [DirectoryID: Standby] = [:]
         for replica in set.replicas {
-            // Skip a replica that is being removed. A notice could advance it to the epoch of the
-            // removal's fence, which it would then reject as not newer.
+            // Skip a replica that is being removed. A notice could advance the replica to the epoch
+            // that the removal is about to fence it with, and a replica accepts a fence only for a
+            // newer epoch.
             if case .remove(replica.directory, _) = running?.step { continue }
             guard let observed = replica.observed, let status = observed.status,
                 !observed.server.isSilent, observed.server.key != running?.target?.key,

@@ -34,7 +34,7 @@ extension Reconfiguration {
                 member, .activate(activation(member)), epoch: epoch, timeout: .seconds(5))
         }
         // The membership is already committed, so a move or repair has succeeded even if activation
-        // fails. Only a control job, whose purpose is the activation, reports the error.
+        // fails. Report the error only if the job's sole purpose is to keep the volume available.
         if job.job.kind.isControl { for result in results { _ = try result.get() } }
         try await job.awaitReport(within: Reconfiguration.fenceTimeout) { now in
             members.allSatisfy { member in
@@ -48,17 +48,19 @@ extension Reconfiguration {
 
     // MARK: Compatibility mode
 
-    /// Changes the membership without a fence, and switches the members to SeaweedFS-style fan-out.
+    /// Changes the membership without a fence, and activates the members in compatibility mode.
+    ///
+    /// `hasDiverged` also marks the volume in the catalog as having replicas that differ.
     func enterCompatibility(
         applying change: MemberChange, hasDiverged: Bool = false
     ) async throws(StepError) {
         let added = change.add == nil ? nil : added
         let row = try await job.update { row throws(StepError) in
             try requireSameMembers(row)
-            // A dropped member may have unique files, so unlist it to keep it from being
-            // overwritten.
+            // A dropped member may have files that the others lack. Make it an unlisted replica, so
+            // that it is not overwritten.
             for directory in change.drop { row[directory] = nil }
-            // End the adoption, which would otherwise admit the dropped member again.
+            // Leave the adopting stage, in which the dropped replica would be made a member again.
             if !change.drop.isEmpty, row.stage == .adopting { row.stage = .established }
             if let added { row[added.directory] = .member }
             if let replication = change.replication {

@@ -26,8 +26,9 @@ extension Reconfiguration {
         }
         let witnesses = members.filter(\.replica.isWitness)
         guard Set(witnesses.compactMap(\.digest)).count > 1 else { return .explained }
-        // Only the member that coordinated a partially replicated write knows of it, and only until
-        // it restarts. Ruling out such a write therefore needs every member to be a witness.
+        // A write may have reached only some members. Only the member that coordinated the write
+        // knows this, and a restart erases that knowledge. So a partial write can be ruled out only
+        // if every member is a witness, that is, has not restarted.
         guard witnesses.count == set.row.members.count else {
             return .unknown("a member that is away or restarted may have left a change unfinished")
         }

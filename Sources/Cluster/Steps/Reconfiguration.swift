@@ -5,10 +5,12 @@ internal import ReplicaControl
 /// Moves a volume to a new epoch, optionally changing its members.
 ///
 /// The steps are: fence the replicas (stop their writes), choose the authoritative content,
-/// reconcile the others to it, commit the members, and activate them. The content comes from a
-/// witness, a member that was not reopened since its activation, or else from a merge.
+/// reconcile the other replicas to that content, commit the members, and activate them. The content
+/// comes from a witness (a member that was not reopened since its activation). If there is no
+/// witness, the members are merged.
 ///
-/// An interruption is safe at any point: fenced replicas are inactive, so the checker starts over.
+/// An interruption is safe at any point: ``Checker`` finds the fenced replicas inactive, and starts
+/// another reconfiguration.
 struct Reconfiguration: Sendable {
     /// The fence timeout for a member that the volume can continue without.
     static let fenceTimeout = Duration.seconds(2)
@@ -34,7 +36,9 @@ struct Reconfiguration: Sendable {
 
     let job: JobRun
     let change: MemberChange
-    /// The replicas as observed before the new epoch; any reopened since then reject directives.
+    /// The replicas as observed before the new epoch.
+    ///
+    /// A replica that its server has reopened since then rejects this job's directives.
     let set: ReplicaSet
     let added: ObservedReplica?
 
@@ -67,8 +71,8 @@ struct Reconfiguration: Sendable {
         var outsiders = [added].compactMap(\.self)
         if let key = change.mergeSource { outsiders.append(try set.require(on: key)) }
         if invited.count + outsiders.count > 1 {
-            // Comparing needs per-file hashes (fingerprints), which are slow to compute. Leave out
-            // members that lack them, if the others suffice.
+            // Comparing replicas needs their fingerprints, which are slow to compute. Leave out the
+            // members that have no fingerprints yet, if the other members can form an epoch.
             let ready = invited.filter { $0.status?.hasFingerprints == true }
             if isPlain, canFormEpoch(ready) { invited = ready }
             try await job.prepare(invited + outsiders)
@@ -94,8 +98,9 @@ struct Reconfiguration: Sendable {
         let reconciled = try await reconcile(fenced, to: source, isMerged: isMerged, in: epoch)
         let absorbed = await absorb(fenced, into: source, in: epoch)
         let members = reconciled.filter { !change.drop.contains($0.directory) }
-        // Without a witness, unlist unreconciled members. They may hold the only copy of a version
-        // that lost the merge.
+        // Without a witness, the members were merged. A member that was not reconciled may then
+        // hold the only copy of a file version that the merge rejected. Make that member an
+        // unlisted replica, so that it is kept.
         let unlisted =
             hasWitness(responded)
             ? []
@@ -131,8 +136,10 @@ struct Reconfiguration: Sendable {
     private func beginEpoch(_ members: [ObservedReplica]) async throws(StepError) -> Epoch {
         let isFanningOut =
             members.count > 1 && members.contains { $0.status?.phase == .compatibility }
-        // If no member provably has the former members' changes, unlist the former members now.
-        // Storing the new epoch or activating a member would later count as such a proof.
+        // A replica that the catalog lists as a former member is treated as stale once a member
+        // proves that it has that replica's changes. If no member can prove this, make the former
+        // members unlisted replicas now. Otherwise storing the new epoch or activating a member
+        // would later be mistaken for the proof.
         let hasRoles = set.row.mode != .compatibility && !set.row.formerMembers.isEmpty
         let endsRoles = hasRoles ? try await ReplicaGate(job).hasLostProof(set) : false
         let epoch = try await job.update { row throws(StepError) in
@@ -157,8 +164,8 @@ struct Reconfiguration: Sendable {
             async throws(StepError) -> Fenced
         {
             let isMember = set.row[replica.directory] == .member
-            // Clear the unreplicated-changes flag if those changes are about to be compared, merged
-            // or taken as the volume's content.
+            // A replica flags the writes that it accepted outside an epoch. Clear that flag if
+            // those writes are about to be compared, merged or taken as the volume's content.
             let resets = change.merges || isMember && set.row.mode != .epochs
             let reply = try await job.direct(
                 replica, .fence(resetsChanges: resets), epoch: epoch, timeout: timeout)
@@ -230,7 +237,10 @@ struct Reconfiguration: Sendable {
         return false
     }
 
-    /// Returns the replica to reconcile from: a witness, or a member with the others merged in.
+    /// Returns the replica to reconcile from.
+    ///
+    /// This is normally a witness. If there is none, or a merge was requested, the other replicas
+    /// are first merged into one member, and that member is returned.
     private func chooseContent(
         _ members: [Fenced], _ all: [Fenced], in epoch: Epoch
     ) async throws(StepError) -> (source: Fenced, isMerged: Bool) {
@@ -282,7 +292,8 @@ struct Reconfiguration: Sendable {
     private func reconcile(
         _ fenced: [Fenced], to source: Fenced, isMerged: Bool, in epoch: Epoch
     ) async throws(StepError) -> [Fenced] {
-        // After a merge, reconcile leaving members too, which backs up their overwritten files.
+        // After a merge, also reconcile the members that are being dropped. Reconciling backs up
+        // their versions of the files that it overwrites.
         let hasWitness = hasWitness(fenced)
         let wanted = fenced.filter {
             (!hasWitness || !change.drop.contains($0.directory))
@@ -354,8 +365,9 @@ struct Reconfiguration: Sendable {
 
     /// Copies the result of a merge back to the non-member that took part in it.
     ///
-    /// The versions that lost the merge are backed up and replaced. Otherwise they would be
-    /// reported as unique files after every merge.
+    /// Where the merge chose another version of a file, the non-member's version is backed up and
+    /// replaced. Otherwise the non-member would still be reported as having files that the members
+    /// lack.
     private func absorb(_ fenced: [Fenced], into source: Fenced, in epoch: Epoch) async -> [Fenced]
     {
         guard let outsider = fenced.first(where: { $0.replica.server.key == change.mergeSource })
@@ -371,10 +383,13 @@ struct Reconfiguration: Sendable {
 
     // MARK: 4. Commit
 
-    /// Has the members store the epoch on disk, if a member is added or former members exist.
+    /// Tells the members to store the epoch on disk, if a member is added or former members exist.
     ///
-    /// After a crash, the stored epoch proves that a member has the former members' changes. A disk
-    /// error is fatal only on the added replica, whose first activation must not need disk space.
+    /// After a crash, the stored epoch proves that a member has the former members' changes.
+    /// `excludes` means that the commit will list a merged non-member as a former member.
+    ///
+    /// Disk errors are ignored, except on the added replica. That replica must store the epoch now,
+    /// so that its first activation needs no disk space.
     private func storeEpoch(on members: [Fenced], excludes: Bool, in epoch: Epoch)
         async throws(StepError)
     {
@@ -404,8 +419,9 @@ struct Reconfiguration: Sendable {
             guard row.epoch == epoch else {
                 throw StepError(.stale, "volume \(id) has a newer epoch")
             }
-            // In compatibility mode, former members may have unique changes. Unlist them, or their
-            // roles would count as proof of staleness in the new mode.
+            // In compatibility mode, former members may have changes that the members lack. Make
+            // them unlisted replicas, because the new mode would treat listed former members as
+            // stale.
             if row.mode == .compatibility { row.unlistFormerMembers() }
             for member in row.members where !directories.contains(member) {
                 row[member] = unlisted.contains(member) ? nil : .excluded

@@ -81,7 +81,7 @@ package struct ProbedReplicas: Sendable {
             scrubbing: replicas.map(\.node), channels: cluster.channels)
     }
 
-    /// Throws if the replicas have changed since they were probed; an audit can take hours.
+    /// Probes the replicas again, and throws if they have changed, as they may during a long audit.
     package func checkUnchanged(_ cluster: AdminSession) async throws(ClientFailure) {
         // With replication 000, a write reaches only one replica. A changed size therefore means
         // that the replicas may no longer be equal.

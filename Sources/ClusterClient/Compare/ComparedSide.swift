@@ -1,7 +1,7 @@
 package import Model
 internal import Needles
 
-/// One side of a comparison: a volume server, or the directories of one.
+/// One side of a comparison: a running volume server, or a set of data directories.
 package protocol ComparedSide: Sendable {
     /// The name of this side in messages.
     var name: String { get }
@@ -11,7 +11,8 @@ package protocol ComparedSide: Sendable {
     func list(
         _ volume: VolumeName, in listing: FileListing, _ progress: ComparisonProgress
     ) throws(ClientFailure)
-    /// Returns the state of one file; called if the two listings do not prove the file equal.
+    /// Returns the state of one file; called only if the listings of the two sides cannot show that
+    /// the file is the same on both.
     func stat(
         _ key: NeedleKey, in volume: VolumeName, listed: FileListing.Entry?,
         _ progress: ComparisonProgress

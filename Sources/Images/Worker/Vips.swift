@@ -36,7 +36,7 @@ internal import CImages
 
     deinit { unsafe weed_vips_image_release(handle) }
 
-    /// An integer field of the header; 1 if there is none.
+    /// The value of an integer header field, or 1 if the field is absent.
     subscript(field: String) -> Int { Int(unsafe weed_vips_image_int(handle, field, 1)) }
 
     /// Returns up to `limit` bytes of a binary field, or `nil` if the field is absent.

@@ -41,10 +41,10 @@ struct SeaweedFSMasterState: Sendable, Hashable {
         }
     }
 
-    /// Scans one directory.
+    /// Scans one directory, and returns `nil` if it holds no SeaweedFS state.
     ///
-    /// Unless SeaweedFS created the directory (`isOwn`), its files may be unrelated, and count only
-    /// if they contain an id.
+    /// `isOwn` means that SeaweedFS created the directory. In any other directory, a file such as
+    /// `log` may be unrelated, so it counts as state only if it contains a volume id.
     private static func look(in directory: String, isOwn: Bool) -> SeaweedFSMasterState? {
         let disk = PosixDisk()
         func files(in folder: String) -> [String] {

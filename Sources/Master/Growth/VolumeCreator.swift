@@ -34,7 +34,8 @@ struct VolumeCreator: Sendable {
 
     /// Creates the volumes of `plan`, and calls `progress` after each one.
     ///
-    /// Failed volumes are retried on newly chosen servers, in one round per configured timeout.
+    /// Failed volumes are retried on newly chosen servers. The configuration's `allocationTimeouts`
+    /// lists the timeout of each attempt, and so also limits the number of attempts.
     func grow(_ plan: GrowthPlan, progress: @Sendable () -> Void) async -> GrowthReport {
         var report = GrowthReport()
         for (round, limit) in configuration.allocationTimeouts.enumerated() {
@@ -158,7 +159,8 @@ struct VolumeCreator: Sendable {
             return "cannot create volume \(id): \(error)"
         }
         return shared.withLock { shared in
-            // Once clients can use the volume, the scheduler finishes the work of a failed job.
+            // A failed job counts as a success if clients can already use the volume, because the
+            // scheduler finishes the remaining work.
             if job.state == .done || shared.topology.volumes[id] != nil { return nil }
             let error = job.state == .stopped ? "its job was stopped" : job.error
             guard let key = job.failedServer else { return "cannot create volume \(id): \(error)" }

@@ -19,7 +19,7 @@ struct Parameters: Sendable {
     /// Returns all values of a repeated parameter.
     func all(_ name: String) -> [String] { query.all(name) }
 
-    /// Whether JSON is to be indented.
+    /// Whether the client asked for indented JSON.
     var isPretty: Bool { !self["pretty"].isEmpty }
 
     /// Inserts form parameters before the query parameters.

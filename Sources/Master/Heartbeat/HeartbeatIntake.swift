@@ -13,8 +13,8 @@ extension MasterCore {
     /// `accepted` is called partway through a very long heartbeat, so that the caller can respond
     /// before the server times out.
     ///
-    /// Returns `false` if the server must send its full volume list, because its checksum
-    /// (`digest`) of the list differs from the leader's. Throws ``HeartbeatRefusal`` for a rejected
+    /// Returns `false` if the heartbeat's checksum of the volume list differs from the leader's;
+    /// the server must then send its full list. Throws ``HeartbeatRefusal`` for a rejected
     /// heartbeat, and ``ProposalError`` if this master is not the leader or cannot commit.
     @discardableResult
     func take(
@@ -32,8 +32,8 @@ extension MasterCore {
             }
             throw refusal
         }
-        // Validate before raising ids or keys. The topology checks again, as other heartbeats may
-        // arrive in between.
+        // Validate first, so that an invalid heartbeat cannot raise the largest volume id or key.
+        // The topology repeats these checks, because other heartbeats may be applied in between.
         try Topology.checkBounds(heartbeat)
         let isNew = try shared.withLock { shared throws(HeartbeatRefusal) in
             try shared.topology.checkCounts(heartbeat)
@@ -94,10 +94,10 @@ extension MasterCore {
         return try await intake.withTurn(isNewServer: server == nil, body)
     }
 
-    /// Splits a heartbeat into parts that each hold the lock only briefly.
+    /// Splits a heartbeat into parts, so that applying each part holds the lock only briefly.
     ///
-    /// `known` shares storage with the topology. If it outlived this function, the next change of
-    /// the server would trigger a copy-on-write of all its replicas.
+    /// This is a separate function so that its copy of the server's state is released on return.
+    /// While that copy exists, changing the server triggers a copy-on-write of all its replicas.
     private func parts(of heartbeat: Heartbeat) -> some Sequence<Heartbeat> {
         let known =
             heartbeat.volumes == nil
@@ -119,7 +119,7 @@ extension MasterCore {
 
     /// The number of needle keys to skip after a reported key that this cluster did not assign.
     ///
-    /// A busy cluster assigns this many keys in seconds.
+    /// Skipping them costs little: a busy cluster uses a million keys in seconds.
     static let unknownKeys: NeedleKey = 1 << 20
 
     /// Ensures that future needle keys are larger than the largest key in a heartbeat.
@@ -170,7 +170,8 @@ extension MasterShared {
         _ heartbeat: Heartbeat, from link: ServerLink
     ) -> Result<Void, HeartbeatRefusal> {
         guard leader?.environment != nil else { return .failure(.notLeader) }
-        // Each increment wakes every waiting job, so idle and unfinished heartbeats skip it.
+        // Incrementing `stateVersion` wakes every waiting job. Do not increment it for an idle
+        // heartbeat, or before the last part of a split heartbeat.
         switch heartbeat.part {
         case .whole: if !heartbeat.isIdle { stateVersion += 1 }
         case .last: stateVersion += 1

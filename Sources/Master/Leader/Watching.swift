@@ -5,10 +5,11 @@ extension MasterCore {
     /// The delay before a changed list of filers (a ``LockRing``) is announced, to batch changes.
     static let ringDelay = Duration.seconds(1)
 
-    /// Subscribes a client to changes of volume locations; `nil` if there are too many clients.
+    /// Subscribes a client to changes of volume locations; returns `nil` if there are too many
+    /// clients.
     ///
     /// The client first receives the locations of all volumes. That list is built outside the lock
-    /// of ``SharedState``, which assigns need.
+    /// of ``SharedState``, so that building it does not block assign requests.
     func watch(_ client: ClientIdentity) -> Watching? {
         let (joined, topology) = change { shared in
             (shared.watchers.join(client, now: UnixTime.nanoseconds), shared.topology)

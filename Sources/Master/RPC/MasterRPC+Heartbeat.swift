@@ -15,7 +15,10 @@ extension MasterRPC {
     /// The result of applying a heartbeat message.
     private enum Applied {
         case ignored
-        /// This cluster has taken over the server, whose own masters are lost; it must reconnect.
+        /// The server's own cluster has lost its masters, and this cluster has taken the server
+        /// over.
+        ///
+        /// The server must reconnect.
         case takenIn
         case taken(Heartbeat, isInSync: Bool)
     }
@@ -29,8 +32,9 @@ extension MasterRPC {
                 try await whileLeading {
                     try await takeHeartbeats(request, response, from: context)
                 } otherwise: { leader in
-                    // A response that names this master is not a redirect, so the server acts on
-                    // the catalog state in it. Wait until that state is known.
+                    // If this master is named as the leader, the server does not treat the response
+                    // as a redirect, and uses the catalog authority in it. So wait until the
+                    // catalog is ready.
                     if leader == core.ownAddress { try await core.awaitCatalog() }
                     try await response.write(core.greeting(leader))
                 }
@@ -68,10 +72,8 @@ extension MasterRPC {
         }
     }
 
-    /// Sends another response whenever the list of masters or the catalog authority changes.
-    ///
-    /// The authority identifies the cluster and its last recovery; it is 0 while the catalog is
-    /// off.
+    /// Sends another response whenever the list of masters or the catalog's authority (its id)
+    /// changes.
     private func sendChanges(
         after greeted: Greeted, on connection: ConnectionID,
         _ response: RPCWriter<MasterPb_HeartbeatResponse>
@@ -113,8 +115,9 @@ extension MasterRPC {
             try require(.join, context)
             life.begin()
             defer { life.end() }
-            // Large messages are applied one at a time across all streams. A write to a slow server
-            // would hold up that queue, so `apply` sends only the stream's first response.
+            // Large messages are applied one at a time across all streams, so sending a response to
+            // a slow server from `apply` would delay every stream. `apply` therefore sends at most
+            // the stream's first response; later responses are sent below.
             func apply() async throws -> Applied {
                 try await self.apply(try encoded.decode(), &reader, connection, context, greet)
             }
@@ -232,15 +235,18 @@ extension PeerAddress {
 }
 
 extension MasterCore {
-    /// The catalog authority for heartbeat responses; 0 while the catalog is off.
+    /// The catalog's authority (its id) for heartbeat responses; 0 until the catalog is enabled.
     ///
-    /// Falls back to the value in the Raft state, because a stream can briefly outlive the term.
+    /// A stream can briefly outlive this master's leadership. The value then comes from the Raft
+    /// state instead of the topology.
     fileprivate var catalogAuthority: UInt64 {
         shared.withLock { $0.leader?.environment == nil ? nil : $0.topology.catalog.authority }
             ?? consensus.state.catalog.authority
     }
 
-    /// Records that a server was sent the catalog authority, which must precede any directive.
+    /// Records that a server was sent the catalog's authority.
+    ///
+    /// The server must receive the authority before the leader sends it any directive.
     func noteSent(authority: UInt64, to server: String, on connection: ConnectionID) {
         change { shared in
             guard let key = shared.topology.serverKey(server),

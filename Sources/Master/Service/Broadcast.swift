@@ -23,9 +23,10 @@ final class Broadcast: Sendable {
         for continuation in waiting.values { continuation.resume(returning: true) }
     }
 
-    /// Resumes a few waiters immediately; with many waiters, merges notifications over a short delay.
+    /// Resumes every waiter: immediately if there are few, and otherwise after a short delay.
     ///
-    /// Most waiters check the state and wait again, so the cost of a notification grows with their number.
+    /// Calls during the delay share one notification. Most waiters check the state and wait again,
+    /// so notifying many waiters is expensive.
     func notifyAllCoalescing() {
         let (count, isScheduled) = state.withLock { state in
             defer {
@@ -43,10 +44,12 @@ final class Broadcast: Sendable {
         }
     }
 
-    /// Waits for a notification, for `limit` if there is one, or for the task's cancellation.
+    /// Waits until a notification arrives, `limit` elapses, or the task is cancelled.
     ///
-    /// `isOver` is evaluated after the waiter is registered, so that no notification is missed, and ends the
-    /// wait if it is true. Returns `false` after a timeout or cancellation.
+    /// Returns immediately if `isOver` is true. `isOver` is evaluated after the waiter is
+    /// registered, so that no notification is missed.
+    ///
+    /// - Returns: `false` after a timeout or cancellation.
     @discardableResult
     func wait(within limit: Duration?, unless isOver: () -> Bool) async -> Bool {
         let id = state.withLock { state in

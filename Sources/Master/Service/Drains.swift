@@ -8,7 +8,7 @@ import Synchronization
 ///
 /// The totals are the largest numbers of remaining volumes and bytes that this leader has seen.
 struct DrainProgress: Sendable {
-    /// The start time in Unix seconds; `start` is the same instant on the leader's clock.
+    /// The start time in Unix seconds.
     let since: UInt64
     let start: Duration
     var volumes = 0
@@ -60,7 +60,10 @@ extension DrainHealth {
     /// The path of the drained directory; empty if the whole server is drained.
     var path: String { directory?.path ?? "" }
 
-    /// Returns whether this drain matches a server's address or id, and a directory path.
+    /// Returns whether this is the drain of `directory` on the server whose address or id is
+    /// `node`.
+    ///
+    /// An empty `directory` means the whole server.
     func isNamed(_ node: String, _ directory: String) -> Bool {
         (url == node || serverID == node)
             && path.withoutTrailingSlash == directory.withoutTrailingSlash
@@ -132,7 +135,7 @@ extension MasterCore {
         return zip(drains, progress).map { DrainReport($0, $1, view) }
     }
 
-    /// Begins to drain a server, or one of its directories.
+    /// Begins to drain the directory `path` of a server, or the whole server if `path` is empty.
     func startDrain(_ node: String, _ path: String) async throws(Refusal) -> DrainReport {
         let view = try requireLeader()
         // Check for an existing drain first, because its server may be disconnected.

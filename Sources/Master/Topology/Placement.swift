@@ -17,7 +17,10 @@ struct PlacementCandidate: Sendable, Hashable {
     /// The number of volumes that this ``Placement`` has already put on the server.
     var taken = 0
 
-    /// The selection weight; it drops eightfold per volume placed, to spread a batch of volumes.
+    /// The server's weight in the random choice.
+    ///
+    /// It is the number of free slots, divided by 8 for each volume in `taken`, so that a batch of
+    /// volumes is spread over the servers.
     fileprivate var weight: Int { free > 0 ? max(1, free >> min(3 * taken, 60)) : 0 }
 
     /// The server's line in a ``PlacementRefusal``.
@@ -186,7 +189,9 @@ struct Placement {
         return nil
     }
 
-    /// Returns one line per unsuitable data center, and per unsuitable rack of a suitable one.
+    /// Returns the reasons why placement failed, one line per unsuitable data center.
+    ///
+    /// If a data center is suitable, each of its unsuitable racks gets a line instead.
     private func reasons() -> [String] {
         var lines: [String] = []
         for center in centers.indices {

@@ -12,10 +12,11 @@ struct Topology {
     let volumeSizeLimit: UInt64
     /// The largest volume id that Raft has committed; volumes with larger ids are not writable.
     private(set) var acceptedVolumeID: VolumeID
-    /// The committed catalog; while the catalog is off, its rows exist only in this leader's
-    /// memory.
+    /// The catalog as committed through Raft.
+    ///
+    /// Until an upgrade enables the catalog in Raft, its rows exist only in this leader's memory.
     var catalog = Catalog()
-    /// The drains, and the lists of valid replicas that release 0.1 committed instead of a catalog.
+    /// The active drains, and each volume's valid replicas as release 0.1 recorded them.
     var legacyMembership = LegacyMembership()
 
     private(set) var servers = ServerTable()
@@ -33,18 +34,19 @@ struct Topology {
     private var nextServerKey: ServerKey = 0
     /// Servers with shards of erasure-coded volumes.
     var shardLocations: [VolumeID: Set<ServerKey>] = [:]
-    /// Racks ever seen, by data center: an empty rack stays visible.
+    /// Every rack seen so far, by data center, so that a rack is still listed after its servers
+    /// leave.
     private(set) var racks: [String: Set<String>] = [:]
 
     /// The volumes that clients can use and that have an open replica.
     ///
-    /// To refresh a volume (``refresh(_:)``) is to recompute its entry from reports and catalog.
+    /// ``refresh(_:)`` recomputes a volume's entry from the heartbeats and the catalog.
     var volumes = VolumeTable<VolumeEntry>()
     var layouts = Layouts()
-    /// The jobs that keep new files off volumes.
+    /// The volumes for which a job has blocked assigns, each with the kind of that job.
     var restrictions: [VolumeID: Job.Kind] = [:]
 
-    /// The volume locations that another leader, or an earlier term of this one, announced.
+    /// The volume locations that were announced to clients before this leader's term.
     var previousLocations = LastKnownLocations()
     /// The locations announced in this term; they become ``previousLocations`` when it ends.
     var announcedLocations = LastKnownLocations()
@@ -116,8 +118,9 @@ struct Topology {
             return takeReplicas(heartbeat, at: known, isFirst: false, updatesAll: false)
         }
         for key in try checkIdentity(heartbeat.server, on: link.connection) { disconnect(key) }
-        // Replicas refer to directories by index. If the directories changed, drop the old record,
-        // or its replicas would point to the wrong directories until all parts are applied.
+        // Replicas refer to directories by index. If the directories changed, remove the server
+        // first, or its known replicas would point to the wrong directories until all parts are
+        // applied.
         if case .first = heartbeat.part, let key = serverKey(heartbeat.server.id),
             servers[key]?.disks != heartbeat.server.disks, isFirst
         {
@@ -163,9 +166,11 @@ struct Topology {
         for id in changed.resized { refresh(id) }
     }
 
-    /// Increments each server's `silentSeconds`, and returns the servers that just became silent.
+    /// Adds one second to each server's time without a heartbeat, and returns the servers that just
+    /// reached the limit and so count as silent.
     ///
-    /// Counting instead of reading a clock keeps a pause of this process from silencing servers.
+    /// Seconds are counted instead of read from a clock, so that a pause of this process does not
+    /// make servers look silent.
     mutating func countSilentSecond() -> [ServerKey] {
         connectedServers.map(\.key).filter { key in
             guard let index = servers.index(forKey: key), !servers.values[index].hasWaitingHeartbeat
@@ -175,7 +180,9 @@ struct Topology {
         }
     }
 
-    /// Stops assigns to a silent server, and returns its address; `nil` if it has reported since.
+    /// Stops assigning files to a silent server, and returns its address.
+    ///
+    /// Returns `nil` if the server has sent a heartbeat in the meantime.
     mutating func noteSilence(of key: ServerKey) -> String? {
         guard updateFacts(of: key) else { return nil }
         updateSoon(volumes(on: key))

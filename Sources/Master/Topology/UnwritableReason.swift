@@ -5,7 +5,8 @@ import ReplicaControl
 
 /// Why a volume takes no new files.
 enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
-    // Most volumes of a large cluster store `full`, so larger cases are indirect to save memory.
+    // A large cluster stores one of these values for most volumes, usually `full`. Cases with a
+    // larger payload are `indirect` to keep the enum small.
     case full(size: UInt64, limit: UInt64)
     indirect case readOnly(server: String, why: String)
     case missingReplicas(have: [String], want: Int)

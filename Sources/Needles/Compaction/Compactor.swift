@@ -235,8 +235,9 @@ struct Compactor: ~Copyable, Sendable {
         // new index must still report the loss.
         counts.damagedBytes = volume.state.withLock { $0.counts.damagedBytes }
         counts.wasRebuiltOverGap = volume.isIncomplete
-        // Records below `gapEnd` may have been superseded by one lost in a gap. Sorting by key has
-        // mixed them with the others, so that doubt now applies to the whole file.
+        // A file stored below `gapEnd` may be outdated, because a gap may hide its overwrite or
+        // delete. Compaction has reordered the records by key, so `gapEnd` must now cover the whole
+        // data file.
         counts.gapEnd =
             volume.state.withLock { $0.counts.doubtfulEnd } > 0 ? progress.copier.end : 0
         if volume.digest != nil { try progress.copier.catchUpSummaries() }

@@ -7,12 +7,14 @@ struct IndexBuilder {
     /// Entries that are not in the index yet.
     private(set) var pending: [NeedleKey: IndexEntry] = [:]
     var counts: Counts
-    /// The sum of all live files' hashes, including pending ones; `nil` if not kept or incomplete.
+    /// The digest of all live files, including those in `pending`.
+    ///
+    /// It is `nil` if the caller does not need a digest, or if a file's fingerprint is unknown.
     var digest: Digest?
     private(set) var lastRecord: UInt64
     /// Whether `index` had entries before this builder was created.
     private let indexHasEntries: Bool
-    /// The largest key when entries were last stored.
+    /// The largest key at the last flush, or `nil` before the first flush.
     private var flushedMaxKey: NeedleKey?
 
     init(index: NeedleIndex, data: DataFile, from checkpoint: Checkpoint?) {
@@ -62,7 +64,8 @@ struct IndexBuilder {
         try put(key, new)
     }
 
-    /// Applies a record, and computes its summary (hash and append time) if `digest` is kept.
+    /// Applies a record, and computes its summary (fingerprint and append time) unless `digest` is
+    /// `nil`.
     mutating func applySummarizing(_ record: ScannedRecord, isDelete: Bool) throws(NeedleError) {
         var summary: RecordSummary?
         if digest != nil {
@@ -77,8 +80,9 @@ struct IndexBuilder {
 
     /// Returns the newest entry of a key with its summary.
     ///
-    /// Keys above `counts.maxKey` are looked up too: an interrupted recovery leaves entries ahead
-    /// of the checkpoint, and the stored digest includes them.
+    /// Unlike ``entry(_:)``, this also looks up keys above `counts.maxKey`. An interrupted recovery
+    /// can leave entries in the index that the checkpoint does not count, but that the stored
+    /// digest includes.
     private func summarized(_ key: NeedleKey) throws(NeedleError) -> IndexEntry? {
         if let entry = pending[key] { return entry }
         guard indexHasEntries || flushedMaxKey.map({ key <= $0 }) == true else { return nil }
@@ -91,7 +95,9 @@ struct IndexBuilder {
         if pending.count >= NeedleIndex.buildBatch { try flush(nil) }
     }
 
-    /// Gives every entry the summary that `source` has for its key, and computes the digest if none is missing.
+    /// Fills in the missing summaries from `source`, and computes the digest.
+    ///
+    /// Stops without computing the digest if `source` has no summary for a key.
     mutating func summarizeAll(from source: (NeedleKey) -> RecordSummary?) throws(NeedleError) {
         try flush(nil)
         var tally = DigestTally()
@@ -125,7 +131,8 @@ struct IndexBuilder {
         try Checkpoint(of: data, watermark: watermark, lastRecord: lastRecord, counts: counts)
     }
 
-    /// Commits the pending entries, and `checkpoint` if given.
+    /// Commits the pending entries to the index, along with `checkpoint` and the list of `damaged`
+    /// files if they are given.
     mutating func flush(
         _ checkpoint: Checkpoint?, damaged: [NeedleKey: Recovery.DamagedFile]? = nil
     ) throws(NeedleError) {

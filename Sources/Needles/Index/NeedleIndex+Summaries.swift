@@ -3,12 +3,15 @@ internal import LMDB
 internal import Model
 internal import Synchronization
 
-/// Stores each file's summary (hash and append time), the volume digest (the sum of those hashes)
-/// and the list of damaged files.
+/// Stores each file's summary (fingerprint and append time), the volume's digest and the list of
+/// damaged files.
 ///
-/// They are rows of the `meta` table (`docs/reference/format.md`, index), because a table cannot be
-/// added on a full or read-only disk. Summaries and the digest carry a checksum of the entry or
-/// checkpoint that they describe, so rows left stale by an earlier release are ignored.
+/// All three are kept in the existing `meta` table (`docs/reference/format.md`, index), because a
+/// new table cannot be added on a full or read-only disk.
+///
+/// An earlier release may change the index without updating these values. To detect stale values,
+/// each summary has a checksum that covers its index entry, and the digest has one that covers the
+/// checkpoint.
 extension NeedleIndex {
     /// The maximum number of summaries kept in memory when the index cannot be written.
     static let maximumUnsavedSummaries = 1 << 22

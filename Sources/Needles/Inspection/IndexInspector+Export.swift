@@ -15,13 +15,14 @@ extension IndexInspector {
         return known.width
     }
 
-    /// Writes a SeaweedFS index with offsets of `width`, one row for every record in file order.
+    /// Writes a SeaweedFS `.idx` with offsets of `width`, and one entry for every record in file
+    /// order.
     ///
-    /// SeaweedFS needs the index to recognize empty files. An existing file at `path` keeps its
+    /// SeaweedFS needs the `.idx` to recognize empty files. An existing file at `path` keeps its
     /// owner and mode. A new file in the volume's directories gets the data file's owner and mode.
     /// Throws if a record is damaged.
     ///
-    /// - Returns: The number of rows written.
+    /// - Returns: The number of entries written.
     public func export(to path: String, _ width: OffsetWidth) throws(NeedleError) -> Int {
         let temporary = path + ".tmp"
         let file = try disk { () throws(DiskError) in
@@ -62,7 +63,7 @@ extension IndexInspector {
             switch try scanner.next() {
             case .damage(let damage):
                 guard !damage.isTorn else { continue }
-                // Omitting the record's row would resurrect an older version or a deleted file.
+                // Skipping the damaged record could resurrect an older version or a deleted file.
                 throw .damaged(
                     data.volume, offset: damage.offset, expected: "a needle",
                     found: "\(damage.reason); nothing was exported; stop the server and export "

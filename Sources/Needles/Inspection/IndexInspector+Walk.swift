@@ -3,14 +3,15 @@ internal import Platform
 
 /// Merges the index with the records above its watermark, in key order and bounded memory.
 ///
-/// Each batch of index entries is read in its own transaction, so a slow consumer pins no snapshot.
-/// A running server may checkpoint in between, so an entry can be newer than the scanned records.
-/// If both have a key, the higher offset wins.
+/// Each batch of index entries is read in its own transaction, so a slow consumer does not keep an
+/// LMDB snapshot open. A running server may checkpoint between batches, so an index entry can be
+/// newer than the scanned records. If a key has both an index entry and a scanned record, the one
+/// with the higher offset wins.
 extension IndexInspector {
     /// The newest state of one key.
     struct Item {
         let key: NeedleKey
-        /// `nil` when the index entry has a wrong checksum.
+        /// The key's entry, or `nil` if the entry in the index has a wrong checksum.
         var entry: IndexEntry?
         var isAboveWatermark = false
     }
@@ -25,7 +26,8 @@ extension IndexInspector {
 
     /// The net effect on one key of the records above the watermark.
     private struct Change {
-        /// The newest write above the watermark, or the delete record if `isDeleteOnly` is true.
+        /// The key's newest write above the watermark, or its tombstone if there is no write there
+        /// (`isDeleteOnly`).
         var entry: IndexEntry
         var isDeleteOnly = false
 

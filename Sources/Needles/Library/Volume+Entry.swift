@@ -13,7 +13,7 @@ extension Volume {
         ///
         /// A server sends them as HTTP headers.
         public var attributes: [String: String]
-        /// Unix seconds, below 2⁴⁰; `nil` stores the time of the write.
+        /// The modification time in Unix seconds, below 2⁴⁰; `nil` stores the time of the write.
         public var lastModified: UInt64?
         /// How long after the write the value expires.
         public var timeToLive: TimeToLive
@@ -81,11 +81,12 @@ extension Volume {
         public let key: NeedleKey
         /// The cookie that the value was stored with.
         public let cookie: UInt32
-        /// The verified bytes.
+        /// The stored bytes, whose checksum has been verified.
         public let value: [UInt8]
         /// The metadata; `isCompressed` describes ``value``, so it is false after decompression.
         public let metadata: Metadata
-        /// Whether the value is the list of a large file's chunks, as `weed upload` stores one.
+        /// Whether the value is a chunk manifest: the list of chunks into which `weed upload` split
+        /// a large file.
         public let isChunkManifest: Bool
 
         init(_ needle: StoredNeedle, decompressing: Bool) throws(NeedleError) {
@@ -101,9 +102,10 @@ extension Volume {
 }
 
 extension StoredNeedle {
-    /// Reads the whole value into memory.
+    /// Reads the whole value into memory, blocking on the disk.
     ///
-    /// Blocks. Decompressed data has the same size limit as a stored value.
+    /// With `decompressing`, a gzip-compressed value is inflated, up to the size limit of a stored
+    /// value.
     func value(decompressing: Bool) throws(NeedleError) -> [UInt8] {
         guard decompressing, try holdsGzip() else {
             return Array(try body.read(at: 0, count: Int(length)).readableBytesView)

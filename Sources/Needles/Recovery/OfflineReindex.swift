@@ -11,7 +11,8 @@ package struct OfflineReindex {
         package var files: UInt64 = 0
         /// One message for each damaged range of the data file.
         package var damages: [String] = []
-        /// Whether damage may hide deletes or newer versions that no old index could supply.
+        /// Whether damage may hide deletes or overwrites that could not be recovered from an old
+        /// index.
         package var hasUnknownDamage = false
         /// Whether the index was replaced.
         package var isRebuilt = false
@@ -51,10 +52,11 @@ package struct OfflineReindex {
         return report
     }
 
-    /// Returns whether any process has the file open for writing, as SeaweedFS ignores weed's lock.
+    /// Returns whether any process has the file open for writing.
     ///
-    /// The kernel refuses a read lease on such a file. Returns `false` where leases are not
-    /// supported.
+    /// This detects a running SeaweedFS server, which ignores weed's directory lock. The check
+    /// requests a read lease, which the kernel refuses while the file has a writer. Returns `false`
+    /// where leases are not supported.
     private static func isOpenForWriting(_ path: String) -> Bool {
         guard PosixDisk().networkFileSystem(at: path) == nil,
             let file = try? PosixDisk().open(path, .read), let descriptor = file.systemDescriptor
@@ -131,7 +133,9 @@ package struct OfflineReindex {
         return nil
     }
 
-    /// Collects the records without data that either index lists as empty files.
+    /// Collects the offsets of the empty files in the old index and the `.idx`.
+    ///
+    /// In a data file that SeaweedFS wrote, an empty file cannot be told from a tombstone.
     private func hints(_ old: NeedleIndex?) throws(NeedleError) -> LegacyHints {
         var hints = try recovery.legacyHints(data)
         try old?.forEach { (_, entry) throws(NeedleError) in
@@ -140,8 +144,9 @@ package struct OfflineReindex {
         return hints
     }
 
-    /// Recovers lost entries from the old indexes, and returns the bytes of still unexplained
-    /// damage.
+    /// Recovers lost entries from the old index and the `.idx`.
+    ///
+    /// - Returns: The number of damaged or missing bytes whose content is still unknown.
     private mutating func recover(
         from old: (index: NeedleIndex, mark: Checkpoint)?, _ walk: inout Recovery.Walk,
         _ builder: inout IndexBuilder
@@ -155,8 +160,8 @@ package struct OfflineReindex {
         var cutOff: UInt64 = 0
         try legacy?.forEachRow { (row) throws(NeedleError) in
             guard !row.isDelete, row.offset >= covered else { return }
-            // The row may be corrupt. Count it as a lost record only if it directly follows the
-            // known records, or if its key exists.
+            // The `.idx` entry may be corrupt. Count it as a lost record only if its offset
+            // directly follows the known records, or if its key is already indexed.
             let isKnown = try builder.entry(row.key) != nil
             guard row.offset == covered || isKnown else { return }
             cutOff += data.length(size: UInt32(row.size))

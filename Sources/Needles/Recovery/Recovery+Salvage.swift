@@ -70,14 +70,14 @@ extension Recovery {
                 row.isDelete
                 ? known?.isDeleted ?? true
                 : known.map { $0.offset >= row.offset } ?? false
-            // Collect only the rows that disagree with the data file.
+            // Collect only the `.idx` entries that disagree with the data file.
             if agrees { lastRows[row.key] = nil } else { lastRows[row.key] = row }
         }
         for (key, row) in lastRows.sorted(by: { $0.key < $1.key }) {
             let known = try builder.entry(key)
             if row.isDelete {
-                // A delete row points to the deleted record if weed wrote it, and to the delete
-                // record if SeaweedFS did.
+                // The offset of an `.idx` delete entry is that of the deleted file's record if weed
+                // wrote the entry, and that of the tombstone if SeaweedFS did.
                 guard var known, row.offset == 0 || row.offset >= known.offset else { continue }
                 known.isDeleted = true
                 try builder.set(key, known)
@@ -90,13 +90,15 @@ extension Recovery {
         }
     }
 
-    /// Returns whether the scan missed `row` because its record is damaged, not the row itself.
+    /// Returns whether an `.idx` entry that the scan did not find refers to a damaged record.
+    ///
+    /// If not, the entry itself is presumed corrupt.
     private func isLost(
         _ row: LegacyIndex.Row, _ walk: Walk, _ data: DataFile
     ) throws(NeedleError) -> Bool {
         if walk.isUnreadable(row.offset) { return true }
         // SeaweedFS records have no checksum over the key, so the scan may have indexed this record
-        // under a corrupt key. A matching size suggests that the row is right.
+        // under a corrupt key. A matching size suggests that the `.idx` entry is right.
         return try data.header(at: row.offset)?.size == UInt32(row.size)
     }
 }

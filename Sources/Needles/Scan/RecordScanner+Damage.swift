@@ -81,7 +81,8 @@ extension RecordScanner {
         time >= RecordScanner.earliestTime && time <= latestTime
     }
 
-    /// Recognizes a sealed delete or empty file in which the size, or one other byte, is corrupt.
+    /// Recognizes a tombstone or empty file by its seal, even though its size field or one other
+    /// byte is corrupt.
     private mutating func sealedWithoutData(
         _ stored: RecordHeader
     ) throws(NeedleError) -> DamagedRecord? {
@@ -110,7 +111,10 @@ extension RecordScanner {
         return nil
     }
 
-    /// Recognizes a SeaweedFS delete with a corrupt size by its append time and padding.
+    /// Recognizes a SeaweedFS tombstone whose size field is corrupt.
+    ///
+    /// SeaweedFS writes no seal, so the evidence is a plausible append time followed by zero
+    /// padding.
     private mutating func unsealedWithoutData(
         _ stored: RecordHeader
     ) throws(NeedleError) -> DamagedRecord? {
@@ -126,7 +130,8 @@ extension RecordScanner {
         return record
     }
 
-    /// Recomputes the size field of the record at `offset` from its data size and fields.
+    /// Recomputes the size in the header of the record at `offset`, from the lengths of its data
+    /// and metadata.
     ///
     /// Returns `nil` unless the data checksum confirms the result.
     mutating func sizeByChecksum(at offset: UInt64) throws(NeedleError) -> UInt32? {
@@ -176,7 +181,8 @@ extension RecordScanner {
 
     /// Returns whether a record has a zeroed part that a power failure could have left unwritten.
     ///
-    /// Sectors are lost whole, and the header, the data and the remainder may be separate writes.
+    /// A power failure loses whole sectors. The record's header, data and trailing metadata may
+    /// have been written separately, so where they share a sector, each is checked on its own.
     mutating func hasLostSector(at offset: UInt64, size: UInt32) throws(NeedleError) -> Bool {
         let recordEnd = offset + data.length(size: size)
         var cuts: [UInt64] = []
@@ -204,12 +210,15 @@ extension RecordScanner {
 
     /// The maximum data length that is searched for a flipped bit.
     ///
-    /// A torn write of n bits gives a false match with a probability of n / 2^32.
+    /// The limit keeps errors rare: torn data of n bits is mistaken for a single flipped bit with a
+    /// probability of n / 2^32.
     private static let longestSearchedData = 4 << 20
 
-    /// Returns whether the zero sectors in a record's data are real content.
+    /// Returns whether the all-zero sectors in a record's data are file content rather than lost
+    /// writes.
     ///
-    /// They are if the checksum matches, or would match but for one corrupt bit or byte elsewhere.
+    /// The zeros count as content if the data matches its checksum, or would match after correcting
+    /// one byte outside those sectors.
     private mutating func zerosWereWritten(
         in range: Range<UInt64>, checksumAt footer: UInt64
     ) throws(NeedleError) -> Bool {
@@ -227,7 +236,8 @@ extension RecordScanner {
         return try !isZero((sector..<sector + Record.sector).clamped(to: range))
     }
 
-    /// Returns whether a power failure or an unfinished write could explain the record's damage.
+    /// Returns whether an identified damaged record may be torn, that is, partly written before a
+    /// crash.
     mutating func mayBeTorn(_ record: DamagedRecord) throws(NeedleError) -> Bool {
         if try hasLostSector(at: record.offset, size: record.header.size) { return true }
         guard record.evidence != .seal, try hasZeroEdge(at: record.offset, length: record.length)
@@ -235,7 +245,8 @@ extension RecordScanner {
         return try data.isZero(from: record.end, to: end)
     }
 
-    /// Returns whether a power failure or unfinished write could explain the damage at `position`.
+    /// Returns whether the bytes at `position` may be a torn record, even if no record can be
+    /// identified there.
     ///
     /// A torn write leaves zeros or a truncated file, but never wrong nonzero bytes.
     mutating func mayBeTorn() throws(NeedleError) -> Bool {

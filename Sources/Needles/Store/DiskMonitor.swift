@@ -6,7 +6,8 @@ package final class DiskMonitor: Sendable {
     static let slowAfter = Duration.seconds(1)
     /// The timeout multiplier for calls whose duration grows with the file size.
     static let longCallFactor = 12
-    /// The disk counts as congested after this many page cache misses with no completed read.
+    /// The number of page cache misses since the last completed read above which the disk counts as
+    /// congested.
     private static let missLimit = 192
 
     package let path: String
@@ -44,7 +45,8 @@ package final class DiskMonitor: Sendable {
         }
     }
 
-    /// Sets the callback for changes of ``stall``, which must not block.
+    /// Sets a callback that receives ``stall`` now and after each change; the callback must not
+    /// block.
     package func observe(_ body: @escaping @Sendable (String?) -> Void) {
         observer.withLock { $0 = body }
         body(stall)
@@ -63,6 +65,8 @@ package final class DiskMonitor: Sendable {
     /// Whether the device's queue may be full, so that an event loop must not start reads.
     ///
     /// Even a read with `RWF_NOWAIT` starts I/O on a cache miss, and blocks if that queue is full.
+    /// Always `false` if the event loops serve only this directory, because blocking then delays no
+    /// other disk's requests.
     var isCongested: Bool {
         isShared && (isSlow || misses.load(ordering: .relaxed) > DiskMonitor.missLimit)
     }
@@ -71,7 +75,9 @@ package final class DiskMonitor: Sendable {
 
     func noteRead() { misses.store(0, ordering: .relaxed) }
 
-    /// Polls for overdue calls, `pause` after the last poll, and returns whether ``stall`` changed.
+    /// Checks for overdue calls, and returns whether ``stall`` changed.
+    ///
+    /// `pause` is the time since the previous check.
     func check(after pause: Duration) -> Bool {
         let (short, long) = (shortCalls.check(after: pause), longCalls.check(after: pause))
         let isStalled = short.isOverdue || long.isOverdue
@@ -116,8 +122,9 @@ private struct CallTimer: ~Copyable, Sendable {
 
     /// Returns how long the oldest calls have waited, and whether they are overdue.
     ///
-    /// A stall lasts until the calls that began during it have returned too. Time is the sum of the
-    /// pauses, so suspending the process does not look like a stall.
+    /// A stall lasts until the calls that began during it have returned too. Time is measured by
+    /// adding up `pause`, the interval between checks, so suspending the process does not look like
+    /// a stall.
     func check(after pause: Duration) -> (waited: Duration, isOverdue: Bool) {
         let isOdd = usesOdd.load(ordering: .relaxed)
         let earlier = isOdd ? even.load(ordering: .relaxed) : odd.load(ordering: .relaxed)
@@ -135,6 +142,7 @@ extension Volume {
     /// The position of the volume's directory in the store's configuration.
     package var directory: Int { Int(diskID) }
 
-    /// The monitor of the volume's directory; `nil` without ``StoreConfiguration/stallTimeout``.
+    /// The monitor of the volume's directory, or `nil` if ``StoreConfiguration/stallTimeout`` is
+    /// not set.
     package var monitor: DiskMonitor? { environment.monitor }
 }

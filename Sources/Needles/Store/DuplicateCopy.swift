@@ -9,7 +9,8 @@ struct DuplicateCopy: Sendable, Equatable {
 }
 
 extension VolumeStore {
-    /// The messages that report duplicate volumes, keyed by their directory's `ProblemPlace`.
+    /// One message for each directory that has duplicate volumes, keyed by
+    /// `ProblemPlace.duplicates(in:)`.
     package var duplicateProblems: [String: String] {
         let copies = table.state.withLock { Array($0.duplicates.values.joined()) }
         var problems: [String: String] = [:]

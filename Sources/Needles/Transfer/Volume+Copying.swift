@@ -4,15 +4,16 @@ internal import Synchronization
 
 /// A point-in-time view of a data file, for copying a volume.
 ///
-/// It covers the records that readers could see, regardless of later writes and compactions.
+/// It covers the records that were readable when it was taken. Later writes and compactions do not
+/// affect it.
 public struct DataSnapshot: Sendable {
-    /// Bytes of the header that every record begins with.
+    /// The size of a record header in bytes.
     public static let headerBytes = RecordHeader.length
 
     private let file: any DiskFile
     /// The number of times the volume has been compacted.
     public let revision: UInt16
-    /// Bytes up to the end of the last record.
+    /// The snapshot's length in bytes, up to the end of the last record.
     public let length: UInt64
 
     /// Wraps an immutable file other than a data file.
@@ -47,10 +48,12 @@ extension Volume {
         state.withLock { DataSnapshot($0.generation.data, length: $0.end) }
     }
 
-    /// When the last record was appended, in Unix nanoseconds; 0 without any.
+    /// When the last record was appended, in Unix nanoseconds; 0 if there are no records.
     public var lastAppend: UInt64 { state.withLock { $0.counts.lastAppend } }
 
-    /// The corrupt ranges that an index rebuild skipped, which a copy of this volume inherits.
+    /// The gaps (damaged ranges) that an index rebuild skipped.
+    ///
+    /// A replica that is copied from this one inherits the gaps.
     package var inheritedGaps: CopyOrigin.Gaps {
         state.withLock {
             CopyOrigin.Gaps(

@@ -1,9 +1,11 @@
 internal import Model
 
 extension CommitBatch {
-    /// How far, in nanoseconds, a copied append time may be ahead of the clock and still be kept.
+    /// The maximum time, in nanoseconds, by which another replica's append time may be ahead of the
+    /// local clock.
     ///
-    /// Recovery distrusts records that are dated far in the future.
+    /// A later append time is replaced by the local time, because recovery distrusts records that
+    /// are dated far in the future.
     private static let keptTimeLead: UInt64 = 3_600_000_000_000
 
     /// Stages changes from another replica, skipping the cookie and read-only checks.
@@ -35,18 +37,21 @@ extension CommitBatch {
             }
         }
         guard lostEnd == position else { return }
-        // The stand-in for a lost file has a wrong checksum on purpose. As the last record, it
-        // would look like a torn write to an index rebuild, so follow it with a no-op tombstone.
+        // The envelope that stands in for a lost file has a wrong checksum on purpose. An index
+        // rebuild would take it for a torn write if it were the last record, so append a no-op
+        // tombstone after it.
         var unused: NeedleKey = 0
         while try existing(unused)?.entry.isDeleted == false { unused += 1 }
         try appendDelete(unused, cookie: Record.replayedCookie, of: nil)
     }
 
-    /// Returns the source's append time for a file with a TTL, so that all replicas expire
-    /// together.
+    /// Returns the append time for a file copied from another replica, or `nil` to use the current
+    /// time.
     ///
-    /// A jitter of under a millisecond is added within the same second, because backup treats two
-    /// data files as identical if they have the same append time at the same offset.
+    /// A file with a TTL keeps the other replica's time, `stamp`, so that it expires on all
+    /// replicas together. A jitter of under a millisecond is added, because `weed backup` treats
+    /// two data files as identical if they have the same append time at the same offset. The jitter
+    /// never crosses into the next second.
     private func keptTime(_ stamp: UInt64, of content: NeedleContent) -> UInt64? {
         let now = volume.environment.now()
         guard data.version == 3, content.body.length > 0,

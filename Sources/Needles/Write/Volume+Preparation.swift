@@ -11,7 +11,8 @@ extension Volume {
         var fileLength: UInt64
         /// The SeaweedFS index files that the first change makes stale.
         var staleFiles: [String]
-        /// Whether SeaweedFS wrote those files, so that they may hold changes the data file lacks.
+        /// Whether SeaweedFS wrote `staleFiles`, in which case they may hold changes that the data
+        /// file lacks.
         var isForeign: Bool
 
         /// Whether a SeaweedFS index must be read before the first change.
@@ -76,7 +77,9 @@ extension Volume {
         return record.isMarkedEmpty
     }
 
-    /// Returns the sorted keys whose last `.idx` row may not be derivable from the data file.
+    /// Returns the sorted keys whose latest state may be known only from the `.idx`.
+    ///
+    /// These are the empty files, and the deletes that have no tombstone in the data file.
     private func keysOnlyInLegacyIndex(
         _ data: DataFile, end: UInt64
     ) throws(NeedleError) -> [NeedleKey] {
@@ -94,7 +97,7 @@ extension Volume {
         return special.sorted()
     }
 
-    /// Appends records for the empty files and deletes that only `.idx` records.
+    /// Appends records for the empty files and deletes that are known only from the `.idx`.
     ///
     /// Afterwards the index can be rebuilt from the data file alone.
     private func appendIndexOnlyChanges(_ generation: Generation) throws(NeedleError) {

@@ -10,7 +10,8 @@ struct WriteRestrictions: Sendable {
         case removal
         /// The data file could only be opened for reading.
         case unwritable
-        /// A failed write of SeaweedFS left its `.unavailable` file.
+        /// The volume has an `.unavailable` marker file, which SeaweedFS creates after a failed
+        /// write.
         case unavailable
         /// An operator marked the volume read-only.
         case mark
@@ -27,7 +28,10 @@ struct WriteRestrictions: Sendable {
     }
 
     private var causes: [Cause: Restriction] = [:]
-    /// The reason of the first cause, if there is one; deletes are allowed if every cause allows them.
+    /// The combined restriction, or `nil` if the volume is writable.
+    ///
+    /// Its message is that of the cause with the highest priority. It allows deletes only if every
+    /// cause does.
     private(set) var effective: Restriction?
 
     subscript(cause: Cause) -> Restriction? {

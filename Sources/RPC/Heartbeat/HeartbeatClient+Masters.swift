@@ -9,7 +9,8 @@ struct FoundLeader: Sendable {
     var address: PeerAddress
     /// The cluster id; empty for SeaweedFS, which sends none.
     var topologyID: String
-    /// The cluster's recovery epoch, which increases each time an operator recovers the cluster.
+    /// A counter that increases each time an operator recovers the masters; unrelated to volume
+    /// epochs.
     var epoch: UInt64 = 0
 }
 
@@ -75,7 +76,9 @@ extension HeartbeatClient {
         private var short = 0
         private var long = 0
 
-        /// Sleeps briefly if a leader is expected soon, and otherwise with exponential backoff.
+        /// Sleeps before the next search, with exponential backoff unless `isShort` is set.
+        ///
+        /// Set `isShort` if a leader is expected soon.
         mutating func take(isShort: Bool) async {
             var pause: Duration
             if isShort {
@@ -115,10 +118,11 @@ extension HeartbeatClient {
 
     /// Asks all masters concurrently for the leader, and returns the first usable result.
     ///
-    /// Two results are used only if no better one arrives shortly: the leader that just `failed`,
-    /// and a leader that no configured master names. Configured masters take precedence because
-    /// SeaweedFS sends no cluster id, so there may be no way to tell that persisted masters are of
-    /// another cluster.
+    /// The search waits briefly for a better result in two cases:
+    ///
+    /// - The named leader is `failed`, whose heartbeat stream has just ended.
+    /// - The response is from a persisted master instead of a configured one. A persisted master
+    ///   may belong to another cluster, and SeaweedFS sends no cluster id that would reveal this.
     private func findLeader(otherThan failed: PeerAddress?) async -> LeaderSearch {
         let candidates = candidates
         let told = configuration.masters
@@ -165,8 +169,9 @@ extension HeartbeatClient {
 
     /// Polls the other masters until `leader` has been replaced, and returns the new leader.
     ///
-    /// Polling is needed because a hung leader does not close its streams. Returns `nil` if
-    /// cancelled.
+    /// Polling is needed because a hung leader does not close its streams. `isMember` returns
+    /// whether `leader` has accepted this server; until then, polling is more frequent. Returns
+    /// `nil` if cancelled.
     func findSuccessor(of leader: PeerAddress, _ isMember: @Sendable () -> Bool) async
         -> PeerAddress?
     {

@@ -4,9 +4,10 @@ internal import WireMessages
 
 /// Builds the messages of one heartbeat stream, and tracks the state already sent on it.
 ///
-/// A message has either the full volume list or a *delta*, the changes since the last message. A
-/// *digest* is a hash of the whole list, with which the master checks that its own list still
-/// matches. An *absence* is the reason why the server is not serving one of its volumes.
+/// A message has either the full volume list or a *delta*, the changes since the last message. It
+/// may also have a *list checksum* (`replicaDigest`), with which the master checks that its own
+/// copy of the list still matches. An *absence* is the reason why the server is not serving one of
+/// its volumes.
 struct HeartbeatComposer {
     /// The number of changed volumes above which the full list may replace a delta.
     static let deltaLimit = 1000
@@ -72,7 +73,7 @@ struct HeartbeatComposer {
         sentMarks = report.markedReadOnly
     }
 
-    /// Returns the summary: a message with all server-wide fields and no volume list.
+    /// Returns a message with all server-wide fields and no volume list.
     private mutating func summary(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat
     {
         sentSlots = report.directorySlots
@@ -94,8 +95,9 @@ struct HeartbeatComposer {
                 $0.maxVolumeCount = Int64(slots.maxVolumes)
             }
         }
-        // Keys from `masterKeyLimit` up were chosen by clients. The master would ignore such a
-        // maximum, and so would not learn the largest key that masters have assigned.
+        // Leave out keys at or above `masterKeyLimit`, which only clients choose. The master
+        // ignores a `maxFileKey` in that range, and would then not learn the largest key that
+        // masters have assigned.
         message.maxFileKey =
             report.volumes.lazy.map(\.maxKey).filter { $0 < ServerReport.masterKeyLimit }.max()
             ?? 0
@@ -143,9 +145,11 @@ struct HeartbeatComposer {
         return message
     }
 
-    /// Returns the changes and the new digest, for a master that checks digests.
+    /// Returns the next heartbeat for a master that verifies list checksums.
     ///
-    /// Returns `nil` if nothing changed and no periodic heartbeat is due.
+    /// The heartbeat is normally a delta. It has the full list if there is no earlier list to build
+    /// on, or if the delta is too large. Returns `nil` if nothing changed, unless `isDue` asks for
+    /// a periodic heartbeat.
     mutating func changes(_ report: ServerReport, topologyID: String, isDue: Bool)
         -> MasterPb_Heartbeat?
     {
@@ -161,8 +165,8 @@ struct HeartbeatComposer {
         return message
     }
 
-    /// Returns whether a master that does not check digests needs the full list to learn of a
-    /// change.
+    /// Returns whether `report` has a change that ``delta(_:)`` cannot convey, so that the full
+    /// list must be sent.
     func needsFull(_ report: ServerReport) -> Bool {
         if hasNewSummary(report) { return true }
         // A delta clears an absence only by listing the volume, which is impossible if the volume
@@ -191,8 +195,8 @@ struct HeartbeatComposer {
         return new > HeartbeatComposer.deltaLimit
     }
 
-    /// Returns the added, removed and changed volumes, if any, for a master that does not check
-    /// digests.
+    /// Returns a delta for a master that does not verify list checksums, or `nil` if there is no
+    /// change to send.
     mutating func delta(_ report: ServerReport) -> MasterPb_Heartbeat? {
         let now = Dictionary(report.volumes.map { ($0.id, $0) }) { first, _ in first }
         let hasStatuses = reportsReplicas(report)
@@ -229,7 +233,8 @@ struct HeartbeatComposer {
 }
 
 extension ServerReport {
-    /// The replicas as the master will decode them, so that both sides compute the same digest.
+    /// The replicas as the master will decode them, so that both sides compute the same list
+    /// checksum.
     fileprivate var listedReplicas: [ListedReplica] {
         volumes.map {
             ListedReplica(

@@ -6,11 +6,12 @@ internal import WireMessages
 extension RemoteVolumeServer {
     /// The interval of the keepalive messages that a server sends while it executes directives.
     package static let directiveKeepalive = Duration.seconds(2)
-    /// A call fails after the server has been silent for one to two times this duration.
+    /// The interval of a call's liveness checks; the call fails if the server sent nothing between
+    /// two checks.
     static let directiveSilence = Duration.seconds(15)
 
-    /// Has the server execute directives concurrently, and calls `receive` with each index and
-    /// result.
+    /// Sends directives for the server to execute concurrently, and calls `receive` with each
+    /// directive's index and result.
     ///
     /// Results are delivered as they arrive, so a stuck replica delays no other. Unless the call throws,
     /// `receive` is called exactly once per directive, and it is never called after the return. Running

@@ -3,7 +3,7 @@ import Model
 /// An address that this node dials, and the state of the outbound connection to it.
 struct Contact: Sendable, Hashable {
     let address: String
-    /// Whether the address is in `-peers` or was found through one of its entries.
+    /// Whether the address is an entry of `-peers`, or was discovered through an entry of `-peers`.
     var isListed: Bool
     /// Whether the address leads to this process.
     var isSelf: Bool
@@ -20,10 +20,10 @@ struct Contact: Sendable, Hashable {
 
 /// A series of connections that a master rejected because it does not know this host.
 struct Rejection: Sendable, Hashable {
-    /// How long rejections must last to be reported, and how long the last one is remembered.
+    /// How long rejections must continue before they are reported.
     ///
     /// Brief rejections are normal: a starting master rejects peers until it has resolved their
-    /// names.
+    /// names. A series also expires once no rejection has occurred for `delay`.
     static let delay: Milliseconds = 5000
 
     var node: NodeID
@@ -57,7 +57,9 @@ struct RetryState: Sendable, Hashable {
     /// Why the last attempt failed.
     var pendingReason: String?
 
-    /// Returns whether a request may be sent now, after failing one that has timed out.
+    /// Returns whether a request may be sent now.
+    ///
+    /// If the request in flight has timed out, this first records it as failed.
     mutating func isDue(_ now: Milliseconds, timeout: Milliseconds) -> Bool {
         if asked != nil {
             guard now >= askedAt + timeout else { return false }
@@ -151,12 +153,11 @@ extension Bootstrap {
         return found
     }
 
-    /// Returns the address that others are told for a node, which may differ from the one dialed
-    /// here.
+    /// Returns the address to publish for a node; this master may itself dial a different one.
     ///
-    /// All masters should give the same address, so this is the node's latest announcement or else
-    /// its address in the Raft log. Loopback addresses are avoided if the node is on another
-    /// machine.
+    /// All masters should publish the same address, so the result is the node's latest announced
+    /// address, or else its address in the Raft log. Loopback addresses are avoided if the node is
+    /// on another machine.
     public func told(_ node: NodeID) -> String? {
         if node == me { return advertise }
         let recorded = membership[node]
@@ -206,8 +207,9 @@ extension Bootstrap {
         }
     }
 
-    /// Learns this node's own addresses from inbound connections, since it may be unable to dial
-    /// itself at them.
+    /// Learns this node's own addresses from the addresses that peers dialed to reach it.
+    ///
+    /// The node cannot always recognize an address as its own by dialing that address itself.
     mutating func learnOwnAddresses() {
         for visitor in inboundPeers {
             let address = visitor.hello.dialedAs
@@ -225,7 +227,7 @@ extension Bootstrap {
     /// Records that an address leads to this process.
     mutating func isMe(_ address: String) {
         guard !address.isEmpty else { return }
-        // An open connection to another node at this address is the stronger evidence.
+        // Ignore the claim if an open connection shows that another node is at this address.
         if contacts.contains(where: { $0.address == address && $0.hello != nil }) { return }
         for position in contacts.indices where contacts[position].address == address {
             contacts[position].isSelf = true
@@ -233,7 +235,8 @@ extension Bootstrap {
         if !isOwn(address), ownNames.count < PeerList.limit { ownNames.append(address) }
     }
 
-    /// Stores a hint if a member was reached at an address other than the one in the log.
+    /// Persists the address at which a Raft member was reached, if the Raft log has a different
+    /// one.
     mutating func remember(_ node: NodeID, at address: String) {
         guard let member = membership[node], member.address != address else { return }
         let hint = AddressHint(node: node, address: address)

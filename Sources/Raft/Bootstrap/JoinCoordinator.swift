@@ -21,7 +21,7 @@ public struct JoinCoordinator: Sendable {
         case probe(String)
         /// Propose the change, and report a refusal to ``JoinCoordinator/changeRefused(_:_:now:)``.
         case change(MembershipChange)
-        /// Transfer leadership to the given voter, or to any.
+        /// Transfer leadership to the given voter, or to any voter if `nil`.
         case transfer(NodeID?)
         /// Respond to the join or readdress request with this id.
         case respond(UInt64, JoinResponse)
@@ -42,7 +42,8 @@ public struct JoinCoordinator: Sendable {
     /// The delay before proposing again after the core refused a change.
     static let refusalPause: Milliseconds = 100
     static let probeTimeout: Milliseconds = 2000
-    /// The number of response timeouts for which a member must be silent before it is replaced.
+    /// How long a Raft member must be silent before it is replaced, as a multiple of the response
+    /// timeout.
     static let replacementTimeouts: Milliseconds = 10
     /// The smallest increase of ``Member/addressVersion`` that is rejected as implausible.
     static let versionJumpLimit: UInt64 = 1 << 32
@@ -56,7 +57,7 @@ public struct JoinCoordinator: Sendable {
     var timing: RaftTiming { current?.timing ?? RaftTiming() }
     /// ``baseTimeout`` plus an allowance for slow disks and networks.
     var requestTimeout: Milliseconds { JoinCoordinator.baseTimeout + timing.extraWait }
-    /// The time another master has to take over.
+    /// The timeout of a leadership transfer.
     var transferTimeout: Milliseconds { JoinCoordinator.probeTimeout + timing.extraWait }
 
     var current: RaftStatus?
@@ -75,7 +76,8 @@ public struct JoinCoordinator: Sendable {
     var regressed: [Learner] = []
     var actions: [Action] = []
 
-    /// A learner or regressed member, and when to log its problem next.
+    /// A learner or a member that has lost log entries, and the time of the next log message about
+    /// it.
     struct Learner: Sendable, Hashable {
         var id: NodeID
         var reportAt: Milliseconds
@@ -236,7 +238,7 @@ public struct JoinCoordinator: Sendable {
             })
     }
 
-    /// Queues the response, converting it for an admin request.
+    /// Queues the response to a request; an admin request gets the equivalent ``AdminResponse``.
     mutating func finish(_ job: JoinTask, _ response: JoinResponse) {
         guard job.isAdmin else {
             actions.append(.respond(job.id, response))

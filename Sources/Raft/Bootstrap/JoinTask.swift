@@ -15,7 +15,10 @@ struct JoinTask: Sendable, Hashable {
     /// The request id, by which the response is routed.
     let id: UInt64
     var kind: Kind
-    /// The node concerned; 0 for a transfer to any voter, or until an added address is probed.
+    /// The node that the request is about.
+    ///
+    /// In a `transfer`, 0 means any voter. In an `add`, the value is 0 until a probe identifies the
+    /// node at ``address``.
     var node: NodeID
     /// The random id of the requesting process; see ``Hello/boot``.
     let boot: UInt64
@@ -27,7 +30,7 @@ struct JoinTask: Sendable, Hashable {
     /// The probe that identifies the node at the member's previous address.
     var oldProbe = Probe.wanted
     var oldAddress = ""
-    /// The change that this request needs to have proposed.
+    /// The membership change that the coordinator must propose to fulfill this request.
     var wants: MembershipChange?
     /// When a leadership transfer was started for this request.
     var transferAt: Milliseconds?
@@ -52,7 +55,8 @@ struct JoinTask: Sendable, Hashable {
         }
     }
 
-    /// Returns whether both are join requests, or both readdress requests, of the same node.
+    /// Returns whether `other` repeats this join or readdress request: it has the same kind and
+    /// node.
     func isLike(_ other: JoinTask) -> Bool {
         guard node == other.node else { return false }
         return switch (kind, other.kind) {
@@ -61,7 +65,11 @@ struct JoinTask: Sendable, Hashable {
         }
     }
 
-    /// Returns whether the request has succeeded, given that this node is no longer the leader.
+    /// Returns whether a leadership transfer or a removal has succeeded; `false` for other
+    /// requests.
+    ///
+    /// Called when this node is not the leader, because these two requests can end its leadership
+    /// by succeeding.
     func isDone(as status: RaftStatus, leader: NodeID?) -> Bool {
         switch kind {
         case .transfer:

@@ -7,8 +7,8 @@ extension RaftCore {
     mutating func lead() {
         become(.leader, term: term, leader: id)
         leadership = Leadership()
-        // The election is a first sample of commit latency: both take a round trip and a write by a
-        // quorum.
+        // Use the election's duration as the first sample of commit latency. Like a commit, an
+        // election takes a round trip and a disk write by a quorum.
         delays.commit.record(now - votedAt, now: now)
         leadership.quorumDue = now + 2 * delays.commit.value
         leadership.follow(
@@ -107,8 +107,8 @@ extension RaftCore {
         leadership.rounds.append((sequence: leadership.sequence, sent: now))
         if leadership.rounds.count > Leadership.roundLimit { leadership.rounds.removeFirst() }
         for position in leadership.peers.indices {
-            // A restarted follower does not know how far its log matches, so it cannot use a
-            // heartbeat's commit index. A periodic append restores that knowledge.
+            // A restarted follower does not know how far its log matches the leader's, so it cannot
+            // use a heartbeat's commit index. A periodic append lets the follower find out.
             if leadership.sequence % Leadership.roundsPerAppend == 0 {
                 leadership.peers[position].isAppendDue = true
             }

@@ -8,8 +8,8 @@ import Platform
 public enum RaftOffline {
     /// Records a new address of a Raft member or of this node, for use at the next start.
     ///
-    /// Only local records change: the addresses to dial and this node's advertised address. No
-    /// entry is written, so the log cannot diverge from those of the other members.
+    /// Only this node's local state changes: the addresses to dial and its advertised address. No
+    /// log entry is written, so the log cannot diverge from the other members' logs.
     public static func readdress(
         _ directory: String, node: NodeID, to address: String
     ) throws(RaftLogError) {

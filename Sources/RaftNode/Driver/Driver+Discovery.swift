@@ -7,10 +7,10 @@ import Sockets
 import Synchronization
 
 extension Driver {
-    /// Finds the masters behind `-peers` for `Bootstrap`.
+    /// Finds the masters that the entries of `-peers` lead to, and reports them to `Bootstrap`.
     ///
-    /// This resolves DNS names, and samples possible load balancers by opening new connections to
-    /// see which master responds.
+    /// DNS names are resolved. An entry that may be a load balancer is sampled: a new connection is
+    /// opened to see which master responds.
     func discover(_ time: Milliseconds) {
         for entry in bootstrap?.takeDueLookups(now: time) ?? [] {
             Resolver.shared.lookUp(HostPort(entry)?.host ?? entry) { [weak self] response in
@@ -37,8 +37,9 @@ extension Driver {
 
     /// Leaves an unused single-member cluster in order to join the cluster that bootstrap found.
     ///
-    /// The whole log must be applied to be sure that no ids were allocated. The node stops before
-    /// it handles another event, so no proposal can follow the check.
+    /// A cluster is unused if it has allocated no ids, and this is certain only once the whole log
+    /// is applied. The node stops before it handles another event, so no ids can be allocated after
+    /// the check.
     private func departIfUnused(_ time: Milliseconds) {
         guard stopped == nil, let other = bootstrap?.departure(now: time),
             let depart = transport.watch?.depart.withLock({ $0 }),

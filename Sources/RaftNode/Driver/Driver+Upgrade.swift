@@ -3,7 +3,8 @@ import Raft
 extension Driver {
     /// Returns a message for each master that blocks upgrading the replicated state's format.
     ///
-    /// A disconnected master always blocks it, because it may come back with an earlier release.
+    /// A disconnected master always blocks the upgrade, because that master may come back with an
+    /// earlier release.
     func upgradeBlockers(_ status: RaftStatus) -> [String] {
         guard state.formatLevel < State.newestFormatLevel else { return [] }
         return status.membership.members.compactMap { member in

@@ -20,7 +20,7 @@ final class Inbox<Event: Sendable>: Sendable {
 
     private let contents = Mutex(Contents())
 
-    /// Adds an event, unless there are `limit` already.
+    /// Adds an event, unless the inbox is closed or already holds `limit` events.
     func put(_ event: Event, limit: Int = .max) -> Outcome {
         contents.withLock { contents in
             guard !contents.isClosed, contents.events.count < limit else { return .refused }

@@ -40,7 +40,9 @@ public struct TLSOptions: Sendable, Equatable {
     public var trust: Trust
     /// Whether a client checks that the certificate names the host that it dialed.
     public var verifiesHost = false
-    /// Common names that a peer may have; any, if this and `allowedSuffix` are empty.
+    /// The common names that a peer's certificate may have.
+    ///
+    /// If this list and `allowedSuffix` are both empty, every name is allowed.
     public var allowedNames: [String] = []
     /// Common names that end in this suffix are allowed too.
     public var allowedSuffix = ""
@@ -52,7 +54,7 @@ public struct TLSOptions: Sendable, Equatable {
     public var maximumVersion = Version.tls13
     /// IANA names of the cipher suites for TLS 1.2; empty for ECDHE with AES-GCM or ChaCha20.
     public var cipherSuites: [String] = []
-    /// The advice in a client's error if the server does not use TLS.
+    /// The advice to include in the error when a client finds that the server does not use TLS.
     package var plaintextRemedy: String?
 
     /// Options with the default versions and ciphers, and no restriction of names.
@@ -77,14 +79,16 @@ public struct TLSIdentity: Sendable, Equatable {
     public let chain: PEMFile
     let key: PEMFile
 
-    /// An identity; the files are parsed when a context is made.
+    /// Creates an identity; the files are not parsed until a ``TLSContext`` is created.
     public init(chain: PEMFile, key: PEMFile) {
         self.chain = chain
         self.key = key
     }
 }
 
-/// The contents of a PEM file, which prints only its name because it may hold a private key.
+/// The contents of a PEM file.
+///
+/// Printing a value shows only the file's name, because the contents may include a private key.
 public struct PEMFile: Sendable, Equatable, CustomStringConvertible {
     /// The file's name in error messages.
     public let description: String

@@ -8,7 +8,7 @@ public struct TLSStatus: Sendable {
         case allow
         /// Listeners accept TLS and plaintext; connections are dialed with TLS.
         case prefer
-        /// Only TLS, wherever it is configured.
+        /// Endpoints that have TLS configured neither accept nor dial plaintext.
         case require
     }
 
@@ -16,7 +16,7 @@ public struct TLSStatus: Sendable {
     public struct Entry: Sendable {
         /// The endpoint's name.
         public let name: String
-        /// Its certificates and settings.
+        /// The endpoint's certificates and settings.
         public let context: TLSContext
         /// The listener's connection counts; `nil` for a client.
         public let statistics: TLSStatistics?

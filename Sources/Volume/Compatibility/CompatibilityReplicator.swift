@@ -41,9 +41,10 @@ final class CompatibilityReplicator: Sendable {
             replayer: replayer, address: address)
     }
 
-    /// Applies a client's change to all replicas, then ends `admission`, its permission to write.
+    /// Applies a client's change to all replicas, with this server as the coordinator.
     ///
-    /// Must be called on `change.loop`. `completion` is called once, on any thread.
+    /// `admission` is the local replica's permit for this change, and is released when the change
+    /// finishes. Must be called on `change.loop`. `completion` is called once, on any thread.
     func replicate(
         _ change: ReplicatedWrite, replicaCount: Int, _ admission: Admission,
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
@@ -52,7 +53,10 @@ final class CompatibilityReplicator: Sendable {
             .start(replicaCount: replicaCount)
     }
 
-    /// Applies a change that another server coordinates, and calls `completion` on any thread.
+    /// Handles a change that another server coordinates, and calls `completion` on any thread.
+    ///
+    /// The change is refused if the local replica does not admit it, or if it conflicts with a
+    /// concurrent or newer change of the same file.
     func follow(
         _ mutation: Mutation, in volume: Volume,
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
@@ -78,11 +82,14 @@ final class CompatibilityReplicator: Sendable {
         }
     }
 
-    /// Applies another server's change to the local replica.
+    /// Writes a change that `follow` has accepted to the local volume.
     ///
     /// A file with a TTL that arrives by hint replay keeps its original append time, so that it
-    /// expires on all replicas at once. Without a catalog it gets the current time instead, because
-    /// release 0.1 expects append times to increase.
+    /// expires on all replicas at once.
+    ///
+    /// Until the masters enable the catalog, the cluster can still be downgraded to release 0.1,
+    /// which expects append times to increase. During that period the file gets the current time
+    /// instead.
     private func applyFollowed(
         _ mutation: Mutation, to volume: Volume,
         _ completion: @escaping @Sendable (Result<Mutation.Receipt, NeedleError>) -> Void
@@ -117,8 +124,11 @@ final class CompatibilityReplicator: Sendable {
         hintLog.recordHint(for: id) {}
     }
 
-    /// Returns the lowest address among a volume's replicas, or `nil` if that address is this
-    /// server's, the volume is not in compatibility mode, or the volume lookup fails.
+    /// Returns the address of the volume's first replica in address order, if that replica is on
+    /// another server.
+    ///
+    /// Returns `nil` if the volume is not in compatibility mode, or if the lookup of its replicas
+    /// fails.
     func firstReplica(of volume: Volume) async -> String? {
         let count = volume.replication.copies
         guard count > 1, replicas.phase(of: volume) == .compatibility,
@@ -128,15 +138,15 @@ final class CompatibilityReplicator: Sendable {
         return first
     }
 
-    /// Starts tracking the changes that a server misses while it copies a volume; see ``CopiedVolumes``.
+    /// Starts tracking the changes that the server at `address` misses while it copies a volume.
     ///
-    /// A server that does not give its address is not tracked.
+    /// Does nothing if `address` is empty. See ``CopiedVolumes``.
     func beginCopy(_ volume: VolumeID, to address: String) {
         guard !address.isEmpty else { return }
         hintLog.withCopied { $0.begin(volume, to: address) }
     }
 
-    /// Records that a transfer has finished or failed.
+    /// Records that the server at `address` has stopped copying a volume, successfully or not.
     func endCopy(_ volume: VolumeID, to address: String) {
         hintLog.withCopied { $0.end(volume, to: address, now: .now) }
     }

@@ -45,7 +45,9 @@ final class WritePause: Sendable {
         self.address = address
     }
 
-    /// Returns whether client writes are paused; a volume that uses epochs is fenced instead.
+    /// Returns whether client writes to the volume must wait for a move.
+    ///
+    /// Always `false` for a volume that uses epochs, because a fence stops its writes instead.
     func isPaused(_ volume: Volume) -> Bool {
         guard volume.hold != .none else { return false }
         guard case .catalog = replicas.masters else { return true }
@@ -66,7 +68,8 @@ final class WritePause: Sendable {
 
     /// Pauses, seals or resumes a volume at the leader's request.
     ///
-    /// `server` is used only to count the requests in flight.
+    /// Throws if a leader with a later Raft term than `term` has recently sent a request for this
+    /// volume. `server` is used only to count the requests in flight.
     func hold(_ id: VolumeID, _ step: HoldStep, term: UInt64, server: HTTPServer?)
         async throws(PeerError)
     {

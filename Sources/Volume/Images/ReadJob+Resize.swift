@@ -95,9 +95,10 @@ extension ReadJob {
         }
     }
 
-    /// Responds with the file unchanged.
+    /// Responds with the stored file, without resizing it.
     ///
-    /// `isTemporary` forbids HTTP caches to store the full image under the thumbnail's URL.
+    /// Set `isTemporary` if a later resize may succeed. The response then has `Cache-Control:
+    /// no-store`, so that caches do not keep the full image under the thumbnail's URL.
     private func respondAsStored(_ needle: StoredNeedle, isTemporary: Bool = false) {
         var job = self
         job.ask.query?.resize = nil

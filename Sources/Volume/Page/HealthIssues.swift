@@ -28,7 +28,7 @@ extension VolumeService {
         }
     }
 
-    /// A summary of damaged files and lost data by directory, for heartbeats.
+    /// A description of the damaged files and gaps in each data directory, for heartbeats.
     var damagedVolumes: [String: String] {
         let damaged = Dictionary(grouping: knownDamage.keys, by: \.volume)
         var lines: [String: [String]] = [:]

@@ -8,7 +8,7 @@ import Replication
 import WireMessages
 
 extension VolumeRPCService {
-    /// The maximum number of records, and of buffered bytes, in one write batch.
+    /// The maximum number of records in one write batch.
     static let recordsAtOnce = 256
     static let recordBytesAtOnce = 8 << 20
 
@@ -49,7 +49,8 @@ extension VolumeRPCService {
             }
         }.get()
         if request.startOffset > 0 {
-            // Only a move passes an offset. Sync now, because it will delete the source replica.
+            // Only a volume move sets `startOffset`. Sync now, because the move will delete the
+            // source replica.
             try await run(on: disk(volume.id)) { _ in try volume.makeDurable() }
         }
         if count > 0 || request.startOffset == 0 {

@@ -256,7 +256,10 @@ extension MultipartParser {
         return 0
     }
 
-    /// Returns whether `rest` can follow a real boundary, or `nil` if more input is needed.
+    /// Returns whether `rest`, the bytes after a match of the boundary text, shows the match to be
+    /// a boundary rather than data.
+    ///
+    /// Returns `nil` if more input is needed.
     private static func isBoundaryEnd(_ rest: ByteBufferView.SubSequence) -> Bool? {
         guard let first = rest.first else { return nil }
         switch first {

@@ -8,7 +8,8 @@ import HTTPServer
 struct ChangeClient: Sendable {
     /// How long a request may wait before end-of-stream from its client counts as a disconnect.
     ///
-    /// A client that has closed only its sending side looks the same, but still expects a response.
+    /// End-of-stream alone is no proof: a client may close its sending side and still expect a
+    /// response.
     static let grace = Duration.seconds(1)
     /// The time after which any client counts as gone; a partition or proxy can hide a disconnect.
     private static let limit = Duration.seconds(30)
@@ -18,8 +19,10 @@ struct ChangeClient: Sendable {
     private let inputEnd: InputEnd?
     private var start = ContinuousClock.now
 
-    /// Starts timing the wait; `inputEnd` signals end-of-stream, and without it only `limit`
-    /// applies.
+    /// Starts timing the request's wait.
+    ///
+    /// `inputEnd` signals end-of-stream from the client. If it is `nil`, the client counts as gone
+    /// only after `limit`.
     init(_ inputEnd: InputEnd? = nil) { self.inputEnd = inputEnd }
 
     /// Starts watching the client of a fully received request; called on the request's event loop.

@@ -102,7 +102,8 @@ extension VolumeAdmin {
                     findings += $0
                 }
                 progress.end()
-                // Without the catalog, only a summary of missing or diverged replicas is known.
+                // If the leader has no catalog, missing and diverged replicas cannot be listed one
+                // by one, so report them in a single message.
                 let short = volumes.first { $0.entry == nil && $0.absence != nil }
                 let absence = short.map { "volume \($0.id): \($0.absence ?? "")" }
                 return (
@@ -125,8 +126,9 @@ extension VolumeAdmin {
                     }
                 }
                 let what = entry.isUnavailable ? "is unavailable" : "was not verified here"
-                // With three replicas, one that is down is excluded from the in-sync set as soon as
-                // it delays a write. `entry.missing` then omits that replica, so add it here.
+                // In a volume with three replicas, a replica that is down stops being a member as
+                // soon as it delays a write. `entry.missing` lists only members, so add the
+                // excluded replicas here.
                 let excluded = entry.replicas.filter { $0.role == .excluded && !$0.isOpen }
                 add(entry.missing + (entry.has(.underReplicated) ? excluded : [])) {
                     "volume \(entry.volume) \(what): \($0)"

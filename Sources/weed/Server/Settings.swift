@@ -26,7 +26,8 @@ struct ProcessSettings: Sendable {
         let listen = flags.bind.map(AdvertisedAddress.bare)
         address = try AdvertisedAddress.choose(flag: ip, bind: listen)
         isAddressGiven = flags.ip != nil
-        // Without either flag, listen on all addresses, so that localhost works too.
+        // If neither `-ip.bind` nor `-ip` is set, listen on all addresses, so that localhost works
+        // too.
         bind = listen ?? ip ?? (address.host.contains(":") ? "::" : "0.0.0.0")
         access = try AccessSettings(
             flags, ownAddress: address.host, security: SecurityFile.monitor().current)
@@ -173,10 +174,10 @@ struct VolumeSettings: Sendable {
         var path: String
         /// The maximum number of volumes.
         ///
-        /// 0 derives it from the free space, and ``Needles/StoreConfiguration/Directory/asNeeded``
-        /// raises it on demand.
+        /// With 0, the limit is derived from the free space. With
+        /// ``Needles/StoreConfiguration/Directory/asNeeded``, the limit is raised on demand.
         var maxVolumes: Int
-        /// `hdd`, `ssd` or a tag; empty for `hdd`.
+        /// The disk type: `hdd`, `ssd` or a custom tag; empty means `hdd`.
         var diskType: String
     }
 
