@@ -33,7 +33,9 @@ extension FlagReader {
 
     /// Looks up a flag in the options file, where an empty value counts as unset.
     ///
-    /// `alone` is the value implied by a name without a value.
+    /// `keys` are the names to try, in order. `alone` is the value to use if the file has a key
+    /// without any value. If no key is set, a ``Derivation`` registered for `name` may supply the
+    /// value.
     func inFile(_ name: String, keys: [String], alone: String?) -> Found? {
         for key in keys {
             guard let found = file.values[key.lowercased()] else { continue }

@@ -3,7 +3,9 @@ internal import Metrics
 internal import Platform
 import Synchronization
 
-/// A server's image worker processes, on which the caller runs at most `count` tasks at a time.
+/// The pool of worker processes that resize and rotate a server's images.
+///
+/// The caller must not run more concurrent tasks than the `count` passed to the initializer.
 final class Workers: Sendable {
     /// The size of the pieces in which a source is streamed to a worker.
     private static let pieceBytes: UInt64 = 1 << 20
@@ -58,7 +60,9 @@ final class Workers: Sendable {
         }
     }
 
-    /// Runs one task on a worker, which is released and thereby killed if this throws.
+    /// Runs one task on a worker process.
+    ///
+    /// On an error the worker is not reused, and dropping its last reference kills the process.
     private func exchange(
         _ request: WorkerRequest, _ source: ImageSource
     ) async throws -> ImageOutcome {

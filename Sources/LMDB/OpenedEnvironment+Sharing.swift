@@ -67,7 +67,8 @@ extension OpenedEnvironment {
     /// Detaches from other processes by replacing the data file with a copy and a new lock file.
     ///
     /// The copy is opened before the rename, so that no other process initializes its lock file. A
-    /// crash at any point leaves a complete data file with the same contents.
+    /// crash at any point leaves a complete data file with the same contents. `isRenamed` is set
+    /// once the copy has replaced the data file, even if a later step throws.
     static func detached(
         _ path: String, _ options: Environment.Options, isRenamed: inout Bool
     ) throws(LMDBError) -> OpenedEnvironment {

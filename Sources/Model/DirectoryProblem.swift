@@ -32,7 +32,10 @@ package enum DirectoryProblem {
             + "\(path)/\(DirectoryRecord.missingListName)"
     }
 
-    /// Returns whether `report`, keyed by a ``ProblemPlace``, implies files the master cannot see.
+    /// Returns whether a problem message implies that the server has volumes which it does not
+    /// serve.
+    ///
+    /// `place` is the key under which the heartbeat carried the message; see ``ProblemPlace``.
     package static func hidesContent(_ report: String, at place: String) -> Bool {
         report.hasPrefix(unusablePrefix) || report.contains(notServed)
             || report.contains(unavailable)

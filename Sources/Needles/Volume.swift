@@ -36,7 +36,7 @@ struct VolumeEnvironment: Sendable {
     var syncTimes = SharedDurations()
     /// Whether the disk has room for writes.
     var space = SpaceGate()
-    /// Notices when the disk stalls; only in a server.
+    /// Detects a stalled disk; `nil` if the volume is opened outside a server.
     var monitor: DiskMonitor?
     /// Whether a write that needs no sync may be committed inline, on the caller's thread.
     var writesOnCaller = true
@@ -86,35 +86,38 @@ public final class Volume: Sendable {
         var recent = RecentMap()
         /// Needles that the running checkpoint is writing to the index; unrelated to record seals.
         var sealed: RecentMap?
-        /// An upper bound of the keys in the index, which spares most new keys an index lookup.
+        /// An upper bound of the keys in the index, so that larger keys need no index lookup.
         var largestIndexedKey: NeedleKey = .max
         /// The offset of the next record; all earlier records are visible to readers.
         var end: UInt64
         /// Where the last record begins; 0 when there is none.
         var lastRecord: UInt64 = 0
-        /// Every record below this is in the index.
+        /// The offset in the data file below which every record is in the on-disk index.
         var watermark: UInt64
         var counts: Counts
         var replication: ReplicaPlacement
         var restrictions = WriteRestrictions()
-        /// Work that must precede the first change; see `prepareForChange`.
+        /// Recovery work, such as truncating a torn record, that is deferred until the first write
+        /// or delete; see `prepareForChange`.
         var preparation: Preparation?
-        /// Bytes were written that no sync covers yet.
+        /// Whether the data file has writes that are not synced yet.
         var isDirty = false
         var isClosed = false
         var checkpointQueued = false
         /// Number of the next index file; see `VolumePaths.index(_:)`.
         var nextGeneration: UInt64
         var isCompacting = false
-        /// Whether a full scan found damage that has not been compacted away or accepted.
+        /// Whether a full scan found damage in the data file.
+        ///
+        /// The flag is cleared by a compaction, or when an operator accepts the loss.
         var isDamaged = false
-        /// See ``Volume/damagedLastFile``.
+        /// The last file, if it failed verification at startup; see ``Volume/damagedLastFile``.
         var damagedLast: Recovery.DamagedLast?
-        /// See ``Volume/damagedFiles``.
+        /// The files that are known to be damaged; see ``Volume/damagedFiles``.
         var damagedFiles: [NeedleKey: Recovery.DamagedFile] = [:]
         /// The offsets of ``damagedFiles`` at the last checkpoint.
         var savedDamage: [NeedleKey: UInt64] = [:]
-        /// The running sum of the files' hashes, by which replicas are compared; `nil` if not kept.
+        /// The running total of the files' fingerprints; `nil` if the volume maintains no digest.
         var tally: DigestTally?
 
         /// Whether the index on disk is out of date.
@@ -142,17 +145,17 @@ public final class Volume: Sendable {
     let committer = Committer()
     /// Makes async writers wait while the queue is full.
     let admission = WriteAdmission()
-    /// See ``hold``.
+    /// The raw value of ``hold``, the current pause of writes.
     let held = Atomic(VolumeHold.none.rawValue)
     let replicaFileStore = ReplicaFileStore()
-    /// Whether ``damagedFiles`` may have entries; spares reads a lock.
+    /// Whether ``damagedFiles`` may have entries; while false, reads skip locking that list.
     let mayListDamage: Atomic<Bool>
-    /// See ``scrubStatus``.
+    /// The progress of background verification; see ``scrubStatus``.
     let scrubState = Mutex(ScrubState())
     /// Serializes checkpoints, index repairs and updates of the `.vif` file.
     ///
-    /// A thread that holds this lock never waits for the commit thread. Requests wait for it only
-    /// if they need a damaged index repaired.
+    /// A thread that holds this lock never waits for the commit thread. A request waits for this
+    /// lock only if a damaged index must be rebuilt first.
     let maintenance = Mutex(())
     let compactor = Compactor()
 

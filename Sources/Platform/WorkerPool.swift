@@ -29,9 +29,9 @@ public final class WorkerPool: Sendable {
         shared = SharedQueue(name: name, threads: count...count, waitingLimit: .max)
     }
 
-    /// Starts one thread, and more while jobs wait, up to `count`.
+    /// Creates a pool that starts with one thread, and grows on demand to `count` threads.
     ///
-    /// ``schedule(_:)`` and ``run(_:)`` refuse a job when `waitingLimit` are waiting.
+    /// ``schedule(_:)`` and ``run(_:)`` refuse a job if `waitingLimit` jobs are already queued.
     package init(name: String, upTo count: Int, waitingLimit: Int = .max) {
         isInline = false
         shared = SharedQueue(name: name, threads: 1...max(1, count), waitingLimit: waitingLimit)
@@ -55,8 +55,9 @@ public final class WorkerPool: Sendable {
 
     /// Queues a job that may be refused.
     ///
-    /// `job` is called exactly once. If accepted, it gets `nil` on a thread of the pool. If
-    /// refused, it gets ``PoolStopped`` or ``PoolBusy`` on any thread, and must not block.
+    /// `job` is called exactly once. An accepted job runs on a pool thread, with `nil` as its
+    /// argument. A refused job is called on any thread with ``PoolStopped`` or ``PoolBusy``, and
+    /// must not block.
     package func schedule(_ job: @escaping @Sendable ((any Error)?) -> Void) {
         guard !isInline else { return job(nil) }
         if let refusal = shared.push(.refusable(job)) { job(refusal) }
@@ -67,12 +68,12 @@ public final class WorkerPool: Sendable {
         for job in shared.refuse(reason) { job(PoolBusy(description: reason ?? "")) }
     }
 
-    /// The jobs that wait for a thread, and how many were refused so far.
+    /// The number of queued jobs, and the total number of jobs refused so far.
     package var load: (waiting: Int, refused: Int) { shared.load }
 
     /// Runs a job on the pool and returns its result.
     ///
-    /// Throws ``PoolStopped`` after ``shutdown()``.
+    /// Throws ``PoolStopped`` after ``shutdown()``, and `PoolBusy` if the pool refuses the job.
     public func run<R: Sendable>(_ job: @escaping @Sendable () throws -> R) async throws -> R {
         try await withCheckedThrowingContinuation { continuation in
             schedule { refusal in
@@ -202,7 +203,9 @@ public final class WorkerPool: Sendable {
         }
     }
 
-    /// Sets the refusal reason, and removes and returns the queued refusable jobs.
+    /// Starts refusing jobs for `reason`, and removes and returns the queued refusable jobs.
+    ///
+    /// If `reason` is `nil`, the queue accepts jobs again and nothing is removed.
     func refuse(_ reason: String?) -> [@Sendable ((any Error)?) -> Void] {
         locked {
             refusal = reason

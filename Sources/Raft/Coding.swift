@@ -1,10 +1,10 @@
 public import Model
 
-/// An error in decoding a Raft message or stored record.
+/// An error in decoding a Raft message or a value stored in the Raft log.
 public enum RaftCodingError: Error, Sendable, Hashable, CustomStringConvertible {
     /// The input ends too early.
     case truncated(what: String, at: Int, length: Int)
-    /// The input has extra bytes after the record.
+    /// The input has extra bytes after the decoded value.
     case trailing(what: String, at: Int, length: Int)
     /// The encoding has an unsupported version.
     case version(what: String, found: UInt8, expected: UInt8)
@@ -26,7 +26,7 @@ public enum RaftCodingError: Error, Sendable, Hashable, CustomStringConvertible 
     }
 }
 
-/// The encoder for Raft messages and stored records.
+/// The encoder for Raft messages and for values stored in the Raft log.
 public typealias RaftEncoder = ByteWriter
 
 extension ByteWriter {
@@ -40,9 +40,9 @@ extension ByteWriter {
     }
 }
 
-/// Creates the errors of a ``RaftDecoder``, which name the record being decoded.
+/// Creates the errors of a ``RaftDecoder``; each error names the value being decoded.
 public struct RaftFaults: ByteFaults {
-    /// The record's name, such as "a membership".
+    /// The name of the value being decoded, such as "a membership".
     let what: String
 
     /// Returns the error for input that ends too early.
@@ -50,7 +50,7 @@ public struct RaftFaults: ByteFaults {
         .truncated(what: what, at: position, length: length)
     }
 
-    /// Returns the error for extra bytes after the record.
+    /// Returns the error for extra bytes after the decoded value.
     public func trailing(at position: Int, length: Int) -> RaftCodingError {
         .trailing(what: what, at: position, length: length)
     }
@@ -65,7 +65,7 @@ public struct RaftFaults: ByteFaults {
 public typealias RaftDecoder = ByteReader<RaftFaults>
 
 extension RaftDecoder {
-    /// Creates a decoder; `what` names the record in errors.
+    /// Creates a decoder; `what` names the decoded value in errors.
     public init(_ bytes: [UInt8], of what: String) {
         self.init(bytes, faults: RaftFaults(what: what))
     }
@@ -97,7 +97,7 @@ extension RaftDecoder {
 }
 
 extension RaftEncoder {
-    /// Writes members.
+    /// Writes the number of Raft members, followed by the members.
     public mutating func put(_ membership: Membership) {
         put(UInt8(membership.members.count))
         for member in membership.members {
@@ -108,7 +108,7 @@ extension RaftEncoder {
         }
     }
 
-    /// Writes an identity.
+    /// Writes a cluster's identity.
     public mutating func put(_ identity: ClusterIdentity) {
         put(identity.cluster.high)
         put(identity.cluster.low)
@@ -117,7 +117,7 @@ extension RaftEncoder {
 }
 
 extension RaftDecoder {
-    /// Reads members.
+    /// Reads the Raft members, and throws unless their ids are in ascending order.
     public mutating func membership() throws(RaftCodingError) -> Membership {
         let count = Int(try integer(UInt8.self))
         guard count <= Membership.limit else { throw invalid("number of members", "\(count)") }
@@ -137,7 +137,7 @@ extension RaftDecoder {
         return Membership(members)
     }
 
-    /// Reads an identity.
+    /// Reads a cluster's identity.
     public mutating func identity() throws(RaftCodingError) -> ClusterIdentity {
         let cluster = ClusterID(high: try integer(), low: try integer())
         return ClusterIdentity(cluster: cluster, epoch: try integer())

@@ -14,9 +14,9 @@ struct Ballast: Sendable {
 
     /// Creates or grows the file, ignoring errors.
     ///
-    /// The file grows with `pageBytes`, the size of the snapshot's pages, because the next snapshot
-    /// may rewrite them all. It is capped at a quarter of the free space, so as not to fill the
-    /// disk.
+    /// `pageBytes` is the total size of the pages in which the Raft snapshot is stored. The file
+    /// reserves about that much extra space, because the next snapshot may rewrite every page. The
+    /// file takes at most a quarter of the free space.
     func make(for pageBytes: Int = 0) {
         let held = held
         let steps = 1 + (UInt64(pageBytes) + Self.bytes / 2) / Self.bytes

@@ -11,7 +11,7 @@ public enum RaftLogError: Error, Sendable, Equatable, CustomStringConvertible {
     case mixed(directory: String, field: String, identity: String, log: String)
     /// `IDENTITY` cannot be parsed.
     case unreadableIdentity(path: String, reason: String)
-    /// A record is corrupt.
+    /// An entry or other value stored in the Raft log is corrupt; `record` names the value.
     case damaged(path: String, record: String, expected: String, found: String)
     /// No master ever ran in the directory.
     case blankDirectory(String)
@@ -31,7 +31,7 @@ public enum RaftLogError: Error, Sendable, Equatable, CustomStringConvertible {
     ///
     /// Unless only a read transaction failed, the node must stop: the state on disk is uncertain.
     case database(LMDBError)
-    /// An operation on another file in the directory failed.
+    /// An operation on a file outside LMDB, such as `IDENTITY`, failed.
     case disk(DiskError)
 
     init(_ error: LMDBError) {

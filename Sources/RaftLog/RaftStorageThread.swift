@@ -31,7 +31,7 @@ public final class RaftStorageThread: Sendable {
         var failure: RaftLogError?
     }
 
-    /// The log; only this thread writes it from now on.
+    /// The Raft log; only the storage thread may write to it.
     public let log: RaftLog
     private let lane: WorkerPool
     private let ballast: Ballast
@@ -49,15 +49,16 @@ public final class RaftStorageThread: Sendable {
     /// The fatal error that stopped all writes, if any.
     public var failure: RaftLogError? { shared.withLock { $0.failure } }
 
-    /// Makes a batch durable after all before it; see ``RaftLog/persist(_:)``.
+    /// Queues a batch for a durable write, in submission order; see ``RaftLog/persist(_:)``.
     ///
     /// A refused batch is fatal too, because the caller's log then differs from the one on disk.
     public func submit(_ batch: PersistBatch, completion: @escaping Completion<Void>) {
         enqueue(.batch(batch, completion)) { completion(.failure($0)) }
     }
 
-    /// Saves a snapshot and compacts the log in steps, between which batches are written; see
-    /// ``RaftLog/saveSnapshot(_:compactTo:)``.
+    /// Saves a snapshot and compacts the log, like ``RaftLog/saveSnapshot(_:compactTo:)``.
+    ///
+    /// The work is split into short steps, so that queued batches can be written in between.
     public func saveSnapshot(
         _ snapshot: Snapshot, compactTo index: LogIndex, completion: @escaping Completion<LogIndex>
     ) {
@@ -208,8 +209,8 @@ extension RaftStorageThread {
         _ = ballast.free()
         var isDone = false
         while !isDone {
-            // Every round but the last removes entries. Errors are left for the retried write to
-            // report.
+            // The loop terminates, because every round but the last removes entries. Errors are
+            // ignored here, because the retried write reports them.
             isDone = (try? log.compactOnce(to: .max))?.isDone ?? true
         }
     }

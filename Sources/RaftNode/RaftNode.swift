@@ -27,10 +27,15 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         public var settings = RaftSettings()
         /// Returns whether a host may connect as a master and change the membership.
         public var admits: @Sendable (_ remoteHost: String) -> Bool
-        /// Whether a new cluster's id is marked to refuse unlisted callers; see `ClusterID.marked`.
+        /// Whether a cluster that this node creates refuses, by default, callers that are on no
+        /// allow list.
+        ///
+        /// The choice is stored as a mark in the cluster's id; see `ClusterID.marked`.
         public var marksCluster = false
-        /// Returns whether a state has never allocated an id; if `nil`, any command counts as an
-        /// allocation.
+        /// Returns whether a state is still unused, meaning that no ids were allocated from it.
+        ///
+        /// A node may abandon its cluster for another only while the state is unused. If this
+        /// closure is `nil`, the state counts as used after its first command.
         public var isUntouched: (@Sendable (State) -> Bool)?
 
         /// Creates a configuration, which by default admits every host.
@@ -66,7 +71,7 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
 
     /// Opens the log and verifies it; does not wait for a leader.
     ///
-    /// Throws `RaftLogError`, or ``RaftNodeError`` with the code to exit with.
+    /// Throws `RaftLogError`, or a ``RaftNodeError`` that carries the exit code for the process.
     public static func open(
         _ configuration: Configuration, logger: Logger
     ) async throws -> RaftNode {
@@ -108,7 +113,8 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         driver.post(.call { $0.bound(host: host, port: port, configuration) })
     }
 
-    /// Replaces the autodetected host with a better one that has become available.
+    /// Replaces this node's autodetected address with `host`, an address that other machines can
+    /// reach.
     public func found(host: String) { driver.post(.call { $0.found(host: host) }) }
 
     // MARK: Commands and reads
@@ -182,7 +188,9 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
     /// Removes a member.
     public func remove(_ id: NodeID) async throws(NodeError) { _ = try await ask(.remove(id)) }
 
-    /// Transfers leadership, and returns once the new leader is elected.
+    /// Transfers leadership to `target`, and returns once the new leader is elected.
+    ///
+    /// If `target` is `nil`, the most up-to-date voter is chosen.
     public func transfer(to target: NodeID?) async throws(NodeError) {
         _ = try await ask(.transfer(target))
     }
@@ -210,8 +218,8 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
 
     /// Shuts the node down; further calls do nothing.
     ///
-    /// A leader first spends up to `grace` transferring leadership, or one election timeout if it
-    /// has no quorum. After shutdown, ``leadership`` still names the new leader.
+    /// A leader first spends up to `grace` transferring leadership. A leader without a quorum gives
+    /// up after one election timeout. After shutdown, ``leadership`` still names the new leader.
     public func shutdown(grace: Duration) async {
         guard !hasEnded.exchange(true, ordering: .relaxed) else { return }
         let limit = Milliseconds(max(0, grace / .milliseconds(1)))

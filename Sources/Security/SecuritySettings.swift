@@ -15,7 +15,7 @@ package struct SecuritySettings: Sendable, Equatable {
         /// The elements of an array, or the one value.
         var values: [String]
         var isArray = false
-        /// `path:line`, or the path alone.
+        /// Where the value was set, for error messages: `path:line`, a path or a variable name.
         var source: String
     }
 
@@ -42,7 +42,8 @@ package struct SecuritySettings: Sendable, Equatable {
         return text?.isEmpty == false ? text : nil
     }
 
-    /// Whether the file or the environment has the setting, even with an empty value.
+    /// Returns whether the setting is in the file, even with an empty value, or is set by a
+    /// variable.
     package func mentions(_ name: String) -> Bool { entry(name) != nil }
 
     /// Whether the file has no settings at all, or does not exist.
@@ -76,8 +77,9 @@ package struct SecuritySettings: Sendable, Equatable {
         return number
     }
 
-    /// Returns a setting's origin as `path:line` or a variable name, or the file's path if it is
-    /// absent.
+    /// Returns where a setting is defined, as `path:line` or the name of an environment variable.
+    ///
+    /// For a setting that is not defined, returns the file's path.
     package func source(of name: String) -> String {
         entry(name)?.source ?? path ?? "security.toml"
     }
@@ -92,7 +94,7 @@ package struct SecuritySettings: Sendable, Equatable {
         "WEED_" + String(name.uppercased().map { $0 == "." ? "_" : $0 })
     }
 
-    /// Whether an environment variable belongs to a section that is read here.
+    /// Returns whether `name` is a `WEED_*` variable for a supported section of `security.toml`.
     package static func isVariable(_ name: String) -> Bool {
         ["JWT", "ACCESS", "GUARD", "GRPC", "HTTPS", "TLS"].contains {
             name.hasPrefix("WEED_\($0)_")

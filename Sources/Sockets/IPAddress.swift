@@ -60,9 +60,9 @@ public struct IPNetwork: Sendable, Hashable {
         self.bits = 128 - length + bits
     }
 
-    /// Whether this is a loopback network with 127.0.0.1 and the address is `::1`.
+    /// Returns whether `address` is `::1` and this is a loopback network that contains 127.0.0.1.
     ///
-    /// `localhost` resolves to both, and a client that dials it may end up using either.
+    /// The two addresses are treated alike, because a client that dials `localhost` may use either.
     func isLocalhost(as address: IPAddress) -> Bool {
         address.isLoopback && !address.isIPv4 && first.isLoopback
             && contains(IPAddress(high: 0, low: 0xffff_7f00_0001))

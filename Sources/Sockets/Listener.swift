@@ -58,7 +58,8 @@ public final class Listener: Sendable {
         await withCheckedContinuation { continuation in
             loops.all[0].execute { [state, loops] in
                 for socket in state.value { socket.end() }
-                // Jobs run in order, so each loop sets up its last connections before this job.
+                // Each loop runs its queue in order, so the latch fires only after every accepted
+                // connection has been set up.
                 let last = CountdownLatch(count: loops.all.count) { continuation.resume() }
                 for loop in loops.all { loop.execute { last.leave() } }
             }
@@ -164,9 +165,10 @@ private final class Acceptor {
         }
     }
 
-    /// Uses the spare descriptor to accept the next connection and close it.
+    /// Rejects the next connection after an accept error, and returns whether one was rejected.
     ///
-    /// Otherwise epoll would keep reporting the pending connection, and the loop would spin.
+    /// The spare descriptor is released, so that the connection can be accepted and closed. If the
+    /// connection stayed pending, epoll would keep reporting it, and the loop would spin.
     private func refuse(_ error: SocketError) -> Bool {
         tell(error)
         guard reserve >= 0 else {

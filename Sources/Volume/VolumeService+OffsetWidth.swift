@@ -11,9 +11,10 @@ extension VolumeService {
         if let width = await master.firstVersion({ OffsetWidth(version: $0) }) { store.tell(width) }
     }
 
-    /// Retries with backoff until the offset width is known.
+    /// Calls ``learnOffsetWidth()`` with backoff until the offset width is known.
     ///
-    /// Asking at shutdown could be too late, because the SeaweedFS servers may be gone by then.
+    /// The width is needed to write `.idx` files at shutdown, but the SeaweedFS servers that know
+    /// it may be gone by then.
     public func awaitOffsetWidth() async {
         var pause = Duration.seconds(10)
         while !store.knowsOffsetWidth, (try? await Task.sleep(for: pause)) != nil {

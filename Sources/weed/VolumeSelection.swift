@@ -109,8 +109,8 @@ struct VolumeResult {
 extension VolumeSelection {
     /// Runs `body` on each volume and prints the results.
     ///
-    /// One volume's failure does not stop the others. The JSON output is an object with
-    /// `-volumeId`, and otherwise an array in which a failed volume has an `error` field.
+    /// One volume's failure does not stop the others. If `-volumeId` is set, the JSON output is a
+    /// single object. Otherwise it is an array, in which a failed volume has an `error` field.
     func report(
         on volumes: [VolumeOnDisk], as format: OutputFormat,
         _ body: (VolumeOnDisk) throws(NeedleError) -> VolumeResult
@@ -183,11 +183,14 @@ extension VolumeSelection {
 
 /// The failures of a command that goes through several volumes.
 struct VolumeFailures {
-    /// Whether a single volume was selected, whose failure and exit code then become the command's.
+    /// Whether a single volume was selected; the command then exits with that volume's error.
     let isSingle: Bool
     var all: [CommandFailure] = []
 
-    /// Records a failure, or ignores it and returns `false` if the volume was deleted meanwhile.
+    /// Records a volume's failure, and returns whether it was recorded.
+    ///
+    /// If several volumes were selected, the failure of a volume that was deleted meanwhile is
+    /// ignored.
     @discardableResult
     mutating func add(_ failure: CommandFailure, of volume: VolumeOnDisk) -> Bool {
         guard isSingle || PosixDisk().exists(volume.dataPath) else { return false }

@@ -31,14 +31,19 @@ package struct Catalog: Sendable, Hashable {
     package static let directoryLimit = 1 << 19
     /// The maximum encoded size of all rows, which must fit into a snapshot.
     package static let byteLimit = 1 << 30
-    /// Each page covers 2^8 volume ids, so that copy-on-write copies only one small page.
+    /// The base-2 logarithm of the number of volume ids per page.
+    ///
+    /// Rows are stored encoded in small pages, so that copy-on-write copies only the changed page.
     private static let volumePageBits: UInt64 = 8
-    /// Directories are hashed into 2^10 pages, numbered above the volume pages.
+    /// The number of the first of the 1,024 pages into which directories are hashed.
+    ///
+    /// All volume pages have lower numbers.
     private static let firstDirectoryPage: UInt64 = 1 << 32
 
-    /// Identifies the masters that own the catalog; 0 while the catalog is not enabled.
+    /// The catalog's id; 0 while the catalog is not enabled.
     ///
-    /// It is a hash of the cluster's id and recovery epoch, so `weed raft recover` changes it.
+    /// It is a hash of the cluster's id and its recovery epoch, a number that `weed raft recover`
+    /// raises.
     package private(set) var authority: UInt64 = 0
     package private(set) var directories: [DirectoryID: DirectoryRow] = [:]
     package private(set) var volumeCount = 0
@@ -50,13 +55,14 @@ package struct Catalog: Sendable, Hashable {
 
     package init() {}
 
-    /// Whether the catalog is replicated by Raft; until then, each leader keeps a catalog in
-    /// memory.
+    /// Whether the catalog is replicated by Raft.
+    ///
+    /// While it is not enabled, each leader keeps a catalog of its own in memory.
     package var isEnabled: Bool { authority != 0 }
 
     package subscript(id: VolumeID) -> VolumeRow? {
         var input = pages[Catalog.page(of: id)]?.reader(for: UInt64(id))
-        // Pages are validated when they are loaded.
+        // Decoding cannot fail, because pages are validated when they are loaded.
         return try? input?.volume()
     }
 

@@ -3,7 +3,7 @@ internal import Model
 
 /// The state and size of one numbered backup (a ``Generation``), for `weed restore -list`.
 package struct GenerationSummary: Sendable {
-    /// The raw values are part of the output of `weed restore -list`.
+    /// How complete a generation is; `weed restore -list` prints the raw values.
     package enum State: String, Sendable {
         /// Every volume of the run has a complete backup.
         case complete = "complete"
@@ -16,7 +16,10 @@ package struct GenerationSummary: Sendable {
     }
 
     package let generation: Generation
-    /// Volume counts: fully backed up, partly or not backed up, and since pruned.
+    /// The number of volumes in each condition.
+    ///
+    /// `whole` counts complete backups, `incomplete` counts partial or missing backups, and
+    /// `pruned` counts backups that were pruned later.
     package private(set) var whole = 0, incomplete = 0, pruned = 0
     package private(set) var bytes: UInt64 = 0
     private let hasGap: Bool
@@ -28,7 +31,9 @@ package struct GenerationSummary: Sendable {
         return incomplete > 0 || hasGap ? .incomplete : pruned > 0 ? .pruned : .complete
     }
 
-    /// Summarizes the generations that have volumes in `scope`, oldest first, or only `wanted`.
+    /// Summarizes the generations that have volumes in `scope`, oldest first.
+    ///
+    /// If `wanted` is given, only the generation with that number is considered.
     package static func list(
         _ directory: BackupDirectory, only wanted: Int? = nil, _ scope: VolumeScope = VolumeScope()
     ) throws -> [GenerationSummary] {

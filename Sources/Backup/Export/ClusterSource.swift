@@ -20,7 +20,8 @@ package final class ClusterSource: ExportSource {
         _ masters: MasterList, node: PeerAddress?, scope: VolumeScope, console: any Console
     ) throws(ClientFailure) {
         (self.masters, self.node, self.console) = (masters, node, console)
-        // Include volumes without a connected replica, so that the export fails if it lacks them.
+        // Include volumes without a connected replica, so that the export fails instead of silently
+        // omitting them.
         let found = try AdminSession.with(masters) { cluster async throws(ClientFailure) in
             try await cluster.inventory(scope.volume.map { [$0] } ?? [], isExhaustive: true)
         }
@@ -100,7 +101,8 @@ extension AdminSession {
 
     /// Downloads a volume, and fails if it is compacted meanwhile.
     ///
-    /// The index is copied first, into `rows`, so that the data file has every indexed record.
+    /// `rows` receives the `.idx` file and `data` the `.dat` file. The index is copied first, so
+    /// that the data file has every indexed record.
     fileprivate func download(
         _ name: VolumeName, from node: PeerAddress, data: any DiskFile, rows: any DiskFile,
         _ meter: any ProgressMeter

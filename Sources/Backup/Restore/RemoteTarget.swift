@@ -4,7 +4,9 @@ internal import RPC
 internal import ReplicaControl
 internal import WireMessages
 
-/// A running cluster whose masters have a catalog, as the target of a restore.
+/// Restores volumes and files into a running cluster.
+///
+/// The masters must have a catalog, because a restore relies on the leader's jobs.
 package struct RemoteTarget: RestoreTarget {
     private typealias Pb = VolumeServerPb_VolumeServer
 

@@ -10,7 +10,8 @@ package typealias ServerKey = Int
 /// A server that has announced its stop counts as disconnected.
 package protocol ClusterMap {
     var catalog: Catalog { get }
-    /// Raft state that predates the catalog: the drains, and members recorded by earlier releases.
+    /// The replicated state outside the catalog: the active drains, and the members of repaired
+    /// volumes in the format that predates the catalog.
     var legacyMembership: LegacyMembership { get }
     /// The highest id with which a reported volume may be adopted (added to the catalog).
     var acceptedVolumeID: VolumeID { get }
@@ -29,7 +30,8 @@ package protocol ClusterMap {
     func volumes(on server: ServerKey) -> [VolumeID]
     /// Returns the reason that a server reported for not serving a volume, if any.
     func absence(of id: VolumeID, on server: ServerKey) -> Absence?
-    /// Whether ``VolumeHealth/hasNoIssue(_:in:)`` is known to hold, so that a report can skip the volume.
+    /// Returns whether the volume is already known to have no health issue, so that the health
+    /// report can skip it; see ``VolumeHealth/hasNoIssue(_:in:)``.
     func isKnownHealthy(_ id: VolumeID) -> Bool
     /// The volumes that the catalog or a connected server has, in ascending order.
     var volumeIDs: [VolumeID] { get }
@@ -48,7 +50,7 @@ package final class ConnectedServer: Sendable {
     package let location: Location
     /// The usable data directories.
     ///
-    /// A server that reports none gets a single entry named after its id.
+    /// If the server reports no directories, this has a single entry whose name is the server's id.
     package let directories: [DirectoryRow]
     /// The server's disk types, sorted; `hdd` is the empty string.
     package let diskTypes: [String]
@@ -130,6 +132,8 @@ package struct ObservedReplica: Sendable {
     package var isWitness: Bool { status.map { $0.isWitness && !$0.isIncomplete } ?? false }
 
     /// Returns the handle by which peers read this replica, or `nil` if it takes no directives.
+    ///
+    /// If `fence` is given, reads succeed only while the replica is fenced in that epoch.
     func peer(fence: Epoch? = nil) -> ReplicaPeer? {
         status.map { ReplicaPeer(address: server.address, openID: $0.openID, fence: fence) }
     }

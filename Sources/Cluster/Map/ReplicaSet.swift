@@ -29,7 +29,7 @@ package struct ReplicaSet: Sendable {
     package let row: VolumeRow
     /// Whether ``row`` differs from the committed row.
     let isProvisional: Bool
-    /// Whether the catalog is enabled; until then, the leader sends no directives.
+    /// Whether the catalog is enabled; the leader sends directives only if it is.
     package let isManaged: Bool
     /// The id of the catalog, which replicas add to the epochs that they store.
     let authority: UInt64
@@ -119,12 +119,15 @@ package struct ReplicaSet: Sendable {
     package var id: VolumeID { row.id }
     /// The number of replicas that the replication setting requires.
     package var wanted: Int { row.replication.copies }
-    /// Whether clients may use the volume, which is neither being created nor deleted.
+    /// Whether clients may use the volume; false while it is being created and once it is deleted.
     package var isLive: Bool { row.stage == .adopting || row.stage == .established }
 
     /// The members that are not open on a connected server.
     package var missing: [Replica] { replicas.filter { $0.role == .member && $0.observed == nil } }
-    /// The missing members and, if there are too few members, the disconnected former members.
+    /// The absent replicas that the volume is waiting for.
+    ///
+    /// These are the missing members. If the row lists fewer members than required, disconnected
+    /// former members are included too.
     package var awaited: [Replica] {
         let hasOpenPlace = !members.isEmpty && row.members.count < wanted
         return missing
@@ -143,13 +146,16 @@ package struct ReplicaSet: Sendable {
 
     /// The open replicas that are listed but not members: unfinished copies and former members.
     ///
-    /// The leader catches them up or deletes them once they pass the ``ReplicaGate``.
+    /// The leader brings them up to date or deletes them, after ``ReplicaGate`` has checked that no
+    /// data would be lost.
     package var leftovers: [ObservedReplica] {
         replicas.filter { [.joining, .excluded, .redundant].contains($0.role) }
             .compactMap(\.observed)
     }
 
-    /// The open replicas that the catalog omits or lists as deleted, which only operators remove.
+    /// The open replicas that the catalog does not know, or believes to be deleted (retired).
+    ///
+    /// Only an operator removes these replicas.
     package var unlisted: [ObservedReplica] {
         replicas.filter { $0.role == nil || $0.role == .retired }.compactMap(\.observed)
     }
@@ -185,7 +191,8 @@ package struct ReplicaSet: Sendable {
     /// Returns whether a member accepts writes in the mode and epoch that the catalog records.
     package func isActive(_ member: ObservedReplica) -> Bool {
         guard let status = member.status else { return row.mode != .epochs }
-        // A replica moved from another directory must be activated again to record its new one.
+        // A replica whose files were moved must be activated again, so that it records its new
+        // directory.
         guard status.movedFrom == 0 else { return false }
         switch row.mode {
         case .single: return status.phase == .single
@@ -219,9 +226,9 @@ package struct ReplicaSet: Sendable {
 
     /// The replicas that volume lookups return, with unresponsive servers last.
     ///
-    /// If no member is connected, this falls back to unlisted replicas on servers that take no
-    /// directives, as SeaweedFS would. For a replicated volume it then lists fewer replicas than
-    /// required, which makes those servers reject writes.
+    /// If no member is connected, the result falls back to unlisted replicas on servers that take
+    /// no directives, as SeaweedFS would. For a replicated volume, the fallback deliberately names
+    /// fewer replicas than the replication setting requires, so that the servers reject writes.
     package var lookup: [ObservedReplica] {
         guard isLive else { return [] }
         guard members.isEmpty else {

@@ -34,9 +34,11 @@ extension Checker {
         return row != set.row || set.isProvisional ? .put(row) : nil
     }
 
-    /// The corrected row after the catalog was restored from a backup.
+    /// The corrected row for when a replica has a newer epoch than the catalog, as after the
+    /// masters were restored from a backup.
     ///
-    /// Its epoch is above every replica's, and roles that may have changed since are dropped.
+    /// The row gets an epoch above every replica's, and omits the replicas whose roles may have
+    /// changed since the backup.
     private var caughtUpRow: VolumeRow {
         let evidence = ReplicaEvidence(self.set)
         let (newest, witnesses) = (evidence.newestEpoch, self.set.members.filter(\.isWitness))
@@ -59,14 +61,16 @@ extension Checker {
         return row
     }
 
-    /// Unlists foreign replicas, which accepted unreplicated changes or whose files were replaced.
+    /// Removes *foreign* replicas from the row, so that they become unlisted replicas.
     ///
-    /// The catalog must record this, because a replica stops reporting these facts after a restart
-    /// or a standby directive.
+    /// A replica is foreign if it accepted unreplicated changes or if its files were replaced. The
+    /// catalog must be updated now, because a replica stops reporting either condition after a
+    /// restart or a standby directive.
     private func unlistForeignReplicas(_ row: inout VolumeRow) {
         for replica in set.replicas {
             guard let observed = replica.observed else { continue }
-            // A deleted volume may have been given to another collection while its server was away.
+            // While the server was disconnected, the id of a deleted volume may have come to name a
+            // volume of another collection.
             let isForeign =
                 row.stage == .deleted
                 ? running == nil && !observed.info.collection.isExactly(row.collection)
@@ -206,9 +210,9 @@ extension Checker {
         } else {
             note.completeSince = nil
         }
-        // If the connected members are known to be current, keep a missing member until enough
-        // others exist to replace it. Otherwise it blocks writes, so drop it as soon as the rest
-        // are enough to accept them.
+        // A missing member does not block writes if the connected members are known to be current,
+        // so it is kept until the volume is fully replicated without it. A missing member that does
+        // block writes is dropped as soon as enough members remain to accept writes.
         let enough = row.mode == .compatibility || set.hasSource ? set.wanted : set.quorum
         if !set.missing.isEmpty, set.responsive.count >= enough, isOverdue() {
             row.abandonMissing(of: set)

@@ -4,7 +4,9 @@ internal import ReplicaControl
 
 /// The steps that make replicas and bring them up to date.
 extension JobRun {
-    /// A catch-up ends after this many rounds, or once a round finds fewer than `fewDifferences`.
+    /// The maximum number of reconciliation rounds in ``catchUp(_:)``.
+    ///
+    /// The catch-up ends sooner if a round finds fewer than `fewDifferences` differing files.
     private static let catchUpRounds = 8
     private static let fewDifferences: UInt64 = 64
 

@@ -7,7 +7,7 @@ package struct MasterStatus: Sendable, Decodable {
     package let node: String?
     /// The cluster's id, or `nil` until the master belongs to a cluster.
     package let topologyID: String?
-    /// A number that grows with each forced recovery of the masters; `nil` before the first.
+    /// A number that grows with each forced recovery of the masters; `nil` if there has been none.
     package let topologyEpoch: UInt64?
     /// `true` on the leader, and `nil` on other masters.
     package let isLeader: Bool?

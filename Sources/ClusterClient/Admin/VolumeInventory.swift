@@ -7,9 +7,10 @@ package struct VolumeInventory: Sendable {
     package var volumes: [ListedVolume]
     /// SeaweedFS's erasure-coded volumes, which are not among ``volumes``.
     package var erasureCoded: [VolumeName]
-    /// Explains why ``volumes`` is incomplete, if the leader cannot name its unavailable volumes.
+    /// A warning that ``volumes`` is incomplete, set if the leader reports unavailable volumes
+    /// without their ids.
     package var gap: String?
-    /// A message if the leader reports that replicas differ, but cannot name their volumes.
+    /// A warning that is set if the leader reports differing replicas without their volume ids.
     package var divergence: String?
 }
 
@@ -81,7 +82,10 @@ extension AdminSession {
 }
 
 extension VolumeInventory {
-    /// Records what health reports say about missing or differing replicas, absent a catalog.
+    /// Adds warnings about missing or differing replicas, based on the leader's health reports.
+    ///
+    /// This is the fallback for when the catalog cannot be read. `namesVolumes` means that the
+    /// caller asked for specific ids, and suppresses the ``gap`` warning.
     fileprivate mutating func addGaps(from reports: [HealthSummary], namesVolumes: Bool) {
         let advice = "see `weed cluster status`"
         let unavailable = reports.compactMap(\.volumesUnavailable).max()

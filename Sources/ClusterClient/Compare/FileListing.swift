@@ -139,7 +139,9 @@ package struct ListingPairs {
         parts = max(left.count, right.count) / keys + 1
     }
 
-    /// Returns the next partition's `wanted` pairs in key order, or `nil` after the last one.
+    /// Returns the pairs of the next partition that satisfy `wanted`, in key order.
+    ///
+    /// Returns `nil` when no partition is left.
     package mutating func next(where wanted: (Pair) -> Bool) throws(ClientFailure) -> [Pair]? {
         guard part < parts else { return nil }
         let one = try left.lastChanges(part: part, of: parts)

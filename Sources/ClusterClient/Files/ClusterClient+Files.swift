@@ -128,6 +128,9 @@ extension ClusterClient {
     }
 
     /// Looks up the volume servers that store a file.
+    ///
+    /// `forReading` requests an authorization token for reading the file instead of for changing
+    /// it.
     package func locate(_ fid: String, forReading: Bool) async throws(ClusterError) -> Locations {
         struct Reply: Decodable {
             struct Location: Decodable {

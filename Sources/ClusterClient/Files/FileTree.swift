@@ -3,8 +3,8 @@ internal import Platform
 
 /// The files below a directory, in the order of their names, as SeaweedFS walks them.
 ///
-/// Symbolic links are followed, except to a directory that contains the link or the root. Only the
-/// listings of the directories on the current path are held in memory.
+/// Symbolic links are followed, unless they lead to an ancestor directory and so would form a
+/// cycle. Only the listings of the directories on the current path are held in memory.
 package struct FileTree: Sequence, IteratorProtocol, Sendable {
     package enum Entry: Sendable, Equatable {
         /// Anything but a directory.

@@ -27,7 +27,10 @@ struct Assigned: Sendable {
     let fid: FileID
     let count: UInt64
     let target: AssignTarget
-    /// The replicas to list in the response, with `target`; empty if the request gave a file size.
+    /// The replicas to list in the response, including `target`.
+    ///
+    /// The list is empty if the request gave a file size. SeaweedFS filers and S3 gateways send a
+    /// size, and would bypass replication by writing directly to every listed replica.
     let copies: [AssignTarget]
     /// Whether the caller should reserve more needle keys.
     var needsKeys = false
@@ -87,7 +90,9 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
 }
 
 extension MasterShared {
-    /// Finds a volume and keys for a request, without waiting for anything.
+    /// Picks a volume and takes needle keys for a request, without waiting for anything.
+    ///
+    /// If the caller has already reserved keys for this request, `reserved` is the first of them.
     mutating func assign(_ request: AssignRequest, key reserved: NeedleKey? = nil) -> AssignAttempt
     {
         guard leader?.term != nil else { return .notLeading }
@@ -141,8 +146,9 @@ extension MasterShared {
 extension Topology {
     /// Picks a writable volume with a replica that satisfies a placement constraint.
     ///
-    /// `index` selects the ``Layout``, the volumes with the requested settings. The method samples
-    /// those volumes, then the volumes of the matching servers, and only then scans the layout.
+    /// `index` selects the ``Layout``, and the result is a position in that layout. To avoid
+    /// scanning the whole layout, the method first tries random volumes of the layout, and then
+    /// random volumes of the servers that match `place`.
     fileprivate func pick(
         in index: Int, on place: PlacementConstraint, random: inout SeededGenerator
     ) -> Int? {
@@ -230,7 +236,8 @@ extension MasterCore {
         }
     }
 
-    /// During warm-up, waits for another heartbeat, which may report a suitable volume.
+    /// Waits for another heartbeat while a new leader's volume servers reconnect (the warm-up),
+    /// because the heartbeat may report a suitable volume.
     ///
     /// Returns `false` without waiting if there is no warm-up or the deadline has passed.
     private func awaitHeartbeat(

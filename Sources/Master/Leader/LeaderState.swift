@@ -7,7 +7,8 @@ import Raft
 /// A period in which this master serves as leader: from its first committed entry in a Raft term
 /// until it learns that it lost leadership.
 struct LeaderTerm: Sendable, Hashable {
-    /// Counts the leader terms of this process.
+    /// The sequence number of this period within the process; one Raft term can have several
+    /// periods.
     let number: UInt64
     let term: Term
 }
@@ -18,9 +19,12 @@ struct LeaderState {
     let start = ContinuousClock.now
     var scheduler: Scheduler
     var warmUp: WarmUp
-    /// The environment for jobs; `nil` until the leader has determined whether the catalog is on.
+    /// The interface through which jobs reach the catalog and the volume servers.
+    ///
+    /// It is `nil` at the start of a term, because no job may run until the leader knows whether
+    /// the catalog is enabled.
     var environment: LeaderEnvironment?
-    /// Runs the executor and the periodic work.
+    /// The task that runs the leader's jobs and periodic work.
     var task: Task<Void, Never>?
     var keys = KeyWindows()
     var adminLocks = AdminLocks()
@@ -28,9 +32,13 @@ struct LeaderState {
     var drainProgress: [DirectoryID: DrainProgress] = [:]
     /// Whether volume ids were allocated in this term.
     var hasAllocatedIDs = false
-    /// Whether a change of the drains is being committed.
+    /// Whether a new list of active drains is being committed; other updates of the list must wait.
     var isChangingDrains = false
-    /// The volumes whose entry in ``LegacyMembership`` may need to follow a change of the catalog.
+    /// The volumes whose ``LegacyMembership`` entry the leader has yet to check against the
+    /// catalog.
+    ///
+    /// A volume is queued when its row changes. The leader then updates or removes the entry if it
+    /// is stale.
     var pendingLegacyUpdates: Set<VolumeID> = []
 }
 
@@ -46,7 +54,9 @@ extension MasterShared {
         return conditions
     }
 
-    /// The seconds for which a new leader still waits for servers to reconnect; `nil` afterwards.
+    /// The seconds left in the warm-up, during which a new leader waits for servers to reconnect.
+    ///
+    /// The value is `nil` outside the warm-up.
     var warmUpSecondsLeft: Int? { leader?.warmUp.secondsLeft(now: .now) }
 
     /// Starts a leader term with an empty topology, which heartbeats then rebuild.
@@ -79,7 +89,10 @@ extension MasterShared {
         return term
     }
 
-    /// Ends the leader term; the caller cancels its task and fails assigns that await new volumes.
+    /// Ends the leader term and returns its state.
+    ///
+    /// The caller must cancel ``LeaderState/task`` and fail the assigns that are waiting for new
+    /// volumes.
     mutating func endTerm() -> LeaderState? {
         stateVersion += 1
         discarded = topology
@@ -88,7 +101,11 @@ extension MasterShared {
         return leader.take()
     }
 
-    /// Exchanges pending changes between scheduler and topology, and notifies subscribed clients.
+    /// Propagates pending changes to the topology, the scheduler and subscribed clients.
+    ///
+    /// The topology learns which volumes are being compacted or expired by a job. The scheduler
+    /// learns which volumes have changed and need a check. Clients receive the changed volume
+    /// locations.
     mutating func publish() {
         topology.isWarmingUp = warmUpSecondsLeft != nil
         for id in leader?.scheduler.takeRestrictionChanges() ?? [] {

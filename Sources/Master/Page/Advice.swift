@@ -12,7 +12,7 @@ struct Advice {
     let health: Health
     /// `host:port` of this master.
     let master: String
-    /// Why the catalog is off.
+    /// The reasons why the catalog cannot be enabled yet, one message each.
     let blockers: [String]
 
     init(_ leader: ClusterView.LeaderHealth, master: String, _ blockers: [String]) {

@@ -15,7 +15,7 @@ struct MasterRPC: RPCService {
     let core: MasterCore
     let peers: RemoteCalls
 
-    /// Runs a stream, unless too many are open.
+    /// Runs the body of a streaming call, or throws if the master has too many open streams.
     func counted(_ body: () async throws -> Void) async throws {
         guard core.streams.open() else {
             throw RPCError(

@@ -53,7 +53,10 @@ extension RemoteCalls {
     private static let filerPing = UnaryMethod<MasterPb_PingRequest, MasterPb_PingResponse>(
         "/filer_pb.SeaweedFiler/Ping")
 
-    /// Forwards a call, and rethrows any gRPC error except `unavailable` unchanged.
+    /// Forwards a call to the master at `address`.
+    ///
+    /// That master's gRPC errors are rethrown unchanged, except that `unavailable` becomes a
+    /// `PeerError`.
     private static func pass<Request, Response>(
         _ method: UnaryMethod<Request, Response>, _ request: Request, to address: PeerAddress,
         _ channels: PeerChannels

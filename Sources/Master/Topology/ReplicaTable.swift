@@ -3,7 +3,7 @@ import ReplicaControl
 
 /// A compact table of one server's replicas, using about 100 bytes for each.
 struct ReplicaTable {
-    /// The fields that many replicas have in common, stored once and shared by their rows.
+    /// The field values that many replicas have in common, stored once and shared by reference.
     private final class Profile: Sendable {
         let replica: ReportedReplica
 
@@ -12,8 +12,8 @@ struct ReplicaTable {
 
     /// The fields specific to one replica.
     ///
-    /// Values that rarely exceed 32 bits keep their low half here and their high half in the
-    /// profile.
+    /// For 64-bit fields that rarely exceed 32 bits, only the low half is stored here. The high
+    /// half is in the shared `Profile`.
     private struct Row {
         let profile: Profile
         let collection: String

@@ -3,7 +3,7 @@ import Cluster
 import Model
 import ReplicaControl
 
-/// The leader's record of a connected volume server, built from its heartbeats.
+/// The leader's view of a connected volume server, built from its heartbeats.
 struct ServerNode {
     let key: ServerKey
     let id: String
@@ -16,7 +16,7 @@ struct ServerNode {
     private(set) var directories: Set<String> = []
     /// The directory ids, indexed by ``VolumeInfo/diskID``; an unusable directory has an empty id.
     private(set) var disks: [String] = []
-    /// The directory paths in the same order; empty if not reported.
+    /// The directory paths, indexed like ``disks``; empty if not reported.
     private(set) var paths: [String] = []
     /// The volumes whose writes are paused until a move ends.
     var held: Set<VolumeID> = []
@@ -40,7 +40,7 @@ struct ServerNode {
     private(set) var facts: ConnectedServer?
     /// Whether ``facts`` must be rebuilt.
     private var areFactsStale = true
-    /// The ids of ``disks`` in the catalog.
+    /// The catalog's id for each directory in ``disks``.
     private var diskIDs: [DirectoryID?] = []
     /// Why the server does not serve certain volumes that it has or had.
     private(set) var absences: [VolumeID: Absence] = [:]
@@ -64,7 +64,8 @@ struct ServerNode {
     var shards = HeldShards()
     /// The volumes present in more than one directory, with the indexes of those directories.
     var duplicateVolumes: [VolumeID: [UInt32]] = [:]
-    /// Why directories take no new volumes.
+    /// The problems that the server reports for its directories, keyed as ``ProblemPlace``
+    /// describes.
     private(set) var problems: [String: String] = [:]
     /// The errors in replicating to other servers, by peer address.
     private(set) var peerFailures: [String: String] = [:]
@@ -81,7 +82,7 @@ struct ServerNode {
     private(set) var target: AssignTarget
     /// The time until which placement avoids the server, because it failed to create a volume.
     var avoidedUntil: ContinuousClock.Instant?
-    /// The error of that failed creation.
+    /// The error message of the failed volume creation that set ``avoidedUntil``.
     var avoidedFor = ""
 
     static let defaultDataCenter = "DefaultDataCenter"
@@ -90,7 +91,8 @@ struct ServerNode {
     static let slotLimit = 1 << 24
     /// The volume count at which a server gets no new volumes.
     ///
-    /// The margin keeps volumes in transit below the limit at which heartbeats are rejected.
+    /// The leader rejects heartbeats with more than `Topology.serverVolumeLimit` volumes. The
+    /// margin leaves room for volumes that are still being created or copied.
     static let placementLimit = Topology.serverVolumeLimit - 64
     /// The seconds without a heartbeat (three intervals) after which a server gets no new files.
     static let silenceLimit = 15
@@ -173,7 +175,8 @@ struct ServerNode {
     }
 
     private mutating func setSlots(_ reported: [String: Int]) {
-        // A count of 0 means "not known yet" from SeaweedFS, but "no volumes" from weed.
+        // SeaweedFS reports 0 slots while it does not know the count yet, so the previous count is
+        // kept. From a weed server, 0 really means no slots.
         var slots: [String: Int] = [:]
         for (type, count) in reported {
             let type = LayoutKey.canonical(type)
@@ -309,7 +312,9 @@ struct ServerNode {
         return old
     }
 
-    /// Prepares for a list of `count` volumes that is applied in parts.
+    /// Prepares to receive the server's full list of `count` volumes in several parts.
+    ///
+    /// `isFirst` marks the first list since the server connected, and sets ``isLoading``.
     mutating func beginList(of count: Int, isFirst: Bool) {
         isLoading = isFirst
         volumes.reserveCapacity(count)

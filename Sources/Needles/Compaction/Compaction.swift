@@ -43,13 +43,14 @@ struct CompactionCopier {
     private var writebackStart: UInt64
     /// The number of needles that failed verification but were copied anyway.
     private(set) var damagedNeedles = 0
-    /// The first ``Volume/listedDamagedFiles`` damaged needles, at their new offsets.
+    /// The damaged needles with their new offsets, limited to ``Volume/listedDamagedFiles``
+    /// entries.
     private var damagedFiles: [NeedleKey: Recovery.DamagedFile] = [:]
     /// Whether the last record so far is damaged.
     private var endsDamaged = false
     private var pacer: Pacer
     private let isOver: @Sendable () -> Bool
-    /// Returns a key's summary, its content hash and append time, from the source's index.
+    /// Returns a key's summary (fingerprint and append time) from the source's index.
     ///
     /// The summary is valid even if the record is damaged. If the key was overwritten during the
     /// compaction, it describes the newer record, which is copied later.
@@ -133,7 +134,7 @@ struct CompactionCopier {
         if builder.digest == nil { try builder.summarizeAll(from: summaries) }
     }
 
-    /// Copies the record at `offset` if it is a stand-in for a file whose content was lost.
+    /// Copies the record at `offset` if it is an envelope that stands in for a lost file.
     ///
     /// - Returns: `false` if it is another kind of record.
     mutating func copyLost(_ frame: RecordFrame, at offset: UInt64) throws(NeedleError) -> Bool {
@@ -145,7 +146,10 @@ struct CompactionCopier {
         return true
     }
 
-    /// Ends the copy of the live needles; `now` is in unix seconds.
+    /// Flushes the copied live needles; `now` is in Unix seconds.
+    ///
+    /// If the last record is damaged, a tombstone for an unused key is appended, so that recovery
+    /// does not truncate the damaged record as a torn write.
     mutating func finishLive(now: UInt64) throws(NeedleError) {
         try flush()
         guard endsDamaged else { return }

@@ -51,7 +51,10 @@ extension Volume {
         return try generation.index.summarizedEntry(key)
     }
 
-    /// Returns the newest entries of up to `limit` keys in order, with their data file and index.
+    /// Returns the newest index entries, with their summaries, of the first `limit` keys in a
+    /// range.
+    ///
+    /// `generation` identifies the data file to which the entries' offsets refer.
     func summarizedPage(
         _ keys: ClosedRange<NeedleKey>, limit: Int
     ) throws(NeedleError) -> (generation: Generation, entries: [KeyedEntry]) {

@@ -5,7 +5,9 @@ internal import Synchronization
 
 /// An open `.dat` file: a superblock followed by records.
 final class DataFile: Sendable {
-    /// The limits of the block checksum cache for large needles; exceeding either clears it.
+    /// The maximum numbers of needles and of block checksums in the `verified` cache.
+    ///
+    /// The cache is cleared when either limit would be exceeded.
     static let rememberedLargeNeedles = 4096
     static let rememberedBlocks = 1 << 17
     /// The read size for verifying large needles.
@@ -18,7 +20,10 @@ final class DataFile: Sendable {
     let preallocation = Preallocation()
     /// Notices writes by other programs.
     let watch: WriteWatch
-    /// Large needles that were verified, by the offsets of their records.
+    /// The cache of verified large needles, keyed by record offset.
+    ///
+    /// Each entry has a checksum per block of data, so that later reads need not verify the whole
+    /// needle. `blocks` is the total number of these checksums.
     private let verified = Mutex((bodies: [UInt64: VerifiedBody](), blocks: 0))
     private let damageObserver = Mutex<(@Sendable (NeedleKey, Recovery.DamagedFile) -> Void)?>(nil)
 
@@ -72,7 +77,7 @@ final class DataFile: Sendable {
         return try decode(try readBuffer(file, at: entry.offset, count: count), id, entry)
     }
 
-    /// Verifies the bytes of a whole record.
+    /// Verifies the bytes of a whole record, and decodes them as a needle.
     func decode(
         _ record: ByteBuffer, _ id: NeedleKey, _ entry: IndexEntry
     ) throws(NeedleError) -> StoredNeedle {
@@ -110,8 +115,9 @@ final class DataFile: Sendable {
         return true
     }
 
-    /// Returns how a record differs from its seal (metadata checksum); `nil` if it does not, or if
-    /// the check is inconclusive.
+    /// Checks a record against its seal (metadata checksum), and returns the mismatch.
+    ///
+    /// Returns `nil` if the seal matches or the check is inconclusive.
     func sealFault(_ entry: IndexEntry) throws(NeedleError) -> SealFault? {
         let headLength = RecordHeader.length + (entry.size > 0 ? 4 : 0)
         let head = try readBuffer(file, at: entry.offset, count: headLength)
@@ -186,7 +192,8 @@ final class DataFile: Sendable {
         verified.withLock { $0.bodies[record] }.flatMap { $0.isDamaged ? nil : $0 }
     }
 
-    /// Verifies the data of a large needle against `stored`, and caches its block checksums.
+    /// Verifies a large needle's data against the checksum `stored`, and caches its block
+    /// checksums.
     private func verify(
         _ header: RecordHeader, record: UInt64, data: Range<UInt64>, stored: UInt32
     ) throws(NeedleError) -> VerifiedBody {
@@ -228,6 +235,8 @@ final class DataFile: Sendable {
     }
 
     /// Returns the CRC-32C of a byte range, clamped to the end of the file.
+    ///
+    /// To extend the checksum of preceding bytes, pass that checksum as `before`.
     func checksum(
         at start: UInt64, length: UInt64, continuing before: UInt32 = 0
     ) throws(NeedleError) -> UInt32 {

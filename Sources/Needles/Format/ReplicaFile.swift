@@ -10,7 +10,9 @@ package struct ReplicaFile: Sendable, Equatable {
     /// `WRP` and the format version.
     private static let magic: UInt32 = 0x5752_5001
 
-    /// The checksum of the id of the replica's directory; 0 if the file was unreadable.
+    /// A hash of the id of the data directory that holds the replica.
+    ///
+    /// The value is 0 if the `.replica` file was unreadable.
     package var directory: UInt64
     /// The last epoch in which the replica was a member, or 0 for none.
     ///
@@ -29,8 +31,9 @@ package struct ReplicaFile: Sendable, Equatable {
 
     /// Reads the replica file, or returns `nil` if it does not exist.
     ///
-    /// `lastAppend` is the time of the volume's newest record. An unreadable file yields no epoch,
-    /// and the replica is assumed to have been active.
+    /// `lastAppend` is the time of the volume's newest record, and is used to detect a data file
+    /// that was replaced with an older one. If the replica file is unreadable, ``epoch`` is 0 and
+    /// ``wasActive`` is true.
     init?(reading paths: VolumePaths, on disk: any Disk, lastAppend: UInt64) {
         guard disk.exists(paths.replica) else { return nil }
         self.init(directory: 0, wasActive: true)
@@ -73,10 +76,12 @@ package struct ReplicaFile: Sendable, Equatable {
     }
 }
 
-/// Keeps the replica file of one open volume.
+/// The cached content and the write lock of one open volume's replica file.
 final class ReplicaFileStore: Sendable {
     let content = Mutex<ReplicaFile?>(nil)
-    /// Held during a write, so that readers of ``content`` never wait for the disk.
+    /// Serializes writes to the file.
+    ///
+    /// This is a separate lock, so that readers of ``content`` never wait for the disk.
     let writing = Mutex(())
 }
 

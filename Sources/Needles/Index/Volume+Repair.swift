@@ -33,8 +33,8 @@ extension Volume {
             hints: hints, into: &builder)
         let tail = end - min(walk.end, end)
         _ = try recovery.salvage(current.index, &walk, into: &builder)
-        // Unreadable ranges (gaps) still count as lost, because the damaged index may have supplied
-        // only some of their entries.
+        // Gaps in the data file still count as lost, because the entries salvaged from the damaged
+        // index may not cover every record that the gaps held.
         let lost = max(walk.gapBytes() + tail, lostBytes)
         builder.counts.damagedBytes = lost
         let isIncomplete = self.isIncomplete || walk.gapBytes() + tail > 0

@@ -13,7 +13,7 @@ public struct NeedleRanges: Sendable, Equatable {
     public let name: Range<Int>
     /// The stored content type; empty for none.
     public let mime: Range<Int>
-    /// Unix seconds; 0 for none.
+    /// The modification time in Unix seconds; 0 for none.
     public let lastModified: UInt64
     /// CRC-32C of the stored data: the ETag.
     public let checksum: UInt32
@@ -79,7 +79,7 @@ extension Volume {
 extension NeedleRanges {
     /// Finds the parts of the record that `buffer` begins with, and verifies its data.
     ///
-    /// The same rules as in `RecordFields`, for the fields that most needles have.
+    /// Parses like `RecordFields`, but returns `nil` for a needle that this type does not cover.
     fileprivate init?(_ buffer: ByteBuffer, size: Int) {
         let start = buffer.readerIndex + RecordHeader.length + 4
         let end = start - 4 + size

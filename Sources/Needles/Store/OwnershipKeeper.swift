@@ -1,7 +1,8 @@
 internal import Model
 internal import Platform
 
-/// Preserves file ownership in volume directories across an offline command, which root may run.
+/// Preserves file ownership in volume directories when another user, such as root, runs an offline
+/// command.
 ///
 /// A replaced file gets the owner and mode of the old file. A new file gets the owner and mode of
 /// its volume's data file.

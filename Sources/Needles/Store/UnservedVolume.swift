@@ -53,7 +53,8 @@ extension UnservedVolume.Form {
         }
     }
 
-    /// A warning about the setting that would undo ``command``.
+    /// A message fragment that tells the operator to disable automatic erasure coding, so that
+    /// SeaweedFS does not undo ``command``.
     fileprivate var caution: String {
         switch self {
         case .shards: ", without ec.encode in their master.toml"
@@ -70,7 +71,8 @@ extension VolumeStore {
 
     /// The messages that report unsupported volumes and volumes that failed to open.
     ///
-    /// The former are keyed by directory path, the latter by `ProblemPlace.volumes(in:)`.
+    /// Messages about unsupported volumes are keyed by the directory's path. Messages about failed
+    /// volumes are keyed by `ProblemPlace.volumes(in:)`.
     public var unservedProblems: [String: String] {
         let unserved = Dictionary(grouping: unservedVolumes, by: \.directory).mapValues {
             DirectoryProblem.unsupported(
@@ -96,7 +98,9 @@ extension VolumeStore {
         table.state.withLock { $0.unserved[id] }
     }
 
-    /// Finds and reports erasure-coded and remote volumes among the files of each directory.
+    /// Finds and reports erasure-coded and remote volumes, other than the volumes in `served`.
+    ///
+    /// `files` has the file names of each data directory, in the order of the configuration.
     func noteUnserved(_ files: [[String]?], served: Set<VolumeID>) {
         var unserved: [VolumeID: UnservedVolume] = [:]
         func note(_ base: Substring, _ directory: String, _ form: UnservedVolume.Form) {

@@ -142,7 +142,7 @@ public struct RecordReceiver: Sendable {
         return ReceivedRecord(key: header.id, cookie: header.cookie, change: .write(content))
     }
 
-    /// Whether a record without data is a delete or an empty file.
+    /// The change that a record without data stands for: a delete, or the write of an empty file.
     ///
     /// Only the seal, a metadata checksum that weed stores in the padding, tells the two apart.
     private var emptiness: ReceivedRecord.Change {

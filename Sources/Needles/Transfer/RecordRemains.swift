@@ -4,7 +4,9 @@ internal import Model
 package struct RecordRemains: Sendable, Equatable {
     /// Candidates for the original data checksum: one computed from the data, and the stored one.
     package var checksums: [UInt32]
-    /// The record length, which is weaker evidence, or 0 if one of the checksums is reliable.
+    /// The record's length, as weaker evidence for when neither checksum is reliable.
+    ///
+    /// The value is 0 if a checksum is reliable.
     package var length: UInt64
 
     package init(checksums: [UInt32], length: UInt64) {
@@ -26,7 +28,7 @@ package struct RecordRemains: Sendable, Equatable {
 }
 
 extension DataFile {
-    /// Returns the checksums of a damaged record, and also its length if they are unreliable.
+    /// Collects the evidence of which file version the damaged record at `entry` held.
     func remains(of entry: IndexEntry) throws(NeedleError) -> RecordRemains {
         let length = length(size: entry.size)
         guard let frame = try frame(at: entry.offset, size: entry.size) else {

@@ -20,7 +20,9 @@ package struct StoredRecord: Sendable {
 
     fileprivate let data: DataFile
     fileprivate let entry: IndexEntry
-    /// The append time in Unix nanoseconds and the CRC-32C of the data, both 0 if unverified.
+    /// The append time in Unix nanoseconds (`stamp`) and the CRC-32C of the data (`checksum`).
+    ///
+    /// Both are 0 in a handle from ``Volume/unverifiedRecord(_:)``.
     package fileprivate(set) var stamp: UInt64 = 0, checksum: UInt32 = 0
 
     /// The format version of the record's data file.
@@ -51,7 +53,8 @@ extension Volume {
         return StoredRecord(data: generation.data, entry: entry)
     }
 
-    /// Reads and verifies the newest record of a file, also against any content hash in the index.
+    /// Reads the newest record of a file, and verifies its checksum and, if the index has one, its
+    /// fingerprint.
     ///
     /// Blocks. A corrupt or unreadable record is added to ``damagedKeys``.
     package func storedRecord(_ key: NeedleKey) throws(NeedleError) -> StoredRecord.Lookup {

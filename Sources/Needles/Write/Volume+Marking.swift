@@ -5,8 +5,9 @@ internal import Synchronization
 extension Volume {
     /// Marks the volume read-only, or writable if `reason` is `nil`.
     ///
-    /// Making it writable also accepts any data loss (``lostBytes``). After a disk failure, the
-    /// volume stays read-only. Use ``rememberReadOnly(_:canDelete:)`` to persist the setting.
+    /// `canDelete` is whether the read-only volume still accepts deletes. Making the volume
+    /// writable also acknowledges any data loss (``lostBytes``). After a disk failure, the volume
+    /// stays read-only. Use ``rememberReadOnly(_:canDelete:)`` to persist the setting.
     public func setReadOnly(_ reason: String?, canDelete: Bool = true) {
         state.withLock { state in
             guard !state.restrictions.isFaulted else { return }
@@ -21,7 +22,8 @@ extension Volume {
         environment.onChange()
     }
 
-    /// Durably records in `.vif` whether the volume opens read-only.
+    /// Durably records in the `.vif` metadata file whether the volume opens read-only, and whether
+    /// it then accepts deletes.
     ///
     /// Blocks. Other fields are preserved. Throws if the file cannot be read or written, and
     /// refuses to overwrite a file that is not valid JSON.
@@ -36,7 +38,7 @@ extension Volume {
         try result.get()
     }
 
-    /// Refuses further writes in preparation for deletion; throws instead if there are live files.
+    /// Stops writes to an empty volume so that it can be deleted; throws if it has live files.
     ///
     /// Blocks. Queued writes are committed before the check, so no acknowledged file is deleted
     /// with the volume.
@@ -53,7 +55,8 @@ extension Volume {
         }
     }
 
-    /// Refuses further writes in preparation for deletion, unless the size differs from `info`.
+    /// Stops writes to an expired volume so that it can be deleted, unless its size has changed
+    /// since `info` was taken.
     ///
     /// Blocks until queued writes are committed. Returns whether the volume was stopped.
     public func stop(unlessWrittenSince info: VolumeInfo) throws(NeedleError) -> Bool {

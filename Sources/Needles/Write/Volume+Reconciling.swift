@@ -3,13 +3,18 @@ internal import Synchronization
 
 /// A change that makes a replica equal to another one.
 package enum ReconciledChange: Sendable {
-    /// Stores a file. `stamp` is its append time at the source, which a file with a TTL keeps.
+    /// Stores a file.
+    ///
+    /// `stamp` is the append time on the source replica. A file with a TTL keeps that time, so that
+    /// it expires on both replicas together.
     case write(NeedleKey, cookie: UInt32, content: NeedleContent, stamp: UInt64)
     /// Deletes a file; does nothing if there is none.
     case delete(NeedleKey)
     /// Appends another tombstone for an already deleted file, to replace a damaged tombstone.
     case repeatedDelete(NeedleKey)
-    /// Records that a file with this hash exists, but that no replica can read it; reads then fail.
+    /// Marks the file with this fingerprint as lost, because no replica can read it.
+    ///
+    /// Reads of the file then fail with an error.
     case lost(NeedleKey, fingerprint: UInt64)
 
     package var key: NeedleKey {
@@ -72,7 +77,9 @@ extension Volume {
     }
 
     /// Commits and syncs one batch of changes, on the commit thread.
-    /// - Returns: whether a record was written that has to be checkpointed; see ``CommitBatch/needsCheckpoint``.
+    ///
+    /// - Returns: Whether the batch is durable only after a checkpoint; see
+    ///   ``CommitBatch/needsCheckpoint``.
     private func commitReconciled(
         _ changes: ArraySlice<ReconciledChange>
     ) throws(NeedleError) -> Bool {

@@ -91,7 +91,8 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
     /// Called on every tick of the keepalive timer.
     func ticked() {}
 
-    /// Returns whether no tick has found an open stream for at least `time`.
+    /// Returns whether the connection has had no open stream for at least `time`, as sampled by the
+    /// keepalive timer.
     func isIdle(for time: Duration) -> Bool { silence.interval * idleTicks >= time }
 }
 

@@ -20,13 +20,13 @@ class HTTP2Session {
         message: "request headers exceed \(headBytes) bytes: send less metadata")
     /// The amount of buffered output at which serializing frames pauses.
     static let outputBytes = 512 << 10
-    /// The rate limit of idle frames, which advance no call: PING, SETTINGS, PRIORITY and empty
-    /// DATA.
+    /// The number of *idle frames* that the peer may send per second.
     ///
-    /// The limit is high because SeaweedFS clients ping once per round trip while receiving data.
-    /// Bursts may be ten times as large.
+    /// Idle frames carry nothing for a call: PING, SETTINGS, PRIORITY and empty DATA. The limit is
+    /// high because SeaweedFS clients ping once per round trip while receiving data. A burst may
+    /// use ten seconds' allowance.
     static let idleFramesPerSecond = 10_000
-    /// The cost of a RST_STREAM in idle frames, which allows 1,000 resets per second.
+    /// The number of idle frames that one RST_STREAM counts as, allowing 1,000 resets per second.
     static let idleFramesPerReset = 10
 
     private var handle: OpaquePointer?

@@ -7,7 +7,7 @@ struct Leadership: Sendable {
     /// The total size of the uncommitted entries.
     var uncommittedBytes = 0
     var heartbeatDue: Milliseconds = 0
-    /// Whether the heartbeat interval is capped at its default; see `capHeartbeatInterval`.
+    /// Whether the heartbeat interval is capped at its default, because a follower has timed out.
     var isHeartbeatCapped = false
     /// The end of the grace period in which a new leader does not step down for lack of responses.
     var quorumDue: Milliseconds = 0

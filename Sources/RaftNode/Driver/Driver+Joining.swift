@@ -1,9 +1,9 @@
 import Log
 import Raft
 
-/// The sender of a Raft membership request, which awaits the response of `JoinCoordinator`.
+/// The sender of a Raft membership request that `JoinCoordinator` has yet to respond to.
 enum JoinClient: Sendable {
-    /// A peer, identified by its connection number.
+    /// A master that asks to join, identified by its connection number.
     case join(UInt64)
     case readdress(UInt64)
     case admin(AdminRequest, mayForward: Bool, @Sendable (AdminResponse) -> Void)
@@ -23,7 +23,10 @@ extension Driver {
         return lastJoinRequestID
     }
 
-    /// Submits an admin request; the callback runs once, on the driver's loop.
+    /// Submits an admin request; `respond` runs once, on the driver's loop.
+    ///
+    /// With `mayForward`, a follower forwards the request to the leader instead of responding with
+    /// a redirect.
     func admin(
         _ request: AdminRequest, mayForward: Bool,
         _ respond: @escaping @Sendable (AdminResponse) -> Void

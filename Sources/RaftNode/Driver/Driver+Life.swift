@@ -120,7 +120,9 @@ extension Driver {
 
     // MARK: Shutdown
 
-    /// Transfers leadership if this node is the leader, and calls `done` once within `limit`.
+    /// Transfers leadership before a shutdown, if this node is the leader.
+    ///
+    /// Calls `done` exactly once, at the latest when `limit` has elapsed.
     func handOver(limit: Milliseconds, _ done: @escaping @Sendable () -> Void) {
         leaving = (until: now + limit, done: done)
         continueShutdownTransfer(now)
@@ -146,7 +148,9 @@ extension Driver {
         }
     }
 
-    /// Shuts the driver down and calls `done` once, after which nothing is submitted to storage.
+    /// Shuts the driver down, and calls `done` when it will submit no more work to the storage.
+    ///
+    /// With `saving`, the driver first queues a snapshot and a compaction of the log.
     func close(saving: Bool, _ done: @escaping @Sendable () -> Void) {
         guard !isClosed else { return done() }
         if saving, stopped == nil, !isSaving, let snapshot = snapshot(), applied > 0 {

@@ -3,21 +3,22 @@ package import Model
 /// A query from one replica to another, used to find and copy their differences.
 package struct PeerRead: Sendable, Hashable {
     package enum Query: Sendable, Hashable {
-        /// Asks which of up to ``PeerRead/rangeLimit`` ranges differ or have damaged files on the
-        /// peer.
+        /// Asks which of the key ranges have a different digest, or damaged files, on the peer.
+        ///
+        /// At most ``PeerRead/rangeLimit`` ranges are allowed.
         case differences([RangeDigest])
         /// Lists the first ``PeerRead/keyLimit`` files and tombstones of a range, in key order.
         case keys(ClosedRange<NeedleKey>)
-        /// Reads the newest records of up to ``PeerRead/keyLimit`` keys; `offset` applies to the
-        /// first record.
+        /// Reads the newest records of up to ``PeerRead/keyLimit`` keys.
         ///
-        /// The reply ends at ``PeerRead/byteLimit``, if necessary within a record.
+        /// The reply is cut off after ``PeerRead/byteLimit`` bytes, even within a record. `offset`
+        /// skips that many bytes of the first record, so that the next query can resume there.
         case records([NeedleKey], offset: UInt64)
-        /// Asks for which keys the peer is coordinating a write, or has left one partially
-        /// replicated.
+        /// Asks which of the keys have a write that the peer is still replicating, or has
+        /// replicated to only some members.
         ///
-        /// At most ``PeerRead/keyLimit`` keys are allowed. The peer must be active, or a fenced
-        /// witness (see ``ReplicaStatus/isWitness``), in the given epoch.
+        /// At most ``PeerRead/keyLimit`` keys are allowed. In the given epoch, the peer must be
+        /// either active or a fenced witness (see ``ReplicaStatus/isWitness``).
         case changing([NeedleKey], in: Epoch)
     }
 
@@ -94,8 +95,10 @@ package struct PeerReadReply: Sendable, Hashable {
         package var version: UInt8 = 0
         /// When the record was written, in unix nanoseconds.
         package var stamp: UInt64 = 0
-        /// The size of the whole record; for a damaged record, set only if nothing better
-        /// identifies its version.
+        /// The size of the whole record in bytes.
+        ///
+        /// For a damaged record, the size helps to identify the file's version, and is set only if
+        /// ``checksums`` has no reliable value.
         package var length: UInt64 = 0
         package var bytes: [UInt8] = []
         /// For a damaged record, the possible checksums of its original data.
@@ -109,7 +112,7 @@ package struct PeerReadReply: Sendable, Hashable {
 
     /// Whether the peer may have lost records to damage; see ``ReplicaStatus/isIncomplete``.
     package var isIncomplete = false
-    /// Positions, in the query, of the ranges that differ or the keys that are changing.
+    /// The result of a `differences` or `changing` query, as indexes into its ranges or keys.
     package var differences: [UInt32] = []
     package var keys: [Key] = []
     /// The records for a prefix of the requested keys; only the last may be cut short.

@@ -44,7 +44,7 @@ package struct ListedReplica: Sendable, Equatable {
 }
 
 extension Absence {
-    /// Returns this absence's contribution to the list digest.
+    /// Returns the hash that volume `id`, absent for this reason, adds to ``ReplicaList/digest``.
     package func digest(of id: VolumeID) -> UInt64 {
         var hash = WordHash(seed: 2)
         hash.add(UInt64(rawValue))
@@ -52,7 +52,9 @@ extension Absence {
     }
 }
 
-/// The changes to a server's replica list, to be applied in field order.
+/// The changes to a server's replica list since the previous heartbeat.
+///
+/// The receiver applies `changed` first, then `removed`, then `absences`.
 package struct ReplicaDelta: Sendable {
     /// New or changed replicas; each replaces any entry that lists its volume as absent.
     package var changed: [ListedReplica] = []
@@ -60,17 +62,20 @@ package struct ReplicaDelta: Sendable {
     package var removed: [VolumeID] = []
     /// The volumes that are not being served, with their new or changed reasons.
     package var absences: [VolumeID: Absence] = [:]
-    /// The digest of the whole list afterwards.
+    /// The checksum of the whole list after the changes; see ``ReplicaList/digest``.
     package var digest: UInt64 = 0
 
     package var count: Int { changed.count + removed.count + absences.count }
 }
 
-/// The replicas and absences last sent on a heartbeat stream, from which deltas are computed.
+/// The list of replicas last sent on a heartbeat stream, from which deltas are computed.
+///
+/// The list also has the *absences*: the volumes that the server is not serving, each with a
+/// reason.
 package struct ReplicaList: Sendable {
     private var replicas: [VolumeID: ListedReplica] = [:]
     private var absences: [VolumeID: Absence] = [:]
-    /// The wrapping sum of the digests of all entries.
+    /// The checksum of the list: the wrapping sum of the hashes of all entries.
     package private(set) var digest: UInt64 = 0
 
     package init() {}

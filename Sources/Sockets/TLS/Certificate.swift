@@ -54,7 +54,10 @@ public struct CertificateSummary: Sendable, Equatable {
         unsafe Certificate.commonName(in: X509_get_issuer_name(pointer)) ?? ""
     }
 
-    /// How HTTPS clients match a host name: only against the alternative names, as SeaweedFS does.
+    /// The OpenSSL flags for matching a host name.
+    ///
+    /// As in SeaweedFS, only the subject alternative names count, and partial wildcards do not
+    /// match.
     static let hostFlags = UInt32(
         X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS)
 
@@ -105,7 +108,7 @@ public struct CertificateSummary: Sendable, Equatable {
     /// Takes ownership of one OpenSSL reference to `pointer`.
     init(owning pointer: OpaquePointer) { unsafe self.pointer = pointer }
 
-    /// The first key of a file; there is no prompt for a passphrase.
+    /// Parses the first private key of a file; throws instead of prompting if the key is encrypted.
     convenience init(_ file: PEMFile) throws(TLSError) {
         var key: OpaquePointer? = nil
         unsafe file.withReader {

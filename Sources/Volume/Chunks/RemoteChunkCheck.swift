@@ -4,8 +4,8 @@ import Sockets
 import Synchronization
 
 extension PeerReader {
-    /// The maximum number of a large file's chunks that are checked on other servers before the
-    /// response starts.
+    /// The maximum number of remote chunks whose existence is checked before a chunked file is
+    /// served.
     static let checkLimit = 256
     /// The maximum number of concurrent checks.
     static let checkWidth = 8
@@ -60,8 +60,8 @@ private final class RemoteChunkCheck {
 
     /// Tries each replica in turn, and ends with `error` if none can serve the chunk.
     ///
-    /// After a failure other than 404, the volume is looked up once more, because it may have
-    /// moved.
+    /// After a failure other than 404, the volume may have moved, so it is looked up once more.
+    /// `all` lists the servers from the first lookup, and is `nil` after the second lookup.
     private func ask(_ locations: ArraySlice<String>, of all: [String]?, else error: ChunkError) {
         let chunk = error.fileID
         guard let location = locations.first else {

@@ -52,8 +52,9 @@ struct ConditionalRequest: Sendable {
         return !tags.contains { tag in ifNoneMatch.map { tag.isIn($0) } ?? false }
     }
 
-    /// Evaluates a read in the order of section 13.2.2, where entity tags take precedence over
-    /// dates.
+    /// Evaluates the preconditions of a read.
+    ///
+    /// Entity tags take precedence over dates (RFC 9110, section 13.2.2).
     func verdict(tag: EntityTag, lastModified: UInt64?) -> Verdict {
         if let ifMatch {
             guard tag.isIn(ifMatch, isStrong: true) else { return .failed }

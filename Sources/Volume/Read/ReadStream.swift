@@ -11,7 +11,10 @@ final class ReadStream: BodySource {
         self.reader = reader
     }
 
-    /// Buffers the first file bytes for `next`, so that a read failure can still set the status.
+    /// Reads ahead up to `limit` bytes of the file, and keeps them for `next`.
+    ///
+    /// Call this before sending the response head, so that a failed read can still produce an error
+    /// status.
     func prefetch(
         _ limit: Int = ReadContent.pieceBytes,
         then: @escaping (Result<ByteBuffer, any Error>) -> Void

@@ -9,7 +9,8 @@ import ReplicaControl
 extension WriteHandler {
     /// Handles DELETE of a file.
     ///
-    /// If the file is a manifest, the list of a large file's chunks, the chunks are deleted first.
+    /// If the file is a chunk manifest (the list of a large file's chunks), the chunks are deleted
+    /// first.
     func delete(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         guard let volume = store.volume(id.volume) else {
             return forwardDelete(request, exchange, id)

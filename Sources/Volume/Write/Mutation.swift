@@ -44,18 +44,21 @@ struct Mutation: Sendable {
     let id: FileID
     var kind: Kind
     var origin = Origin.client(hops: 0)
-    /// The waiting client; if `nil`, the change is never abandoned.
+    /// Detects whether the waiting client has given up; if `nil`, the change is never abandoned.
     var client: ChangeClient?
     /// The preconditions on the existing file, such as `If-Match`.
     var conditions: ConditionalRequest?
     var forcesSync = false
-    /// The original append time, in Unix nanoseconds, of a file with a TTL that is sent by hint
-    /// replay.
+    /// The file's original append time, in Unix nanoseconds.
+    ///
+    /// Hint replay sets it for a file with a TTL, so that the replay does not extend the file's
+    /// life.
     var appendedAt: UInt64?
     /// Whether an earlier attempt through another server may have taken effect.
     var isRepeated = false
-    /// Whether deleting a manifest (a large file's chunk list) leaves the chunks in place, even if
-    /// the delete is forwarded.
+    /// Whether deleting a chunk manifest (a large file's chunk list) leaves the chunks in place.
+    ///
+    /// A forwarded delete carries this setting to the next server.
     var keepsChunks = true
     /// The name and content type as the client sent them, even if they are too long to store.
     var sentName: String?
@@ -66,7 +69,7 @@ struct Mutation: Sendable {
         self.kind = kind
     }
 
-    /// Creates a change from a request that carries no epoch.
+    /// Creates a change from the request of a client, or of a replica in compatibility mode.
     init(_ kind: Kind, _ id: FileID, _ request: HTTPRequest, _ query: Query?) {
         self.init(kind, id)
         guard query?["type"] != "replicate" else {
@@ -102,7 +105,8 @@ struct Mutation: Sendable {
 
     /// Applies the change to one replica; deleting a missing file succeeds.
     ///
-    /// `completion` is called once, on any thread.
+    /// `isRepeated` marks a retry, in which a put passes its preconditions if the same content is
+    /// already stored. `completion` is called once, on any thread.
     func apply(
         to volume: Volume, isRepeated: Bool = false,
         _ completion: @escaping @Sendable (Result<Receipt, NeedleError>) -> Void

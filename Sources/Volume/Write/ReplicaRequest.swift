@@ -24,7 +24,10 @@ struct ReplicaRequest: Sendable {
     private let file: ReplicaUpload?
     private var envelope = Envelope()
 
-    /// Creates a request that replicates a change in compatibility mode; see ``ChangeVersions``.
+    /// Creates a request that replicates a change in compatibility mode.
+    ///
+    /// `version` orders the changes of a file; see ``ChangeVersions``. `appendedAt` is the original
+    /// append time of a file with a TTL, in Unix nanoseconds.
     init(_ id: FileID, file: ReplicaUpload?, version: UInt64, appendedAt: UInt64? = nil) {
         self.id = id
         self.file = file

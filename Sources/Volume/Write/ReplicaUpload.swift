@@ -94,9 +94,9 @@ struct ReplicaUpload: Sendable {
 
     /// Whether a raw body preserves all metadata.
     ///
-    /// Given a raw body, the other server fills in a missing name from the URL path, and a chunk
-    /// manifest's missing content type from its name. A multipart form keeps both empty, but loses
-    /// the content type `application/octet-stream`.
+    /// Given a raw body, the receiver replaces an empty name with the URL path, and guesses a chunk
+    /// manifest's empty content type from its name. Only those files need a multipart form. A form
+    /// is not the default, because it loses the content type `application/octet-stream`.
     private var isRaw: Bool { !name.isEmpty && !(mime.isEmpty && isChunkManifest) }
 
     private var hasControls: Bool { name.utf8.contains { $0 < 0x20 || $0 == 0x7f } }

@@ -80,7 +80,10 @@ extension VolumeAdmin {
             try outcomes.finish()
         }
 
-        /// Deletes one replica without a leader's job, after a safety check unless `isConfirmed`.
+        /// Deletes the replica on `node` directly, for clusters whose leader does not support jobs.
+        ///
+        /// The last replica is never deleted. Unless `isConfirmed` is set, the other replicas are
+        /// verified first.
         private static func replica(
             of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: AdminSession
         ) async throws(CommandFailure) -> String {

@@ -7,7 +7,7 @@ internal import Sockets
 
 /// Periodically pushes the metrics of a master or volume server to a Prometheus push gateway.
 struct MetricsPush: Sendable {
-    /// The polling interval while no gateway is configured.
+    /// The seconds between checks for a gateway, while none is configured.
     static let pollSeconds = 5
     /// The timeout for one push.
     static let timeout = Duration.seconds(10)
@@ -20,7 +20,9 @@ struct MetricsPush: Sendable {
     private let client: HTTPClient
     private let logger: Logger
 
-    /// Creates a pusher for `part` (`master` or `volumeServer`), also the Prometheus job name.
+    /// Creates a pusher for the metrics of one server.
+    ///
+    /// `part` is `master` or `volumeServer`, and is also used as the Prometheus job name.
     init(part: String, instance: String, _ context: ServerProcess.Context) {
         self.part = part
         self.instance = instance

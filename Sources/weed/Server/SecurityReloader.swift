@@ -37,7 +37,7 @@ actor SecurityReloader {
         }
     }
 
-    /// Handles SIGHUP, which also rereads the white list in the options file.
+    /// Handles SIGHUP by reloading the security settings and the allow list in the options file.
     func reload() {
         defer { publish() }
         do {

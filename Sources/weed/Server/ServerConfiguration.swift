@@ -30,7 +30,11 @@ struct ServerConfiguration: Sendable {
         ])
     }
 
-    /// Returns the data directory that holds the master's state, or the first one on a first start.
+    /// Returns the data directory that holds the master's state, or the first directory if none
+    /// does.
+    ///
+    /// `isAlone` means that the master has no peers, and so would create a new cluster. In that
+    /// case, this method throws if the disk with the master's state appears to be unmounted.
     private static func masterDirectory(among directories: [String], isAlone: Bool)
         throws(CommandFailure)
         -> String
@@ -43,8 +47,8 @@ struct ServerConfiguration: Sendable {
             )
         }
         if let directory = found.first { return directory }
-        // No master state was found, but its disk may just be unmounted. A new master would move
-        // the other directories into a new cluster, and they could not return to their own.
+        // No master state was found, but its disk may just be unmounted. A new master would claim
+        // the other data directories for a new cluster, and they could not rejoin the old cluster.
         let known = directories.filter { PosixDisk().exists("\($0)/\(ClusterFile.name)") }
         guard isAlone, let other = known.first, other != directories[0] else {
             return directories[0]
