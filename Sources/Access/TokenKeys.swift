@@ -1,7 +1,9 @@
 internal import Digests
 internal import FoundationEssentials
 
-/// The keys that sign and verify either write or read tokens: JSON Web Tokens, each for one file.
+/// A set of keys that sign and verify JSON Web Tokens, each of which grants access to one file.
+///
+/// Write tokens and read tokens have separate sets.
 public struct TokenKeys: Sendable {
     /// The kind of caller that presented a valid token.
     public enum Bearer: Sendable {
@@ -35,7 +37,8 @@ public struct TokenKeys: Sendable {
 
     /// Creates a key set whose tokens last `lifetime` seconds, or forever if that is not positive.
     ///
-    /// Tokens of the `accepted` keys are valid too, so that servers can change keys one by one.
+    /// Tokens signed with one of the `accepted` keys are valid too, so that servers can change keys
+    /// one by one. If `isRequired` is false, tokens are issued, but requests do not need one.
     public init(key: String, accepted: [String] = [], lifetime: Int, isRequired: Bool = true) {
         keys = ([key] + accepted).map { Array($0.utf8) }
         self.lifetime = lifetime
@@ -63,6 +66,7 @@ public struct TokenKeys: Sendable {
 
     /// Returns a token for `fileID`, which may have any form that a URL path allows.
     ///
+    /// A token for a `.server` bearer lasts `serverLifetime` instead of the configured lifetime.
     /// Returns `nil` if there is no key or the file id is invalid.
     public func sign(
         _ fileID: @autoclosure () -> String, for bearer: Bearer = .client,
@@ -161,7 +165,7 @@ public enum TokenError: Error, Sendable, Equatable, CustomStringConvertible {
     case expired(seconds: Double)
     case early(seconds: Double)
 
-    /// The reason, which quotes nothing of the token.
+    /// The error message, which never includes any part of the token.
     public var description: String {
         func whole(_ seconds: Double) -> Int { Int(min(seconds, 1e15).rounded(.up)) }
         return switch self {

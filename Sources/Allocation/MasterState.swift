@@ -25,10 +25,11 @@ package struct MasterState: Sendable, Hashable {
     package static let volumeIDJump: UInt32 = 1 << 20
     /// The maximum number of needle keys in one reservation.
     package static let keyBatch: UInt64 = 1 << 32
-    /// Reported keys at or above this limit are ignored.
+    /// The exclusive upper bound on keys that volume servers report; larger keys do not raise
+    /// ``keyCeiling``.
     ///
-    /// Clients may choose their own keys, and one huge key must not exhaust the key space. The
-    /// range above the limit is too large for sequential allocation to use up.
+    /// Clients may choose their own keys, and one huge key must not exhaust the key space. The keys
+    /// above the limit therefore stay available to the masters, and are too many to use up.
     package static let reportedKeyLimit: NeedleKey = 1 << 63
 
     /// The id of a cluster that lost its masters, and whose volume servers this cluster took over.
@@ -39,7 +40,7 @@ package struct MasterState: Sendable, Hashable {
     package private(set) var keyCeiling: NeedleKey = 1
     /// The last allocations, oldest first.
     package private(set) var allocations: [Allocation] = []
-    /// The active drains, and the record of valid replicas that predates the catalog.
+    /// The active drains, and the volumes' members in the format that was used before the catalog.
     package private(set) var legacyMembership = LegacyMembership()
     /// Every volume with its replicas; empty until ``MasterCommand/enableCatalog(authority:)``.
     package private(set) var catalog = Catalog()

@@ -163,7 +163,8 @@ extension ConnectionHandler {
         failed.fail(error)
     }
 
-    /// Decides, when the response starts, whether to drain an unread body or close the connection.
+    /// Decides, when the response starts, whether to read and discard the rest of the request body
+    /// or to close the connection.
     func settleBody() {
         guard !framing.isComplete else { return }
         let budget = shared.limits.drainBytes
@@ -176,7 +177,8 @@ extension ConnectionHandler {
         }
         reader = .discard
         if awaitsContinue {
-            // The client may or may not send the body now, so the connection cannot be reused.
+            // The client was never sent `100 Continue`, so it may or may not send the body. The
+            // connection therefore cannot be reused.
             keepAlive = false
         } else if case .length(let remaining) = framing, remaining > UInt64(max(0, budget)) {
             keepAlive = false

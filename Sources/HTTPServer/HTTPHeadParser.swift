@@ -90,7 +90,7 @@ public struct HTTPHeadParser: Sendable {
     /// A parser for one head of at most `limit` bytes.
     public init(limit: Int = Limits().headBytes) { self.limit = limit }
 
-    /// Parses what `buffer` holds, without moving its reader index.
+    /// Parses a head from the start of `buffer` with a new parser, without moving the reader index.
     public static func parse(
         _ buffer: ByteBuffer, limit: Int = Limits().headBytes
     ) -> HeadResult {
@@ -126,7 +126,8 @@ public struct HTTPHeadParser: Sendable {
         return true
     }
 
-    /// The request of a complete head; `head` holds the same bytes as `bytes`.
+    /// Builds the request once its head is completely parsed; `head` must hold the same bytes as
+    /// `bytes`.
     func request(_ bytes: borrowing Span<UInt8>, head: ByteBuffer) -> HTTPRequest {
         var layout = HeadLayout()
         layout.methodStart = UInt32(truncatingIfNeeded: method.lowerBound)

@@ -110,9 +110,11 @@ extension HTTPRequest {
         find(name).map { text(head.readableBytesUInt8Span, $0) }
     }
 
-    /// Tests `names`, the Bloom filter of header names, which may give false positives.
+    /// Returns `false` if the header is certainly absent, by testing `names`, a Bloom filter of the
+    /// request's header names.
     ///
-    /// After inlining, the bit of a literal is a constant, so an absent header costs one bit test.
+    /// After inlining, the filter bit of a literal name is a constant, so an absent header costs
+    /// one bit test.
     @inlinable @inline(__always)
     func mayHave(_ name: StaticString) -> Bool { names & Self.nameBit(name) != 0 }
 
@@ -124,10 +126,10 @@ extension HTTPRequest {
         1 &<< UInt64(truncatingIfNeeded: (length &* 27 &+ Int(first | 0x20)) & 63)
     }
 
-    /// The bit that stands for the first letter of a header name, in either case.
+    /// Returns the bit in `layout.initials` for the first letter of a header name, ignoring case.
     static func initialBit(_ first: UInt8) -> UInt32 { 1 &<< UInt32(first & 31) }
 
-    /// The bit that stands for a header name.
+    /// Returns the bit in the `names` filter for a header name.
     @inlinable @inline(__always)
     static func nameBit(_ name: StaticString) -> UInt64 {
         guard name.hasPointerRepresentation, name.utf8CodeUnitCount > 0 else { return .max }

@@ -54,9 +54,11 @@ package final class ImageProcessor: Sendable {
         outcomes = ImageOutcomeLog(logger)
     }
 
-    /// Runs a task; with a `version`, equal tasks share one run, and its outcome is cached.
+    /// Runs a task without blocking, and passes its outcome to `then`.
     ///
-    /// Does not block. The caller has checked that the file exists and may be read.
+    /// `version` identifies the source's content. If it is given, equal tasks share one run, and
+    /// the outcome is cached. The caller must have checked that the file exists and that the client
+    /// may read it.
     package func submit(
         _ task: ImageTask, source: ImageSource, version: ImageVersion?, then: @escaping Completion
     ) {

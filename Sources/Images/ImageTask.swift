@@ -18,7 +18,8 @@ package struct ImageSource: Sendable {
     let length: UInt64
     let read: @Sendable (Range<UInt64>, @escaping Delivery) -> Void
 
-    /// `read` must deliver the requested range or a prefix of it, and must not block.
+    /// Creates a source; `read` must deliver the requested range or a prefix of it, and must not
+    /// block.
     package init(
         name: String, length: UInt64,
         read: @escaping @Sendable (Range<UInt64>, @escaping Delivery) -> Void
@@ -32,20 +33,22 @@ package struct ImageSource: Sendable {
 /// An image that a worker made.
 package struct EncodedImage: Sendable {
     package let bytes: ByteBuffer
-    /// The CRC-32C of the task and of `bytes`, since a task's output can vary with libvips's
+    /// The CRC-32C of the task and of `bytes`.
+    ///
+    /// The bytes are included because the same task can give different output with another libvips
     /// version.
     package let checksum: UInt32
 }
 
 /// An error that caused an image to be left unchanged.
 package struct ImageFailure: Error, Sendable, Equatable {
-    /// The kinds, named as in metrics.
+    /// The kind of failure; its raw value is the label used in metrics.
     package enum Kind: String, Sendable, CaseIterable {
         /// libvips cannot decode the file, or encode the result.
         case invalid
         /// One of ``ImageLimits`` is exceeded.
         case tooLarge = "too_large"
-        /// The worker could not start, or ended.
+        /// The worker process could not start, or exited unexpectedly.
         case crashed
         /// The worker was killed at its deadline.
         case timeout
@@ -77,7 +80,7 @@ package enum ImageOutcome: Sendable {
     /// The task was not run, and the caller should retry later.
     case busy
 
-    /// The `result` label of the metric.
+    /// The value of the `result` label in `weed_image_requests_total`.
     var label: String {
         switch self {
         case .changed: "changed"

@@ -1,7 +1,8 @@
 import CLMDB
 import Synchronization
 
-/// Lookups in named tables that proceed only if the pages are resident in memory, for event loops.
+/// Lookups for event loops, which must not block: a lookup runs only if its pages are already in
+/// memory.
 extension Environment {
     /// Like ``value16(for:in:)``, but never waits for the disk or a map resize.
     ///
@@ -23,7 +24,9 @@ extension Environment {
         return .some(try value16(for: key, in: table))
     }
 
-    /// Returns whether the pages needed to look up `key`, after any `prefix` byte, are in memory.
+    /// Returns whether the pages needed to look up `key` are in memory.
+    ///
+    /// If `prefix` is given, the stored key is that byte followed by `key`.
     package func isResident(_ key: UInt64, prefix: UInt8? = nil, in table: Table) -> Bool {
         guard gate.tryEnter() else { return false }
         let (entered, trees) = opening.withLock { ($0.enter(), $0.trees) }
@@ -42,7 +45,10 @@ extension Environment {
         }
     }
 
-    /// Unregisters a reader that did not begin a transaction, and releases the ``Gate``.
+    /// Unregisters a reader that did not begin a transaction, and releases the ``Gate`` that holds
+    /// off map resizes.
+    ///
+    /// The unused handle `idle` is kept for reuse if possible.
     private func leave(_ number: UInt32, returning idle: ReaderHandle?) {
         defer { gate.leave() }
         if let idle {

@@ -7,7 +7,7 @@ import Synchronization
     let code: CInt
     let raw: OpaquePointer?
 
-    /// Blocks while another thread or process holds the write lock.
+    /// Begins a write transaction, blocking while another thread or process holds the write lock.
     init(_ handle: EnvironmentHandle) {
         var begun: OpaquePointer?
         code = unsafe mdb_txn_begin(handle.raw, nil, 0, &begun)
@@ -27,7 +27,10 @@ final class TimedWrite {
     /// Keeps the environment open for an abandoned thread.
     private let lockFile: LockFile
     private let phase = Mutex(Phase.starting)
-    /// Read by the dedicated thread only in the `running` phase, while the caller waits to join it.
+    /// The caller's closure.
+    ///
+    /// It needs no lock: the dedicated thread reads it only in the `running` phase, while the
+    /// caller waits to join that thread.
     private var body: ((BegunWrite) -> Void)?
 
     private init(_ handle: EnvironmentHandle, _ lockFile: LockFile) {
@@ -35,7 +38,8 @@ final class TimedWrite {
         self.lockFile = lockFile
     }
 
-    /// Calls `body` with a transaction, unless the lock takes longer than ``LockFile/timeout``.
+    /// Calls `body` with a write transaction, or returns without calling it if the write lock is
+    /// not acquired within ``LockFile/timeout``.
     static func run(
         in handle: EnvironmentHandle, lockFile: LockFile, _ body: (BegunWrite) -> Void
     ) {
@@ -79,7 +83,8 @@ final class TimedWrite {
         }
     }
 
-    /// Whether the thread got the lock in time; otherwise it is abandoned.
+    /// Waits for the dedicated thread to get the write lock; on timeout, abandons the thread and
+    /// returns `false`.
     private func waitForLock() -> Bool {
         while phase.withLock({ $0 == .starting }) { usleep(50) }
         let deadline = ContinuousClock.now + LockFile.timeout

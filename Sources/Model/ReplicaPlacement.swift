@@ -40,7 +40,8 @@ public struct ReplicaPlacement: Sendable, Hashable {
 extension ReplicaPlacement {
     /// Returns whether replicas at `places` form a valid complete or partial placement.
     ///
-    /// The digits are relative to a first replica, so each location is tried in that role.
+    /// The setting counts replicas relative to a first replica, so each of `places` is tried as the
+    /// first.
     public func allows(_ places: [(dataCenter: String, rack: String)]) -> Bool {
         places.contains { main in
             let center = places.filter { $0.dataCenter == main.dataCenter }.map(\.rack)
@@ -54,7 +55,7 @@ extension ReplicaPlacement {
 }
 
 extension ReplicaPlacement: CustomStringConvertible {
-    /// Three digits, `010`.
+    /// The setting as three digits, such as `010`.
     public var description: String { "\(otherDataCenters)\(otherRacks)\(sameRack)" }
 }
 

@@ -3,7 +3,8 @@ internal import Glibc
 
 /// Operations on a file descriptor that may be a pipe, a terminal or a file.
 package enum Descriptor {
-    /// `syncfs(2)`; sets `errno` if it fails.
+    /// Syncs the descriptor's whole file system with `syncfs(2)`; on failure, returns `false` and
+    /// sets `errno`.
     package static func syncFileSystem(of descriptor: CInt) -> Bool { weed_syncfs(descriptor) == 0 }
 
     /// Writes all bytes, even to a non-blocking descriptor; returns `errno` on failure.

@@ -11,7 +11,7 @@ public enum OwnAddresses {
         fileprivate var isIPv6: Bool { address.contains(":") }
     }
 
-    /// The addresses of all interfaces that are up, except loopback.
+    /// The addresses of all interfaces that are up, except loopback and link-local addresses.
     ///
     /// IPv4 precedes IPv6. Within each, the default route's interface comes first, because
     /// container bridges have the same address on many machines.
@@ -77,7 +77,7 @@ public enum OwnAddresses {
         interfaces.contains { $0.address == address }
     }
 
-    /// Returns a replacement for an auto-detected address that peers cannot reach, or else `nil`.
+    /// Returns an address to use instead of the auto-detected `host`, or `nil` to keep `host`.
     ///
     /// `host` is replaced if it is loopback, or an IPv4 address that this machine does not have.
     /// The replacement is the first of ``all``, or loopback if there is no network.

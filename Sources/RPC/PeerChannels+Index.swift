@@ -3,9 +3,9 @@ package import ReplicaControl
 internal import WireMessages
 
 extension PeerChannels {
-    /// Streams the `.idx` rows of a replica on any weed or SeaweedFS server to `body`.
+    /// Streams the `.idx` entries of a replica on any weed or SeaweedFS server to `body`.
     ///
-    /// A later row for a key supersedes earlier ones. `timeout` limits the transfer.
+    /// A later entry for a key supersedes earlier ones. `timeout` limits the transfer.
     package func readIndex(
         of volume: VolumeName, on server: PeerAddress, timeout: Duration?,
         _ body: (IndexRow) throws -> Void
@@ -32,7 +32,7 @@ extension PeerChannels {
     }
 }
 
-/// Splits a streamed `.idx` file into rows, inferring whether they are 16 or 17 bytes wide.
+/// Splits a streamed `.idx` file into entries, inferring whether they are 16 or 17 bytes wide.
 struct IndexRowStream {
     /// The number of bytes sampled to infer the width.
     private static let sample = 17 * 256
@@ -51,7 +51,10 @@ struct IndexRowStream {
         self.dataBytes = dataBytes
     }
 
-    /// Appends `bytes`, and passes each complete row to `body`.
+    /// Appends `bytes`, and passes each complete entry to `body`.
+    ///
+    /// Entries are held back until enough have arrived to infer their width, or `isLast` marks the
+    /// end of the file.
     mutating func take(
         _ bytes: [UInt8], isLast: Bool = false, _ body: (IndexRow) throws -> Void
     ) rethrows {
@@ -68,7 +71,8 @@ struct IndexRowStream {
         rest.removeFirst(start)
     }
 
-    /// Returns how many sampled rows, if read with this width, point past the end of the data file.
+    /// Returns how many sampled entries, if read with this width, point past the end of the data
+    /// file.
     private func misfits(_ width: Int) -> Int {
         stride(from: 0, to: min(rest.count, IndexRowStream.sample), by: width).count { start in
             guard let row = row(at: start, width: width) else { return false }

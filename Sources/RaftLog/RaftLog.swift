@@ -18,7 +18,7 @@ public final class RaftLog: Sendable {
     /// The maximum number of entries in a batch.
     public static let maxBatchEntries = 4096
 
-    /// The directory as given.
+    /// The path of the log's directory, as passed to the initializer.
     public let directory: String
     /// The node's id, chosen randomly when the log was created.
     public let nodeID: NodeID
@@ -37,7 +37,7 @@ public final class RaftLog: Sendable {
     enum Opening {
         /// Creates the log if it is missing, and upgrades an older schema.
         case start
-        /// Like `start`, but there must be a log.
+        /// Upgrades an older schema, and fails if the log is missing.
         case existing
         /// Opens the log read-only.
         case inspection
@@ -140,12 +140,13 @@ extension RaftLog {
         return slash == path.startIndex ? "/" : String(path[..<slash])
     }
 
-    /// Whether a master has kept its state in this `-mdir`.
+    /// Returns whether the `raft` subdirectory of `masterDirectory` (the `-mdir` flag) contains a
+    /// master's state.
     package static func hasState(in masterDirectory: String) -> Bool {
         holdsMaster(masterDirectory + "/raft", PosixDisk())
     }
 
-    /// Whether a master ever ran in a directory.
+    /// Returns whether a Raft directory contains a log database or an `IDENTITY` file.
     static func holdsMaster(_ directory: String, _ disk: PosixDisk) -> Bool {
         ["/data.mdb", "/" + Identity.fileName].contains { disk.exists(directory + $0) }
     }

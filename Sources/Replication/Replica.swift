@@ -14,28 +14,32 @@ final class Replica: Sendable {
 
     struct State {
         var status: ReplicaStatus
-        /// Whether the masters keep no catalog, so that the replica behaves as in SeaweedFS.
+        /// Whether the masters keep no catalog, and so manage no epochs; changes are then
+        /// replicated as in SeaweedFS.
         var isUnmanaged = false
         var authority: UInt64 = 0
-        /// The ``ChangeStamp/epoch`` and the other members, while the replica is active.
+        /// While the replica is active, the epoch with which it stamps changes; `peers` are the
+        /// other members.
         var stampEpoch: UInt64 = 0
         var peers: [String] = []
         var standby: Standby?
-        /// The keys whose changes, coordinated here since activation, may have reached only some
-        /// members; `nil` if any key may differ.
+        /// The keys of changes that this server coordinated since the replica was activated, and
+        /// that may have reached only some members.
         ///
-        /// The first such change ends the epoch, so the set is bounded by the changes then in
-        /// flight.
+        /// `nil` means that any key may differ. The set stays small, because the first partly
+        /// applied change ends the epoch, and only changes already in flight can follow.
         var partialKeys: Set<NeedleKey>? = []
         var admitted = 0
         /// The number of calls to ``Replica/drain()``.
         ///
-        /// `admittedLate` counts the changes in flight that bypassed the fence after the last call.
+        /// `admittedLate` counts the in-flight changes without an epoch that were admitted after
+        /// the last call. ``Replica/drain()`` does not wait for them.
         var drains: UInt64 = 0
         var admittedLate = 0
-        /// A member that refused a change which others applied.
+        /// A member that refused a change that the other members applied.
         ///
-        /// Until the given time it gets each change first, so another refusal changes no replica.
+        /// Up to the time `until`, each change is sent to this member first. If it refuses again,
+        /// no replica has been changed.
         var refusal: (peer: String, until: Duration)?
         var drainWaiters: [@Sendable () -> Void] = []
         /// The requests that wait for a state update, oldest first.
@@ -45,7 +49,7 @@ final class Replica: Sendable {
         /// waiting.
         var generation: UInt64 = 0
 
-        /// Admits a change that no epoch covers.
+        /// Admits a change outside any epoch, and notes that other replicas may lack it.
         mutating func admitUnreplicated() {
             admitted += 1
             status.hasUnreplicatedChanges = true
@@ -94,10 +98,14 @@ final class Replica: Sendable {
         return try result.get()
     }
 
-    /// Updates the state and wakes all waiters.
+    /// A form of ``update(_:)`` for a `body` that neither throws nor returns a value.
     func change(_ body: (inout State) -> Void) { try? update { body(&$0) } }
 
-    /// Ends an ``Admission`` when its change has finished; see ``Admission/drains``.
+    /// Notes that an admitted change has finished, and resumes ``drain()`` if it was waiting only
+    /// for this change.
+    ///
+    /// `drains` is set for a change that another server sent without an epoch. It is the value of
+    /// `State.drains` when the change was admitted.
     func leave(after drains: UInt64? = nil) {
         let drained = state.withLock { state -> [@Sendable () -> Void] in
             state.admitted -= 1
@@ -112,10 +120,11 @@ final class Replica: Sendable {
         for resume in drained { resume() }
     }
 
-    /// Waits, on behalf of a fence, for the changes that were admitted before the call.
+    /// Waits until the changes admitted before this call have finished, as a fence requires.
     ///
-    /// Changes without an epoch are still admitted afterwards, and waiting for them might never
-    /// end. The leader learns of them from ``ReplicaStatus/hasUnreplicatedChanges``.
+    /// A fenced replica still admits changes that other servers send without an epoch. This call
+    /// does not wait for new ones, because they might never stop arriving. The leader learns of
+    /// them from ``ReplicaStatus/hasUnreplicatedChanges``.
     func drain() async {
         await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
             let isIdle = state.withLock { state in
@@ -158,8 +167,9 @@ final class Replica: Sendable {
         return true
     }
 
-    /// Stops accepting changes so that the leader reconciles the members; returns `false` if not
-    /// active in that epoch.
+    /// Stops accepting changes, so that the leader reconciles the members.
+    ///
+    /// Returns `false` if the replica is not active in `stampEpoch`.
     func suspend(_ stampEpoch: UInt64) -> Bool {
         state.withLock { state in
             guard state.status.phase == .active, state.stampEpoch == stampEpoch else {
@@ -170,8 +180,8 @@ final class Replica: Sendable {
         }
     }
 
-    /// Resets the replica for different masters, invalidating all directives from the previous
-    /// ones.
+    /// Resets the replica after the masters' catalog was enabled, disabled or replaced, so that
+    /// earlier directives no longer apply.
     func follow(_ masters: ReplicaHost.Masters, openID: OpenID) {
         let (isAlone, isSealed) = (Replica.isAlone(volume), volume.hold == .sealed)
         change { state in

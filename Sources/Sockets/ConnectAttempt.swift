@@ -6,8 +6,8 @@ extension Loop {
     /// Connects to a host name or IP address.
     ///
     /// The addresses of a name are tried in order. The next attempt starts when the previous one
-    /// fails or after 250 ms. The timeout `limit` excludes the DNS lookup, which is awaited for up
-    /// to 30 s, or 50 ms if addresses are cached.
+    /// fails or after 250 ms. The timeout `limit` starts after the DNS lookup, which may take up to
+    /// 30 s. If the name has cached addresses, they are used once the lookup has taken 50 ms.
     ///
     /// Must be called on the loop. `then` runs once, also on the loop, and the connection delivers
     /// no input before `then` returns.
@@ -94,7 +94,10 @@ private final class ConnectAttempt {
         timeout = limit
     }
 
-    /// Waits for ``resolved(_:)``, but only briefly if there are addresses from an earlier lookup.
+    /// Starts the timer that limits the wait for the DNS result.
+    ///
+    /// `fallback` holds the addresses from an earlier lookup, if any. They are tried after a brief
+    /// wait, or at once if `isSlow` says that lookups of this name are slow.
     func awaitLookup(fallback: [String], isSlow: Bool) {
         if fallback.isEmpty {
             limit = loop.after(ConnectAttempt.lookupTimeout) {

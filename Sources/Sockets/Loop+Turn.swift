@@ -18,9 +18,9 @@ extension Loop {
                         CInt(Loop.eventsAtOnce), timeout)
                 }
             }
-            // Fire only the timers that are due at the time of this poll. Dispatching takes time,
-            // and a timer that expires meanwhile must not overtake an earlier socket event, such as
-            // an end of input, that only the next poll reports.
+            // Fire only the timers that are due now. A timer that expires during dispatch waits for
+            // the next poll, so that it cannot fire ahead of a socket event that happened before
+            // it, such as an end of input.
             readClock()
             let dueBy = clock
             if count > 0 {

@@ -29,9 +29,9 @@ internal import Synchronization
     public var room: [Int] = []
     /// The bytes sent so far.
     public private(set) var sent: [UInt8] = []
-    /// Whether our side was closed for sending.
+    /// Whether the code under test has shut the socket down for sending.
     public private(set) var isOutputClosed = false
-    /// Whether the connection was closed by our side.
+    /// Whether the code under test has closed the socket.
     public private(set) var isClosed = false
     /// Whether the socket reports `EPOLLERR`, regardless of the registered events.
     public var hasFailed = false

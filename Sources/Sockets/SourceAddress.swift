@@ -23,7 +23,10 @@ public enum SourceAddress {
         return Resolver.shared.known(host).compactMap { SocketAddress($0, port: 0) }
     }
 
-    /// Returns the sources that match `destination` in address family and in being loopback or not.
+    /// Returns the sources that have the address family of `destination`.
+    ///
+    /// A loopback destination matches only loopback sources, and any other destination only
+    /// non-loopback ones.
     static func matching(_ sources: [SocketAddress], _ destination: SocketAddress)
         -> [SocketAddress]
     {
@@ -53,7 +56,8 @@ public enum SourceAddress {
         return interface(source.address) == interface(usual) ? [source] : [source, nil]
     }
 
-    /// Binds a socket that is about to connect; if that fails, the kernel chooses.
+    /// Binds a socket to `source` before it connects; if binding fails, the kernel chooses the
+    /// source address.
     static func bind(_ descriptor: CInt, to source: SocketAddress) {
         // IP_BIND_ADDRESS_NO_PORT lets `connect` pick the port, so destinations can share ports.
         let (noPort, size) = (CInt(24), socklen_t(MemoryLayout<CInt>.size))
@@ -62,7 +66,10 @@ public enum SourceAddress {
         _ = unsafe source.withAddress { unsafe Glibc.bind(descriptor, $0, $1) }
     }
 
-    /// Returns whether `address` is local, that is, a connection to it would also come from it.
+    /// Returns whether `address` belongs to this machine.
+    ///
+    /// The test is whether the kernel would use `address` as the source of a connection to
+    /// `address`.
     static func isLocal(_ address: SocketAddress) -> Bool {
         address.address.isLoopback || routed(to: address) == address.address
     }

@@ -120,7 +120,8 @@ extension VolumeService {
         return report
     }
 
-    /// Adds either a status or a reason for absence, never both, for each known volume.
+    /// Adds the status of each served replica to `report`, and for every other known volume the
+    /// reason why it is not served.
     private func addReplicas(
         to report: inout ServerReport, _ census: VolumeCensus, expired: [VolumeID]
     ) {
@@ -172,7 +173,8 @@ extension VolumeService {
     /// The maximum number of missing volumes that are looked up per heartbeat period.
     private static let missingLookups = 256
 
-    /// Stops reporting the missing volumes that have all their replicas on other servers again.
+    /// Stops reporting a volume as missing from this server once it is fully replicated on other
+    /// servers.
     func checkMissingVolumes() async {
         guard let master else { return }
         for volume in store.missingVolumes.shuffled().prefix(VolumeService.missingLookups) {
@@ -189,15 +191,18 @@ extension VolumeService {
         }
     }
 
-    /// Compares the masters' records of this server's data directories with the actual ones, and
-    /// marks the volumes of a replaced directory as missing.
+    /// Compares this server's data directories with the ones that the masters remember.
+    ///
+    /// If a directory was replaced, its former volumes are marked as missing.
     package func recall(_ records: [DirectoryRecord]) async {
         guard !records.isEmpty, !isStopping else { return }
         try? await directories.shared.run { [store] in store.recall(records) }
     }
 
-    /// Returns `info` with `maxKey` ignoring client-chosen keys above the range that masters
+    /// Returns `info` with `maxKey` set to the volume's largest key in the range that masters
     /// assign.
+    ///
+    /// Larger keys were chosen by clients, and are ignored.
     private func withMasterKey(_ info: VolumeInfo) -> VolumeInfo {
         guard info.maxKey >= ServerReport.masterKeyLimit, let volume = store.volume(info.id) else {
             return info

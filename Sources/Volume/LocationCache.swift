@@ -36,8 +36,8 @@ final class LocationCache: Sendable {
     static let invalidatedTime = Duration.milliseconds(50)
     /// The maximum age of an expired entry that is used as a fallback when the master lookup fails.
     ///
-    /// After that, the master may have replaced the local replica with one on another server, which
-    /// would miss the writes sent to the old list.
+    /// An older entry is unsafe: the master may meanwhile have replaced the local replica with a
+    /// new one on another server. Writes sent to the cached locations would miss the new replica.
     static let staleFallbackTime = Duration.seconds(60)
     /// How long other servers may still list this server for a volume that has moved away.
     static let leftTime = staleFallbackTime + usableTime
@@ -54,14 +54,16 @@ final class LocationCache: Sendable {
         /// Whether a replica has failed since the lookup.
         var isInvalidated = false
 
-        /// Returns the number of replicas, counting this server unless the volume is replicated and
+        /// Returns the number of replicas, including the local one.
+        ///
+        /// The local replica is not counted if the volume is replicated (`copies` is above 1) and
         /// the master listed only other servers.
         func count(for copies: Int) -> Int {
             others.count + (isNamed || others.isEmpty || copies < 2 ? 1 : 0)
         }
 
-        /// The lifetime of the entry; short without locations, because the volume may reappear
-        /// soon.
+        /// The lifetime of the entry; an entry without locations expires quickly, because the
+        /// volume may soon reappear.
         var usableTime: Duration {
             if others.isEmpty { return LocationCache.shortageTime }
             return isInvalidated ? LocationCache.invalidatedTime : LocationCache.usableTime
@@ -114,7 +116,9 @@ final class LocationCache: Sendable {
         return others
     }
 
-    /// Returns the other replicas, asking the master on a cache miss.
+    /// Returns the addresses of the other replicas, asking the master on a cache miss.
+    ///
+    /// Fails if the volume has fewer than `copies` replicas in total.
     func find(_ volume: VolumeID, copies: Int) async -> Result<[String], LocationError> {
         if let others = known(volume, copies: copies) { return .success(others) }
         let now = now()
@@ -128,7 +132,8 @@ final class LocationCache: Sendable {
         if let shortage { return .failure(.tooFew(shortage)) }
         switch await pendingLookup(volume).value {
         case .failure(let error):
-            // Fall back to a stale entry: a server that no longer has the volume will report that.
+            // Fall back to an expired entry. If a listed server no longer has the volume, its
+            // response will say so.
             if let old = state.withLock({ $0.entries[volume] }), !old.others.isEmpty,
                 old.count(for: copies) >= copies,
                 now < old.fetchedAt + LocationCache.staleFallbackTime
@@ -193,7 +198,8 @@ final class LocationCache: Sendable {
         }
     }
 
-    /// Returns the currently cached other replicas, or `old` if that list is longer.
+    /// Returns the cached addresses of the other replicas, or the earlier result `old` if the cache
+    /// now lists fewer.
     func newest(_ volume: VolumeID, since old: [String]) -> [String] {
         let others = state.withLock { $0.entries[volume]?.others } ?? []
         return others.count < old.count ? old : others
@@ -219,7 +225,10 @@ final class LocationCache: Sendable {
         }
     }
 
-    /// Whether a volume recently moved away, in which case requests from peers are forwarded too.
+    /// Returns whether a volume moved away from this server within the last ``leftTime``.
+    ///
+    /// Peers may then still have the old location cached, so this server forwards their requests
+    /// too.
     func hasLeft(_ volume: VolumeID) -> Bool {
         let now = now()
         return state.withLock { state in

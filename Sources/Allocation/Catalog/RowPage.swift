@@ -12,7 +12,7 @@ struct RowPage: Sendable, Hashable {
 
     init() {}
 
-    /// Indexes stored bytes; `readRow` reads one row and returns its key.
+    /// Creates a page from its encoded bytes; `readRow` consumes one row and returns its key.
     init(
         decoding bytes: [UInt8],
         readRow: (inout RowReader) throws(MasterCodingError) -> UInt64

@@ -5,9 +5,10 @@ package import Needles
 package protocol ExportSource: AnyObject {
     /// The selected volumes, sorted by id.
     var volumes: [VolumeName] { get }
-    /// Describes a gap in ``volumes``: further volumes that exist but could not be listed.
+    /// A message about volumes that exist but could not be listed; `nil` if ``volumes`` is
+    /// complete.
     var gap: String? { get }
-    /// The replicas of the volume at an index of ``volumes``, the best one first.
+    /// Returns the replicas of `volumes[index]`, in order of preference.
     func replicas(_ index: Int) throws -> [ExportReplica]
     /// Assembles the content of the chunked file `id`.
     func assemble(_ manifest: ChunkManifest, of id: FileID) throws -> ExportContent

@@ -16,10 +16,10 @@ package protocol ExportTarget: AnyObject {
 /// The result of trying to save a file under one path.
 package enum ExportAttempt {
     case saved
-    /// An earlier export has saved the same bytes there.
+    /// An earlier export has already saved the same bytes under this path.
     case present
     case taken
-    /// The file system does not allow such a name.
+    /// The file system does not allow this file name.
     case refused
 }
 

@@ -3,7 +3,8 @@ package import ClusterClient
 internal import Glibc
 internal import Platform
 
-/// Exports regular files as a tar archive in GNU format, whose names are bytes of any length.
+/// Exports files as a tar archive in GNU format, which allows file names of any length and
+/// encoding.
 package final class TarTarget: ExportTarget {
     private static let block = 512
     /// The size of the write buffer in bytes.
@@ -81,7 +82,10 @@ package final class TarTarget: ExportTarget {
         return .saved
     }
 
-    /// Completes the archive; an export that lacks volumes never replaces an existing archive.
+    /// Completes the archive.
+    ///
+    /// If some volumes were not exported, an existing archive is kept, and the new one gets the
+    /// suffix `.partial`.
     package func finish(_ coverage: ExportCoverage) throws -> String? {
         buffer += [UInt8](repeating: 0, count: 2 * TarTarget.block)
         try flush()

@@ -2,8 +2,8 @@ internal import Model
 
 /// The volumes that a restore of one numbered backup (a ``Generation``) should find.
 ///
-/// The generation's own run may have covered only some of the requested volumes. Earlier runs then
-/// contribute the rest, back to the newest run that covered them all.
+/// Each run of `weed backup` creates one generation, but may cover only some of the requested
+/// volumes. Earlier runs then contribute the rest, back to the newest run that covered them all.
 struct ExpectedVolumes {
     let scope: VolumeScope
     /// The volumes that the generation's own run set out to back up.
@@ -33,7 +33,8 @@ struct ExpectedVolumes {
 
     /// Returns whether a volume is known not to belong to the generation, so it needs no backup.
     ///
-    /// The volume's own history cannot show this, because the record of a deletion may be pruned.
+    /// The volume's own backups cannot show this, because pruning may have removed the entry that
+    /// marks the volume as deleted.
     func excludes(_ name: VolumeName) -> Bool {
         guard planned.contains(name.id) || scope.contains(name) else { return true }
         // A volume that was requested by id must be reported even if it did not exist.

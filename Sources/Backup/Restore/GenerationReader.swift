@@ -104,7 +104,7 @@ package struct GenerationReader: Sendable {
                 + (last.map { ": try -generation=\($0)" } ?? ""))
     }
 
-    /// Reads and verifies a volume's whole data file.
+    /// Reads a backup's whole data file, and returns it with a description of any damage.
     func open(_ backup: VolumeBackup) throws -> VerifiedVolume {
         let history = directory.history(of: backup.volume)
         guard let content = backup.content else { throw absence(of: history) }
@@ -137,7 +137,7 @@ package struct GenerationReader: Sendable {
             problem: problem)
     }
 
-    /// Reads and verifies the backups in a scope.
+    /// Verifies the backup of every volume in `scope`, and passes each result to `report`.
     package func verify(
         _ scope: VolumeScope, report: @Sendable (VolumeID, Result<String, ClientFailure>) -> Void
     ) throws {

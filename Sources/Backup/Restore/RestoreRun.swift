@@ -50,7 +50,7 @@ package struct RestoreRun {
         try reader.checkCoverage(of: expected)
     }
 
-    /// Restores files by their ids, with their chunks.
+    /// Restores individual files by id, including the chunks of chunked files.
     package func restore(
         _ ids: [FileID], report: @Sendable (VolumeID, Result<String, ClientFailure>) -> Void
     ) async throws {
@@ -66,7 +66,7 @@ package struct RestoreRun {
         }
     }
 
-    /// Makes the masters skip all ids that the backup may contain.
+    /// Ensures that the masters never assign a volume id or file key that the backup may contain.
     ///
     /// This must run first, or a new volume could get the id of one that is not yet restored.
     private func reserveIDs() async throws {
@@ -79,7 +79,8 @@ package struct RestoreRun {
         try await target.raise(ids)
     }
 
-    /// Makes the masters skip the volume's id and keys, and returns the volume's installer.
+    /// Ensures that the masters never assign this volume's id or keys, and returns the volume's
+    /// installer.
     func prepare(_ volume: VerifiedVolume) async throws -> VolumeInstaller {
         try await target.raise(
             IssuedIDs(
@@ -103,7 +104,8 @@ package struct RestoreRun {
         let before = try await installer.inspect()
         let isNew = before?.hasMembers != true
         if isNew {
-            // The leader would immediately remove an empty volume that has a TTL or was deleted.
+            // Skip an empty volume that has a TTL or was deleted, because the leader would remove
+            // it again at once.
             if !volume.backup.ttl.isEmpty || before?.isDeleted == true, try !volume.image.hasFiles()
             {
                 if let problem = volume.problem { throw ClientFailure(problem) }

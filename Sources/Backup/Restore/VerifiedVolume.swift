@@ -5,9 +5,11 @@ internal import Needles
 struct VerifiedVolume: Sendable {
     let backup: VolumeBackup
     let image: VolumeImage
-    /// Whether the data file's gaps (unreadable regions), if any, hide no lost changes.
+    /// Whether it is certain that no write or delete was lost in a gap (an unreadable range) of the
+    /// data file.
     ///
-    /// This holds if the backup run recorded no unknown loss and the file is unchanged since.
+    /// This is true if the backup run recorded no loss in gaps, and the data file has not changed
+    /// since.
     let hasHarmlessGaps: Bool
     /// A description of missing or damaged data, or `nil` if the volume is intact.
     let problem: String?
@@ -20,8 +22,9 @@ struct VerifiedVolume: Sendable {
 
     /// Returns the TTL that the volume had in the cluster.
     ///
-    /// Release 0.2 may have recorded the value of `weed backup -ttl` instead. The TTL is then
-    /// inferred from the files, which inherit the volume's TTL unless they have their own.
+    /// A backup made by release 0.2 may store the value of `weed backup -ttl` instead of the
+    /// volume's TTL. For those backups the TTL is inferred from the files, which inherit the
+    /// volume's TTL unless they have their own.
     func ownTTL() throws -> TimeToLive {
         let recorded = backup.info.ttl
         guard backup.hasOwnSettings == nil, !recorded.isNone else { return recorded }

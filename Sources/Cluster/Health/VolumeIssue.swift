@@ -32,7 +32,7 @@ package struct VolumeIssue: Sendable, Hashable {
         case diverged
         /// A member has hints that wait for replay.
         case hints
-        /// A member accepted writes outside its epoch.
+        /// A member accepted writes outside an epoch, so the other members may lack them.
         case unreplicatedChanges
         /// A member could not be brought in sync during the last epoch change.
         case failing
@@ -46,9 +46,10 @@ package struct VolumeIssue: Sendable, Hashable {
         case unverified
         case misplaced
         case overReplicated
-        /// A member's collection, TTL or replication is not the catalog's.
+        /// A member's collection, TTL or replication setting differs from the catalog's.
         case settingsDiffer
-        /// The volume is kept out of the catalog, as its id is too far above the cluster's largest.
+        /// The leader has not added the volume to the catalog, because its id is implausibly far
+        /// above the cluster's largest volume id.
         case notAdopted
         /// A member is read-only although no operator marked it.
         case readOnly
@@ -56,14 +57,14 @@ package struct VolumeIssue: Sendable, Hashable {
         case uniqueFiles
         /// A non-member replica has not been compared with the members yet.
         case uncompared
-        /// The volume was deleted, and a replica that the catalog does not know has files.
+        /// The volume was deleted, but an unlisted replica of it still has files.
         case orphan
 
         /// A non-member replica has nothing that the members need.
         case stale
         /// An operator marked a member read-only.
         case marked
-        /// A member was not scrubbed within its server's period.
+        /// A member's checksums were not verified within its server's scrub period.
         case scrubOverdue
         case compatibility
         /// The volume's TTL has run out.

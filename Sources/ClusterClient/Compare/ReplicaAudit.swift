@@ -3,12 +3,12 @@ package import RPC
 
 /// Checks file by file whether a replica can be deleted without losing a write or a delete.
 ///
-/// The audit is for replicas that keep no content hashes to compare, such as SeaweedFS's. The
-/// leader and the admin commands share it, so both apply the same safety rules.
+/// The audit is for replicas that keep no fingerprints (per-file hashes) to compare, such as
+/// SeaweedFS's. The leader and the admin commands share it, so both apply the same safety rules.
 package struct ReplicaAudit {
     package struct Replica: Sendable {
         package let address: PeerAddress
-        /// Whether volume lookups omit the replica, so that it may have older versions of files.
+        /// Whether the replica is not a member, and so may have older versions of files.
         package let isStale: Bool
 
         package init(address: PeerAddress, isStale: Bool) {
@@ -35,14 +35,16 @@ package struct ReplicaAudit {
 
     /// The maximum number of concurrent requests.
     package static let parallel = 32
-    /// How often a differing file is read, since a write may not have reached both replicas yet.
+    /// How many times a file is compared before it counts as different, since a write in flight may
+    /// have reached only one replica.
     private static let attempts = 3
     private static let retryPause = Duration.milliseconds(300)
     /// The number of files per batch; the comparison stops after the first batch with a loss.
     private static let batch = 1024
-    /// How many files `estimateLosses` reads whose size is the same on both replicas.
+    /// Limits on the number of files that `estimateLosses` reads.
     ///
-    /// `versionLimit` bounds the reads of files whose sizes differ; further ones count as lost.
+    /// It reads up to `samples` files that have the same size on both replicas, and up to
+    /// `versionLimit` files whose sizes differ. Files beyond `versionLimit` count as lost.
     private static let samples = 16
     private static let versionLimit = 10_000
 

@@ -55,7 +55,8 @@ extension VolumeTransfer {
         return isReplaced.withLock { $0 }
     }
 
-    /// Fetches the raw record that `row` points to, or `nil` if it is too large or unreadable.
+    /// Fetches the raw record that an `.idx` entry points to, or returns `nil` if the record is too
+    /// large or unreadable.
     private func record(
         at row: IndexRow, of id: VolumeID, on replica: PeerAddress
     ) async throws(PeerError) -> [UInt8]? {

@@ -33,7 +33,8 @@ extension LeaderEnvironment {
         return try outcome.mapError { StepError($0) }.get()
     }
 
-    /// Commits a compaction and records the new size, which SeaweedFS reports only seconds later.
+    /// Commits a compaction, and updates the replica's size in the topology at once, because a
+    /// SeaweedFS server reports the new size only seconds later.
     private func commitCompaction(
         of id: VolumeID, on key: ServerKey, _ send: () async -> Outcome
     ) async -> Outcome {

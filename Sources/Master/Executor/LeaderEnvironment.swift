@@ -24,7 +24,8 @@ final class LeaderEnvironment: ClusterEnvironment {
         self.logger = logger
     }
 
-    /// Changes the master's state; throws if the term has ended or this scheduler was replaced.
+    /// Runs `body` on the master's state under its lock; throws if the leader term has ended or
+    /// this environment's scheduler was replaced.
     func change<R: Sendable>(_ body: (inout MasterShared) -> R) throws(StepError) -> R {
         let result = shared.change { $0.leader?.environment === self ? R?.some(body(&$0)) : nil }
         guard let result else { throw LeaderEnvironment.ended }
@@ -108,8 +109,8 @@ final class LeaderEnvironment: ClusterEnvironment {
 
     /// Waits until a server can accept directives, and returns the link to it.
     ///
-    /// A server rejects directives until a heartbeat response has given it the
-    /// ``Catalog/authority``, which identifies the cluster and its last recovery.
+    /// A server rejects directives until a heartbeat response has told it the catalog's id,
+    /// ``Catalog/authority``.
     func link(to server: ConnectedServer, within timeout: Duration) async throws(StepError)
         -> ServerLink
     {

@@ -79,7 +79,8 @@ final class GrowthCoordinator: Sendable {
             }
         }
         if case .refuse(let refusal) = admission { throw refusal }
-        // A failure under another placement constraint does not mean that this request would fail.
+        // The failed growth was started for a request with a different placement constraint, so
+        // this request may still succeed.
         if case (.failed, .join(hasSameConstraint: false)) = (outcome, admission) {
             return .progressed
         }
@@ -104,7 +105,11 @@ final class GrowthCoordinator: Sendable {
         }
     }
 
-    /// Starts a growth without waiting, unless one is in flight; a `count` of 0 selects the default.
+    /// Starts to create `count` volumes in the background, ahead of demand; 0 selects the default
+    /// number.
+    ///
+    /// Does nothing if the layout has a growth in flight, the leader is still warming up, or no
+    /// volume slot is free.
     func growAhead(_ layout: LayoutKey, count: Int) {
         let key = shared.withLock { state -> Key? in
             if let index = state.topology.layouts.find(layout) {
@@ -190,7 +195,9 @@ final class GrowthCoordinator: Sendable {
         }
     }
 
-    /// Takes a growth's waiters and applies `update` in one step, and then resumes the waiters.
+    /// Resumes a growth's waiters with `outcome`.
+    ///
+    /// `update` changes or removes the growth, atomically with the removal of the waiters.
     private func resumeWaiters(
         of key: Key, with outcome: Outcome, update: (inout Growth?) -> Void = { _ in }
     ) {

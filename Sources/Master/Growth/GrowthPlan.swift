@@ -3,13 +3,14 @@ import Model
 import Platform
 import ReplicaControl
 
-/// A request to grow a ``Layout``, a group of volumes with equal settings, by new volumes.
+/// A request to create new volumes for a ``Layout`` (a group of volumes with equal settings).
 struct GrowthPlan: Sendable {
     var layout: LayoutKey
     var constraint = PlacementConstraint()
     var volumes: Int
     var preallocate: UInt64 = 0
-    /// The free space that each volume needs from the start, as a restored volume does.
+    /// The free bytes that a server needs for each volume; nonzero when a volume is restored from a
+    /// backup.
     var bytes: UInt64 = 0
     /// The servers, as `host:port`, that must not get a replica.
     var excluded: Set<String> = []
@@ -93,13 +94,14 @@ extension Layout {
 }
 
 extension MasterShared {
-    /// How long a layout may be short of volumes before it grows, since its servers may be restarting.
+    /// How long the leader waits before it adds volumes to a layout that has too few, in case the
+    /// layout's servers are only restarting.
     private static let fewVolumesGrace = Duration.seconds(30)
 
     /// Returns the layouts to grow ahead of demand, each with the number of volumes to create.
     ///
-    /// A layout that receives assigns is chosen once the number of its volumes with room has stayed
-    /// below half of its peak for ``fewVolumesGrace``.
+    /// Each layout counts its volumes that have room for more files. A layout that receives assigns
+    /// is chosen once this count has stayed below half of its peak for ``fewVolumesGrace``.
     mutating func layoutsToGrow(now: ContinuousClock.Instant) -> [(LayoutKey, Int)] {
         var wanting: [(LayoutKey, Int)] = []
         for index in topology.layouts.indices {

@@ -9,7 +9,8 @@ import Synchronization
 extension MasterHandler {
     /// The maximum size of a forwarded body; the leader applies its own limits.
     private static let forwardedBodyLimit: UInt64 = 1 << 30
-    /// How long a forwarded request may make no progress; enough for all but a manual vacuum.
+    /// How long a forwarded request may make no progress before it fails; only a manual vacuum can
+    /// need longer.
     static let forwardTimeout = Duration.seconds(70)
     /// The headers that are not relayed in either direction.
     private static let localHeaders = ProxyRequest.localHeaders.union(["x-weed-not-leader"])
@@ -25,7 +26,8 @@ extension MasterHandler {
 
     /// Handles a forwarded request that arrived while this master is not serving as leader.
     ///
-    /// A newly elected master delays the request until it serves, which saves the follower a retry.
+    /// If this master was just elected, it delays the request until it is ready to serve, so that
+    /// the follower need not retry. Otherwise it responds with 503.
     private func serveOnceLeading(
         _ route: Route, _ request: HTTPRequest, _ exchange: Exchange,
         since start: ContinuousClock.Instant
@@ -165,6 +167,9 @@ extension MasterHandler {
     }
 
     /// Responds with 503 because no leader is available.
+    ///
+    /// With `isForwarded`, the response tells the forwarding master that this master is not the
+    /// leader.
     private func noLeader(_ request: HTTPRequest, _ exchange: Exchange, isForwarded: Bool) {
         let pretty = !(request.query["pretty"] ?? "").isEmpty
         let text =

@@ -11,7 +11,8 @@ extension MasterCore {
 
     /// Serves `/vol/ids`: the largest volume id and file key that may have been issued.
     ///
-    /// A POST or PUT first raises them to at least the given values.
+    /// With `isWriting` (a POST or PUT), both are first raised to at least the values in the
+    /// request.
     func ids(_ parameters: Parameters, isWriting: Bool) async throws(Refusal) -> Reply {
         if isWriting {
             let volume = try parameters.number("maxVolumeId", as: VolumeID.self) ?? 0

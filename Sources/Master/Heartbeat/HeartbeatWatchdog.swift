@@ -6,7 +6,8 @@ import Synchronization
 /// A machine that fails does not close its connections. Keepalive takes over a minute to notice,
 /// and files would be assigned to the machine meanwhile.
 final class HeartbeatWatchdog: Sendable {
-    /// The number of consecutive idle checks that make a timeout.
+    /// The number of consecutive checks that must find no new heartbeat before the stream times
+    /// out.
     ///
     /// One is not enough: after a pause of this process, the first check runs before pending
     /// messages are read.
@@ -21,7 +22,8 @@ final class HeartbeatWatchdog: Sendable {
     /// Records that the heartbeat was processed; processing time does not count as silence.
     func end() { signs.add(1, ordering: .relaxed) }
 
-    /// Throws once no heartbeat has arrived for `limit`; detection may take a third longer.
+    /// Throws once no heartbeat has arrived for `limit`; detection may be late by up to a third of
+    /// `limit`.
     func waitForSilence(of limit: Duration) async throws {
         var seen = signs.load(ordering: .relaxed)
         var silent = 0

@@ -5,7 +5,7 @@ import Pages
 import Sockets
 import ReplicaControl
 
-/// A row of the server table, which sums up a volume server's disks of one type.
+/// A row of the status page's server table: the totals for one disk type on one volume server.
 struct DiskRow {
     let server: ServerNode
     let type: String

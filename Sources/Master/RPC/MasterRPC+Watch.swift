@@ -9,8 +9,9 @@ extension MasterRPC {
         request: RPCAsyncSequence<MasterPb_KeepConnectedRequest>,
         response: RPCWriter<MasterPb_KeepConnectedResponse>, context: ServerContext
     ) async throws {
-        // A call flagged as forwarded comes from a master that is filling its location cache. A
-        // follower sends its own cache instead of a redirect.
+        // A call flagged as forwarded comes from another master that is filling its cache of volume
+        // locations. If this master is a follower, it sends the locations that it has cached,
+        // instead of redirecting the caller to the leader.
         if ForwardedCall.isMarked, !core.isLeading {
             let last = core.shared.withLock { $0.topology.previousLocations }
             for change in await ListingExecutor.run({ last.changes }) {

@@ -11,7 +11,7 @@ struct ShardInfo: Sendable, Hashable {
     var expireAtSecond: UInt64 = 0
     /// The index of the directory on its server.
     var diskID: UInt32 = 0
-    /// Bytes of each shard, in the order of their numbers; empty when not known.
+    /// The size in bytes of each shard, in order of shard number; empty if unknown.
     var shardSizes: [Int64] = []
     var fileCount: UInt64 = 0
     var deleteCount: UInt64 = 0
@@ -26,7 +26,8 @@ struct ShardInfo: Sendable, Hashable {
         Dictionary(zip(shards, shardSizes)) { first, _ in first }
     }
 
-    /// Replaces the shard bitmap, keeping ``shardSizes`` aligned with it.
+    /// Replaces the shard bitmap and updates ``shardSizes`` to match; `other` supplies the sizes of
+    /// added shards.
     fileprivate mutating func replace(_ bits: UInt32, adding other: ShardInfo? = nil) {
         let known = sizes.merging(other?.sizes ?? [:]) { $1 }
         ecIndexBits = bits
@@ -36,7 +37,8 @@ struct ShardInfo: Sendable, Hashable {
 
 /// The shards that a server holds.
 struct HeldShards: Sendable {
-    /// The number of data shards per volume in SeaweedFS; this many shards count as one volume.
+    /// The number of data shards into which SeaweedFS splits a volume; together they use one volume
+    /// slot.
     private static let dataShards = 10
 
     private struct Place: Hashable {
@@ -65,7 +67,7 @@ struct HeldShards: Sendable {
     /// The total number of shards.
     var count: Int { volumes.values.reduce(0) { $0 + $1.nonzeroBitCount } }
 
-    /// Returns how many volumes the shards on a disk type count as, against the server's maximum.
+    /// Returns how many of the server's volume slots are used by the shards on a disk type.
     func slots(_ diskType: String) -> Int {
         if places.isEmpty { return 0 }
         let shards = places.values.lazy.filter { LayoutKey.canonical($0.diskType) == diskType }

@@ -2,8 +2,10 @@ internal import Bytes
 package import Model
 
 extension StoredNeedle {
-    /// Returns the chunks to delete with this file, which are none unless it is a
-    /// ``ChunkManifest``.
+    /// Returns the ids of the chunks to delete together with this file.
+    ///
+    /// The result is empty unless the file is a ``ChunkManifest``, the list of a large file's
+    /// chunks.
     ///
     /// Blocks.
     package func chunks() throws -> [FileID] {

@@ -49,7 +49,8 @@ public struct NeedleContent: Sendable {
     /// The raw fields of a copied record, stored instead of `name`, `mime` and `pairs` if present.
     var verbatim: VerbatimFields?
 
-    /// The raw fields of a copied record, boxed because they are rarely present.
+    /// A box for `RecordFields`, which keeps `NeedleContent` small in the usual case that it has no
+    /// raw fields.
     final class VerbatimFields: Sendable {
         let fields: RecordFields
 
@@ -100,14 +101,15 @@ public struct StoredNeedle: Sendable {
     public enum Body: Sendable {
         /// Verified bytes in memory.
         case bytes(ByteBuffer)
-        /// Verified bytes in the data file; see ``Volume/largeBodyBytes``.
+        /// Verified bytes left in the data file, for bodies above ``Volume/largeBodyBytes``.
         case file(FileBody)
     }
     /// The key.
     public let id: NeedleKey
     /// The cookie.
     public let cookie: UInt32
-    /// The size field of the record header, which a delete reports as the size.
+    /// The size field of the record header; the response to a delete reports this value as the
+    /// file's size.
     public let recordSize: UInt32
     /// The data as stored.
     public let body: Body
@@ -131,13 +133,13 @@ public struct StoredNeedle: Sendable {
     public var toldChecksum: UInt32 { Record.legacyChecksum(checksum) }
     /// The append time in Unix nanoseconds, or 0 before format version 3.
     public let appendedAtNanoseconds: UInt64
-    /// See ``Record/Flags/expiresFromLastModified``.
+    /// Whether the TTL counts from the last-modified time instead of the append time.
     var expiresFromLastModified = false
     /// Whether the record's seal (metadata checksum) has at least two bytes and matches.
     var isSealed = false
-    /// The cookie that would make a mismatched seal valid.
+    /// If the seal does not match the record, the cookie with which it would match.
     ///
-    /// A request with this cookie shows that the stored cookie is corrupt.
+    /// If a client requests the file with this cookie, the stored cookie must be corrupt.
     var sealedCookie: UInt32?
     /// Whether the seal shows that cookie bytes were zeroed, so that the file id no longer matches.
     var hasZeroedCookie: Bool { SealFault.isZeroed(cookie, of: sealedCookie ?? cookie) }

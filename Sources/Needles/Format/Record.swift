@@ -38,9 +38,16 @@ enum Record {
     /// The maximum combined length of flags, name, MIME type, last-modified time, TTL and pairs.
     static let longestFields = 1 + 256 + 256 + 5 + 2 + 2 + longestPairs
 
-    /// The lead of an append time over the clock, in nanoseconds, up to which a TTL counts from it.
+    /// How far an append time may be ahead of the clock, in nanoseconds, and still serve as the
+    /// start of a TTL.
+    ///
+    /// Beyond this limit, see ``Flags/expiresFromLastModified``.
     static let toleratedLead: UInt64 = 5_000_000_000
-    /// How long, in seconds, an upload may take from its last-modified time until it is stored.
+    /// The number of seconds allowed between setting an upload's last-modified time and storing the
+    /// upload.
+    ///
+    /// A TTL that counts from the last-modified time is extended by this delay, so that no file
+    /// expires early.
     static let storingDelay: UInt64 = 5
 
     struct Flags: OptionSet {
@@ -51,17 +58,18 @@ enum Record {
         static let lastModified = Flags(rawValue: 0x08)
         static let ttl = Flags(rawValue: 0x10)
         static let pairs = Flags(rawValue: 0x20)
-        /// A weed extension: the TTL counts from the last-modified time.
+        /// A weed extension: the TTL counts from the last-modified time instead of the append time.
         ///
-        /// Set when the append time is ahead of the clock.
+        /// The flag is set when the append time is ahead of the clock, and would make the file
+        /// expire late.
         static let expiresFromLastModified = Flags(rawValue: 0x40)
         static let chunkManifest = Flags(rawValue: 0x80)
     }
 
     /// The stored data of an empty file: an empty gzip stream.
     ///
-    /// A record without data would be read as a delete by any scan without an index, such as
-    /// SeaweedFS's after this server was killed.
+    /// A record without data looks like a delete to a scan that has no index. SeaweedFS makes that
+    /// scan if it opens the volume after this server was killed.
     static let emptyFile: [UInt8] = [
         0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 3, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0,
     ]
@@ -86,13 +94,13 @@ enum Record {
     /// Returns the seal: a checksum of a record's metadata that weed stores in the padding.
     ///
     /// The format's own checksum covers only the data, so it misses a torn write that corrupts the
-    /// cookie, key, flags or name. The seal is the CRC-32C of everything but data and padding. It
-    /// is inverted for a delete, to distinguish that from an empty file. Other readers ignore the
-    /// padding.
+    /// cookie, key, flags or name. `crc` is the CRC-32C of everything but data and padding. If
+    /// `room`, the padding length, is at least four bytes, the seal is `crc`, inverted for a delete
+    /// to distinguish it from an empty file. Other readers ignore the padding.
     ///
-    /// If `room`, the padding length, is less than four bytes, the CRC is hashed before it is
-    /// truncated. A CRC is linear, so whether a torn record collides would depend only on the lost
-    /// bytes. With the hash it also depends on the append time, which the writer can adjust.
+    /// Shorter padding holds a truncated seal, which a torn record may match by chance. The writer
+    /// can avoid a match by adjusting the append time, but only if the CRC is hashed before it is
+    /// truncated. A plain CRC is linear, so a match would depend on the lost bytes alone.
     static func seal(crc: UInt32, isDelete: Bool, room: Int) -> UInt32 {
         if room >= 4 { return isDelete ? ~crc : crc }
         // Multiplication spreads low bits upwards, and the shifted XOR spreads high bits downwards.

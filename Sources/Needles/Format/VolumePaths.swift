@@ -7,7 +7,7 @@ internal import Platform
 /// Data files are accessed through `Disk`. LMDB index files are always on the real file system.
 struct VolumePaths: Sendable, Equatable {
     let directory: String
-    /// Directory of the index files; usually the same.
+    /// The directory of the index files, which is usually `directory`.
     let indexDirectory: String
     let name: VolumeName
 
@@ -32,13 +32,15 @@ struct VolumePaths: Sendable, Equatable {
     var unfinishedCopyNote: String { base + ".note" }
     /// Marks a volume whose changes are on hold for a move to another server.
     var held: String { base + ".held" }
-    /// See ``ReplicaFile``.
+    /// The replica's persistent membership state; see ``ReplicaFile``.
     var replica: String { base + ".replica" }
-    /// Left by SeaweedFS after a write error that it could not undo.
+    /// The marker file that SeaweedFS leaves after a write error that it could not undo.
     var unavailable: String { base + ".unavailable" }
-    /// The `.idx` and the other SeaweedFS index files and folders that go stale with it.
+    /// The paths of SeaweedFS's index files and folders, which all become stale when the `.idx`
+    /// does.
     ///
-    /// Both directories are included, because SeaweedFS may have run with a different `-dir.idx`.
+    /// Both the data directory and the index directory are covered, because SeaweedFS may have run
+    /// with a different `-dir.idx`.
     var derived: [String] {
         let bases = indexBase == base ? [base] : [indexBase, base]
         return bases.flatMap { base in [".idx", ".sdx", ".rdb", ".ldb"].map { base + $0 } }
@@ -56,7 +58,8 @@ struct VolumePaths: Sendable, Equatable {
         if indexDirectory != directory { try disk.syncDirectory(indexDirectory) }
     }
 
-    /// Returns the path for saving a torn tail that is truncated at `offset`.
+    /// Returns the path for saving the torn (partly written) end of the data file before the file
+    /// is truncated at `offset`.
     func torn(at offset: UInt64) -> String { "\(base).torn-\(offset)-\(WallClock.seconds)" }
 
     /// Returns the path for saving records that reconciliation replaces; see ``DisplacedRecords``.

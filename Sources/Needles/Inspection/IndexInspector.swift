@@ -5,16 +5,16 @@ internal import Platform
 
 /// Read-only access to a volume's index, which is safe while a server uses the volume.
 ///
-/// Results include the records above the last checkpoint. A file that is written or deleted after the
-/// inspector was made appears in its earlier or its later state.
+/// Results include the records above the watermark, which the index does not cover yet. If a file
+/// is written or deleted after the inspector was opened, results may show its old or its new state.
 public struct IndexInspector {
     /// The counts and sizes of an index.
     public struct Statistics: Sendable, Equatable {
-        /// The index file.
+        /// The path of the index file.
         public let path: String
         /// The number of entries, in total and for deleted needles.
         public let entries, deleted: Int
-        /// Depth of the tree, and bytes of the file in use.
+        /// The depth of the B-tree, and the number of bytes in use in the index file.
         public let depth, usedBytes: Int
         /// The total length of the records of live needles.
         public let liveBytes: UInt64
@@ -22,13 +22,13 @@ public struct IndexInspector {
         public let watermark: UInt64
         /// Length of the data file.
         public let dataLength: UInt64
-        /// The compaction count of the data file that the index describes.
+        /// The compaction revision of the data file that the index describes.
         public let revision: UInt16
-        /// Largest key.
+        /// The largest needle key.
         public let maxKey: NeedleKey
-        /// Live files.
+        /// The number of live files.
         package let files: Int
-        /// Records above the watermark.
+        /// The number of records above the watermark.
         package let unindexedRecords: Int
         /// The problems found, which may make the numbers inaccurate.
         package let problems: [String]
@@ -71,12 +71,12 @@ public struct IndexInspector {
     let index: NeedleIndex
     let mark: Checkpoint
     let length: UInt64
-    /// Why a server would rebuild this index instead of using it.
+    /// The reason why a server would rebuild this index, or `nil` if it matches the data file.
     let mismatch: String?
     /// The maximum number of unindexed keys held in memory; more keys require additional scans.
     var tailLimit = 1 << 18
 
-    /// Opens data file and newest index of a volume for reading.
+    /// Opens a volume's data file and newest index for reading.
     public init(directory: String, name: VolumeName) throws(NeedleError) {
         try self.init(directory: directory, indexDirectory: nil, name: name)
     }
@@ -118,7 +118,8 @@ public struct IndexInspector {
         self.paths = paths
         data = try DataFile(volume: id, opening: file)
         (index, mark) = try IndexInspector.newestIndex(of: data, paths, generations)
-        // Read the length last, or a running server could checkpoint beyond it in between.
+        // Read the length after the checkpoint. Otherwise a running server could move the watermark
+        // beyond the length that was read.
         length = try disk { () throws(DiskError) in try file.length() }
         let fingerprint = try Volume.fingerprint(data, record: mark.lastRecord)
         mismatch =
@@ -126,7 +127,7 @@ public struct IndexInspector {
             ? nil : "the last record that \(index.path) covers is not the one in \(paths.data)"
     }
 
-    /// Opens the newest index that has a checkpoint with the data file's compaction count.
+    /// Opens the newest index whose checkpoint has the data file's compaction revision.
     private static func newestIndex(
         of data: DataFile, _ paths: VolumePaths, _ generations: [UInt64]
     ) throws(NeedleError) -> (NeedleIndex, Checkpoint) {

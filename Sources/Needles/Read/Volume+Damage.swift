@@ -2,13 +2,13 @@ package import Model
 internal import Synchronization
 
 extension Volume {
-    /// The maximum number of damaged files that a volume lists.
+    /// The maximum number of entries in a volume's damage list, ``damagedFiles``.
     package static let listedDamagedFiles = 4096
 
-    /// Files that recovery, a read, a scrub or a compaction found damaged, and that have not been overwritten,
-    /// deleted or read intact since.
+    /// The damage list: the files known to be damaged, each with a description of its damage.
     ///
-    /// A cookie that was lost with the record is given as 0.
+    /// Recovery, reads, scrubs and compactions add files. A file is removed when it is overwritten,
+    /// deleted or read intact. If the damage destroyed the cookie, the file id has cookie 0.
     package var damagedFiles: [FileID: String] {
         var files: [FileID: String] = [:]
         for (key, file) in state.withLock({ $0.damagedFiles }) {
@@ -24,7 +24,8 @@ extension Volume {
 
     package var damagedFileCount: Int { state.withLock { $0.damagedFiles.count } }
 
-    /// Lists a file as damaged, unless its record has been replaced meanwhile.
+    /// Adds a file to the damage list, unless the list is full or the file's record has been
+    /// replaced meanwhile.
     func noteDamage(_ key: NeedleKey, _ file: Recovery.DamagedFile, in data: DataFile) {
         while true {
             let (watermark, isListable) = state.withLock { state in
@@ -35,8 +36,9 @@ extension Volume {
                 generation.data === data, entry.offset == file.offset, !entry.isDeleted
             else { return }
             let isSettled = state.withLock { state in
-                // Recheck for a write since the lookup. It would still be in memory, unless a
-                // checkpoint or a new index intervened, in which case the lookup is repeated.
+                // Check for a write of the key since the lookup. The in-memory maps would have that
+                // write, unless there was a checkpoint or the index was replaced. In those two
+                // cases, repeat the lookup.
                 guard state.generation === generation, state.watermark == watermark else {
                     return false
                 }
@@ -50,14 +52,18 @@ extension Volume {
         }
     }
 
-    /// Lists large files whose damage shows only while their bodies are sent.
+    /// Registers a callback that adds a large file to the damage list if damage is found while the
+    /// file is being sent.
     func observeDamage(in data: DataFile) {
         data.onDamage { [weak self, weak data] key, file in
             if let data { self?.noteDamage(key, file, in: data) }
         }
     }
 
-    /// Stops listing a file whose record was read intact: the fault was transient, or its bytes were restored.
+    /// Removes a file from the damage list because its record was read intact.
+    ///
+    /// `isFromDisk` says that the read bypassed the page cache. Without it, a file that is known to
+    /// be intact only in the cache stays on the list.
     func noteIntact(_ key: NeedleKey, at offset: UInt64, isFromDisk: Bool = false) {
         let wasListed = state.withLock { state in
             guard let file = state.damagedFiles[key], file.offset == offset,
@@ -71,7 +77,8 @@ extension Volume {
 
     /// Verifies a whole record, including against its fingerprint (the file's hash in the index).
     ///
-    /// Reads through `view` if given. An I/O error counts as damage.
+    /// `view`, if given, is read instead of `data`, for example to bypass the page cache. An I/O
+    /// error counts as damage.
     func verdict(
         _ key: NeedleKey, _ entry: IndexEntry, in data: DataFile, through view: DataFile? = nil
     ) throws(NeedleError) -> DataFile.Verdict {
@@ -91,7 +98,8 @@ extension Volume {
     /// The message for a record that fails ``matchesIndex(_:_:in:_:)``.
     static let fingerprintFault = "a header or field that does not match the fingerprint"
 
-    /// Returns whether a record matches its indexed fingerprint and append time, if there are any.
+    /// Returns whether a record matches the fingerprint and append time in the index, or `true` if
+    /// the index has none for it.
     ///
     /// SeaweedFS records have no seal (a checksum of the metadata), so only this check detects
     /// damage to their cookie or fields.
@@ -114,8 +122,9 @@ extension Volume {
         state.withLock { $0.isDamaged || $0.counts.wasRebuiltOverGap }
     }
 
-    /// Durably clears all gaps and their write restriction, after reconciling with a complete
-    /// replica.
+    /// Durably forgets all gaps, and lifts the read-only state that they caused.
+    ///
+    /// Call this after the volume has been reconciled with a complete replica.
     ///
     /// Blocks.
     package func markComplete() throws(NeedleError) {
@@ -134,7 +143,7 @@ extension Volume {
         do throws(NeedleError) {
             try checkpoint()
         } catch {
-            // Roll back to the state on disk, so that a retry is not skipped.
+            // Restore the in-memory state, or a retry would see no gaps and skip the checkpoint.
             state.withLock { state in
                 state.isDamaged = before.isDamaged
                 state.counts.damagedBytes = before.counts.damagedBytes
@@ -176,7 +185,8 @@ extension Volume {
 }
 
 extension Volume.State {
-    /// Size of the largest listed record that is verified again when the volume is opened.
+    /// The size limit up to which a record on the damage list is verified again when the volume is
+    /// opened.
     private static let reverifiedBytes: UInt32 = 1 << 20
 
     /// Removes overwritten and deleted files from the damage list, and adds those recorded as lost.

@@ -12,12 +12,13 @@ extension Volume {
     /// Why writes are refused; `nil` when they are not.
     public var readOnlyReason: String? { state.withLock { refusesWrites($0)?.reason } }
 
-    /// Why key 0 with cookie 0 is not written: recovery could not tell its header from unused space.
+    /// The error message for a write of key 0 with cookie 0, whose record header recovery would
+    /// mistake for unused space.
     public static let zeroIDRefusal =
         "key 0 with cookie 0 cannot be stored: its record would look like unused space; use a file "
         + "id assigned by the master"
 
-    /// Whether even deletes are refused until the volume is reopened or repaired.
+    /// Whether the volume refuses deletes as well as writes, until it is reopened or repaired.
     ///
     /// An operator's read-only mark does not count, because it does not indicate bad data.
     public var isFrozen: Bool { state.withLock { $0.restrictions.isFrozen } }
@@ -50,9 +51,10 @@ extension Volume {
         return !entry.isDeleted
     }
 
-    /// Whether a needle is a chunk manifest, without reading its data.
+    /// Returns whether a needle is a chunk manifest (the list of a large file's chunks), without
+    /// reading its data.
     ///
-    /// Returns `false` for a missing needle. Blocks.
+    /// Returns `false` if the needle is missing or deleted, or the cookie does not match. Blocks.
     public func isChunkManifest(
         _ key: NeedleKey, cookie: UInt32
     ) throws(NeedleError) -> Bool {

@@ -20,9 +20,9 @@ struct LiveScanner {
         let reason: String
         /// The full message, with path and offset.
         let text: String
-        /// The only file that is affected, if that is certain.
+        /// The key of the damaged needle, if it is certain that no other needle is affected.
         let key: NeedleKey?
-        /// Whether it may be an incomplete last write, which was never acknowledged.
+        /// Whether the bytes may be a partly written last record, which was never acknowledged.
         let isTorn: Bool
     }
 
@@ -36,7 +36,8 @@ struct LiveScanner {
     private let waitsForWriter: Bool
     private var scanner: RecordScanner
 
-    /// With `waitsForWriter` an incomplete last record is given time to be completed.
+    /// Creates a scanner that, with `waitsForWriter`, waits for the server to finish writing an
+    /// incomplete last record.
     init(_ scanner: RecordScanner, checkpoint: Checkpoint, waitsForWriter: Bool = false) {
         data = scanner.data
         mark = checkpoint
@@ -92,7 +93,10 @@ struct LiveScanner {
         return .damage(Damage(offset: place, reason: reason, text: text, key: key, isTorn: isTorn))
     }
 
-    /// Rereads `place`, and returns the record now there, `.end` if only zeros follow, or `nil`.
+    /// Reads the invalid bytes at `place` again; `isTail` says that they are above the watermark.
+    ///
+    /// Returns the record if a write above the watermark has completed meanwhile. Returns `.end` if
+    /// only zeros follow, and `nil` if the bytes are still invalid.
     private mutating func rescan(at place: UInt64, isTail: Bool) throws(NeedleError) -> Step? {
         let (end, isStrict) = (scanner.end, scanner.rejectsBrokenSeals)
         if isTail {

@@ -30,8 +30,9 @@ public struct VolumeTail: Sendable {
 
     /// Returns the next batch of records.
     ///
-    /// Blocks. The scan starts after the record appended at `since`. It starts at the beginning if
-    /// that record is not found quickly, or after a compaction, which reorders records.
+    /// Blocks. The first call scans from the record appended at `since`, and later calls resume
+    /// where the previous one stopped. The scan starts at the beginning of the data file if the
+    /// record at `since` is not found quickly, or if a compaction has reordered the records.
     ///
     /// - Throws: If damage may hide a change after `since`.
     public mutating func next() throws(NeedleError) -> Batch {
@@ -79,8 +80,9 @@ public struct VolumeTail: Sendable {
                 && frame.appendedAt > since
         }
         guard case .unknown(let next?) = damage.kind, next.appendedAt <= since else { return true }
-        // The next record is not newer than `since`, so neither is the damage, unless a compaction
-        // has reordered the records. In that case, any live file in the damaged range counts.
+        // The next record is not newer than `since`, so neither is the damaged one, unless a
+        // compaction has reordered the records. After a compaction, any live file in the damaged
+        // range may be newer than `since`.
         guard generation.data.superBlock.revision > 0 else { return false }
         var hasFile = false
         try generation.index.forEach { (_, entry) throws(NeedleError) in

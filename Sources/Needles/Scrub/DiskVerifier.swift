@@ -4,7 +4,8 @@ internal import Model
 internal import Platform
 internal import Synchronization
 
-/// Verifies records on disk, bypassing the page cache, and makes the repairs that need no replica.
+/// Verifies records on disk, bypassing the page cache, and repairs damage that can be fixed without
+/// another replica.
 struct DiskVerifier {
     private let volume: Volume
     let data: DataFile
@@ -39,8 +40,8 @@ struct DiskVerifier {
         return true
     }
 
-    /// Returns whether the header and fields match their four-byte checksum or the hash in the
-    /// index.
+    /// Returns whether a record's metadata matches either a full four-byte seal (metadata checksum)
+    /// or the fingerprint in the index.
     private func isConfirmed(_ record: ScannedRecord, _ entry: IndexEntry) throws(NeedleError)
         -> Bool
     {
@@ -53,7 +54,10 @@ struct DiskVerifier {
         return volume.matchesIndex(record.header.id, entry, in: data, summary)
     }
 
-    /// Reads a file, records any damage, and returns whether it is intact, repaired or expired.
+    /// Verifies a file on disk, and repairs it from the page cache if possible.
+    ///
+    /// If the file stays damaged, adds it to the volume's damage list and returns `false`. Damage
+    /// to an expired file is ignored.
     func verify(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Bool {
         guard var damage = try findDamage(key, entry), try !hasExpired(key, entry) else {
             volume.noteIntact(key, at: entry.offset, isFromDisk: true)
@@ -123,9 +127,10 @@ struct DiskVerifier {
         report("its superblock was damaged, and was restored from memory")
     }
 
-    /// Appends a tombstone for each key in `deleted` that has no intact tombstone after its offset.
+    /// Appends a new tombstone for each deleted file that has no intact one, so that an index
+    /// rebuild cannot bring the file back.
     ///
-    /// A rebuilt index would otherwise bring the file back.
+    /// `deleted` maps each file's key to the offset from which to search for its tombstone.
     func repairTombstones(of deleted: [NeedleKey: UInt64]) throws(NeedleError) {
         guard let first = deleted.values.min(), isWritable,
             let end = volume.state.withLock({ $0.generation.data === data ? $0.end : nil })

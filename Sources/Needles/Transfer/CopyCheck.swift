@@ -23,15 +23,20 @@ package struct CopyOrigin: Sendable {
 
     /// The length of the source's data file just before the source read its index.
     ///
-    /// It is `nil` for a source such as SeaweedFS, whose index log ends with the copied data.
+    /// It is `nil` for a source such as SeaweedFS, whose append-only `.idx` is copied up to the
+    /// same point as the data file.
     package var indexedLength: UInt64?
     /// The source's gaps, or `nil` if it does not report them.
     ///
-    /// With `nil`, all damage outside the records in the source's index counts as a gap.
+    /// With `nil`, a damaged range counts as a gap unless the source's index attributes it to a
+    /// file.
     package var gaps: Gaps?
     /// The format version of the volume, or 0 if the source does not report it.
     package var version: UInt32 = 0
-    /// Whether the received `.idx` is kept; if not, a scan of the data must give the same index.
+    /// Whether the received `.idx` may be kept and used to index the copy.
+    ///
+    /// If not, the data file is always corrected to agree with the `.idx`, even when every record
+    /// is intact.
     var keepsIndex = true
 
     package init() {}
@@ -51,20 +56,21 @@ struct CopyCheck {
     private var end: UInt64
     /// The append time of correction records.
     ///
-    /// It must not be later than the source's last record. A catch-up requests the records after
-    /// the copy's last append time, and would otherwise miss some.
+    /// The time must not be later than that of the source's last record. The copy catches up by
+    /// requesting the records after its last append time, so a later time would skip some.
     private let time: UInt64
     private let isReadOnly: Bool
     private var endsDamaged: Bool
     /// The files that cannot be read.
     private(set) var damaged: [NeedleKey: IndexEntry] = [:]
-    /// Bytes of damage whose content is unknown.
+    /// The total length of the gaps: damaged ranges that cannot be attributed to a file.
     var gapBytes: UInt64 { builder.counts.damagedBytes }
 
-    /// Checks `file` against `rows`, the source's `.idx`.
+    /// Checks the copied data `file` against `rows`, the source's `.idx`.
     ///
-    /// Returns `nil` if ordinary recovery should index the file instead: `rows` is unusable, or it
-    /// comes from SeaweedFS and every record is intact.
+    /// Returns `nil` to leave the indexing to the normal opening of the volume. This happens if the
+    /// `.idx` is unusable. It also happens for an intact copy from SeaweedFS, if
+    /// `origin.keepsIndex` is set.
     init?(
         _ file: any DiskFile, rows: any DiskFile, paths: VolumePaths, origin: CopyOrigin,
         now: UInt64
@@ -117,12 +123,14 @@ struct CopyCheck {
     private mutating func reconcile(
         _ rows: LegacyIndex, _ scan: CopyScan, isAuthoritative: Bool
     ) throws(NeedleError) {
-        // The last row of a key wins. Only rows that disagree with the scan are collected.
+        // The last `.idx` entry of a key wins. Only entries that disagree with the scan are
+        // collected.
         var differing: [NeedleKey: LegacyIndex.Row] = [:]
         try rows.forEachRow { [builder] (row) throws(NeedleError) in
             let live = try builder.entry(row.key).flatMap { $0.isDeleted ? nil : $0.offset }
-            // The scan found a damaged record that is newer than the row. Trust the scan if the
-            // source may be an earlier release, whose index rebuilds skipped such records.
+            // The scan may have found a damaged record that is newer than the `.idx` entry. Earlier
+            // releases omitted damaged records when they rebuilt an index, so trust the scan if the
+            // source may run one of those releases.
             let wasSkipped =
                 !isAuthoritative && live == scan.sealed[row.key] && live ?? 0 > row.offset
             let agrees = live == (row.isDelete ? nil : row.offset)

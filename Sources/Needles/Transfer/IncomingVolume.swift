@@ -21,7 +21,9 @@ public final class IncomingVolume: Sendable {
     private var length: UInt64 { expected.load(ordering: .acquiring) }
     /// Whether the copy is complete and mounted, so that its files must not be removed.
     private let isServed = Atomic(false)
-    /// The result of ``check(_:)``; `check` stays `nil` if opening the volume can build the index.
+    /// Whether ``check(_:)`` has run, and the ``CopyCheck`` that it created.
+    ///
+    /// There is no `CopyCheck` if the indexing is left to the normal opening of the volume.
     private let checked = Mutex<(isDone: Bool, check: CopyCheck?)>((false, nil))
 
     /// Extra bytes allowed in the `.idx`, for files written on the source during the copy.
@@ -74,8 +76,9 @@ public final class IncomingVolume: Sendable {
 
     /// Writes a piece of the source's `.idx`.
     ///
-    /// Blocks. Without the index, a damaged record could resurrect an older version or a deleted
-    /// file. An index far larger than the data is refused, because a row is smaller than a record.
+    /// Blocks. The `.idx` is needed because a scan alone would skip a damaged record, and so
+    /// resurrect an older version or a deleted file. Throws if the `.idx` grows far larger than the
+    /// data file, since a valid index entry is always smaller than its record.
     public func writeIndex(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
         try write(bytes, at: offset, to: index, limit: length + IncomingVolume.indexSlack)
     }
@@ -123,8 +126,9 @@ public final class IncomingVolume: Sendable {
 
     /// Syncs the files, builds the index and mounts the volume.
     ///
-    /// Blocks while the whole file is read. `info` is the content of the `.vif`. With `isHeld`,
-    /// client writes and deletes are to be delayed, as after ``Volume/holdChanges()``.
+    /// Blocks while the whole file is read. `info` is the content of the `.vif` (volume info) file.
+    /// With `isHeld`, the volume starts with the hold ``VolumeHold/waiting``, which tells the
+    /// volume server to delay client writes and deletes.
     public func finish(info: [UInt8]?, isHeld: Bool = false) throws(NeedleError) -> Volume {
         try finish(info: info, hold: isHeld ? .waiting : .none) { _, _ in }
     }
@@ -246,7 +250,8 @@ extension VolumeStore {
     /// Blocks. The directory is chosen as for a new volume, among those with enough space. A
     /// mounted replica of the volume keeps serving until the complete copy replaces it.
     ///
-    /// - Throws: If the volume exists but is not served, or may exist in an unavailable directory.
+    /// - Throws: If this server has the volume but does not serve it, or if an unavailable
+    ///   directory may contain it.
     public func receive(
         _ id: VolumeID, collection: String, diskType: String, length: UInt64
     ) throws(NeedleError) -> IncomingVolume {

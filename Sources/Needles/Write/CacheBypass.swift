@@ -3,11 +3,12 @@ internal import Synchronization
 
 /// Writes large files with direct I/O while the upload rate stays above a limit.
 ///
-/// The page cache is the largest cost of a large upload, and filling it evicts indexes and hot
-/// files. But files are often read soon after upload, so the cache is bypassed only at rates at
-/// which it could not keep them for long.
+/// Copying into the page cache is the largest cost of a large upload, and evicts indexes and hot
+/// files. But files are often read soon after upload. So the cache is bypassed only when uploads
+/// arrive so fast that they would soon be evicted anyway.
 final class CacheBypass: Sendable {
-    /// Smaller bodies always use the page cache, which coalesces them into efficient writes.
+    /// The smallest body that may bypass the page cache; smaller ones benefit from its coalescing
+    /// of writes.
     static let minimumBytes = 512 << 10
     /// The number of bytes by which a burst may exceed the rate and still be cached.
     static let burstBytes = 64 << 20
@@ -27,7 +28,8 @@ final class CacheBypass: Sendable {
     private let bytesPerSecond: Double
     private let state = Mutex(State())
 
-    /// Returns `nil` for a rate of 0, which means no limit.
+    /// Creates a bypass for upload rates above `bytesPerSecond`; returns `nil` for 0, which
+    /// disables bypassing.
     init?(bytesPerSecond: Int) {
         guard bytesPerSecond > 0 else { return nil }
         self.bytesPerSecond = Double(bytesPerSecond)

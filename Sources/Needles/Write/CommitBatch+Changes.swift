@@ -9,7 +9,9 @@ extension CommitBatch {
 
     /// The staged needles, by key.
     struct Changes {
-        /// The number of keys kept in an array, where search beats hashing; few batches have more.
+        /// The number of keys kept in an array before the rest go to a dictionary.
+        ///
+        /// Most batches have fewer keys, and a linear search of so few is faster than hashing.
         private static let linearSearchLimit = 32
 
         private var first: [(key: NeedleKey, needle: Staged)] = []

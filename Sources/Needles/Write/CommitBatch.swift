@@ -24,7 +24,8 @@ struct CommitBatch: ~Copyable {
     /// Encoded records that are yet to be written at `bufferStart`.
     var buffer = ByteBuffer()
     private var bufferStart: UInt64
-    /// Bodies that were not copied into `buffer`, with the index at which each belongs.
+    /// Large bodies that were not copied into `buffer`, each with the position in `buffer` at which
+    /// it is inserted when the batch is written.
     private var bodies: [(index: Int, bytes: ByteBuffer)] = []
     private var bodyBytes = 0
     private var isUncached = false
@@ -37,13 +38,16 @@ struct CommitBatch: ~Copyable {
     private var mustSync: Bool
     private var mustSyncEarlierWrites = false
     private(set) var failure: NeedleError?
-    /// The running sum of the files' fingerprints (hashes) after the batch; `nil` if not kept.
+    /// The running sum of the files' fingerprints (hashes), including this batch; `nil` if the
+    /// volume keeps no fingerprints.
     private(set) var tally: DigestTally?
     /// Files that the batch records as lost, because no replica can read them.
     var lost: [NeedleKey: Recovery.DamagedFile] = [:]
-    /// Whether a record has an old append time or a deliberately wrong checksum.
+    /// Whether the batch contains a record with an out-of-order append time or a deliberately wrong
+    /// checksum.
     ///
-    /// Crash recovery expects neither, so such a record is durable only after a checkpoint.
+    /// The crash recovery scan expects neither, so the record is durable only once a checkpoint
+    /// covers it.
     var needsCheckpoint = false
 
     init(volume: Volume, count: Int) {
@@ -65,7 +69,8 @@ struct CommitBatch: ~Copyable {
     var data: DataFile { generation.data }
     var position: UInt64 { bufferStart + UInt64(buffer.readableBytes + bodyBytes) }
 
-    /// Returns a strictly increasing append time (`docs/reference/format.md`, append time).
+    /// Returns the next append time: `clock`, raised if necessary so that append times strictly
+    /// increase (`docs/reference/format.md`, append time).
     func nextTime(_ clock: UInt64) -> UInt64 { max(clock, counts.lastAppend + 1) }
 
     /// Adds an operation to the batch, or fails it immediately if it is refused.
@@ -107,8 +112,11 @@ struct CommitBatch: ~Copyable {
         pending.append(.write(write, receipt))
     }
 
-    /// Adds the record of a file, with a new append time unless one is given.
-    /// - Returns: the record's size field.
+    /// Adds a write's record to the batch, and stages its index entry in place of `old`.
+    ///
+    /// The record gets a new append time unless `time` is given.
+    ///
+    /// - Returns: The record's size field.
     mutating func append(
         _ write: Operation.Write, replacing old: IndexEntry?, time kept: UInt64? = nil
     ) throws(NeedleError) -> UInt32 {
@@ -134,7 +142,7 @@ struct CommitBatch: ~Copyable {
         return size
     }
 
-    /// Adds a record to the buffer.
+    /// Encodes the record of an in-memory body into the buffer.
     /// - Returns: the record's size field and append time.
     private mutating func stage(
         _ write: Operation.Write, _ offset: UInt64, _ now: UInt64
@@ -188,7 +196,7 @@ struct CommitBatch: ~Copyable {
         pending.append(.delete(delete, size))
     }
 
-    /// Appends a tombstone, which changes the index only if there is a live entry.
+    /// Appends a tombstone and, if the key has a `live` index entry, marks that entry as deleted.
     mutating func appendDelete(
         _ key: NeedleKey, cookie: UInt32, of live: IndexEntry?
     ) throws(NeedleError) {

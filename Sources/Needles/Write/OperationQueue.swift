@@ -17,8 +17,9 @@ struct OperationQueue {
     var isScheduled = false
     var isClosed = false
 
-    /// Adds an operation if there is room.
+    /// Adds an operation, or returns `false` if the queue is full or closed.
     ///
+    /// `isInline` says that the operation does not block, and so may run on the caller's thread.
     /// ``Operation/exclusive(_:)`` closures are always accepted, because the engine issues few.
     mutating func append(_ operation: Operation, isInline: Bool) -> Bool {
         if case .exclusive = operation {

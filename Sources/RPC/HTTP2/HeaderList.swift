@@ -3,10 +3,10 @@ internal import CNGHTTP2
 /// The fields of outgoing headers or trailers.
 struct HeaderList {
     private var bytes: [UInt8] = []
-    /// Where each name and its value end.
+    /// The offsets in `bytes` at which each field's name and value end.
     private var ends: [(name: Int, value: Int)] = []
 
-    /// Adds a field; names are in lower case on the wire.
+    /// Adds a field, whose name must be lower case, as HTTP/2 requires.
     mutating func add(_ name: String, _ value: String) {
         bytes += name.utf8
         let end = bytes.count
@@ -57,7 +57,8 @@ enum Framing {
 
     /// Encodes a `grpc-message`, escaping `%` and all bytes outside printable ASCII as `%XX`.
     ///
-    /// It is cut at 2 KiB: a message may echo a request, and clients drop trailers above 8 KiB.
+    /// The text is truncated to 2 KiB, because it may quote a request and clients drop trailers
+    /// above 8 KiB.
     static func percentEncoded(_ text: String) -> String {
         let start = text.utf8.prefix(2048)
         let text =

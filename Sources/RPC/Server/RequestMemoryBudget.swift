@@ -2,8 +2,9 @@ internal import Synchronization
 
 /// The memory budget for all buffered requests of one server.
 ///
-/// A streamed message counts until it is complete, and any other request until its call has
-/// responded. When the budget is exceeded, calls fail on the connection that uses the most memory.
+/// A message of a streaming call is charged to the budget until it has fully arrived. Any other
+/// request is charged until the server has responded to it. When the budget is exceeded, the server
+/// fails calls on the connection that uses the most memory.
 final class RequestMemoryBudget: Sendable {
     /// The budget in bytes.
     static let limit = 256 << 20

@@ -22,7 +22,8 @@ public struct Bootstrap: Sendable {
     public internal(set) var phase: Phase
     /// The cluster that this node has durably chosen.
     public internal(set) var identity: ClusterIdentity?
-    /// The first entry that this node pledged to, which is sent to peers only once it is durable.
+    /// The first log entry of the cluster that this node pledged to; it is sent to peers only once
+    /// it is durable.
     var genesis: Genesis?
     var membership: Membership
     var status: RaftStatus?
@@ -40,18 +41,22 @@ public struct Bootstrap: Sendable {
     var lastMet: (nodes: [NodeID], since: Milliseconds) = ([], 0)
     var hints: [AddressHint]
     var joiningVia: [String]
-    /// This node's address in the Raft log, while it is being dialed at startup to detect another
-    /// process that runs on a copy of this node's directory.
+    /// The address that this node dials at startup to detect a duplicate of itself; `nil` when no
+    /// probe is running.
+    ///
+    /// It is this node's own address in the Raft log. A duplicate is another process that runs on a
+    /// copy of this node's directory.
     var probe: String?
     var probeUntil: Milliseconds
 
-    /// The write in progress.
+    /// The state change that the driver is writing to disk, if any.
     var persisting: Persisted?
     var joiningAs: ClusterIdentity?
     var isCoreStarted = false
     var joining = RetryState()
     var announcing = RetryState()
-    /// The last host whose connection this node rejected because it is not a known master.
+    /// The last host that this node refused for not being a known master, and when to stop
+    /// reporting it.
     var unknownPeer: (host: String, until: Milliseconds)?
     /// How long to keep reporting a rejected host.
     static let unknownPeerRetention: Milliseconds = 10_000
@@ -190,8 +195,8 @@ public struct Bootstrap: Sendable {
         return hello
     }
 
-    /// Whether this node's membership is authoritative: it is the leader, has committed an entry in
-    /// its term, and has no membership change pending.
+    /// Whether this node knows the cluster's current Raft membership for certain: it is the leader,
+    /// has committed an entry in its term, and has no membership change pending.
     private var isAuthority: Bool {
         guard let status, phase == .member else { return false }
         return status.role == .leader && status.hasCommittedInTerm
@@ -207,9 +212,9 @@ extension Bootstrap {
 
     /// The address that this node advertises.
     ///
-    /// In order of preference: the flags, the recorded address, this node's entry in `-peers`, and
-    /// the autodetected address. Unless set explicitly, an address that works only on this machine
-    /// comes last.
+    /// In order of preference: the address set by flags, the address in the Raft log, this node's
+    /// entry in `-peers`, and the autodetected address. A loopback or wildcard address comes last,
+    /// unless flags set it.
     public var advertise: String {
         let own = settings.advertise
         if own.source.overridesRecord { return own.address }
@@ -234,7 +239,8 @@ extension Bootstrap {
         settle(now)
     }
 
-    /// The version of ``advertise``: the recorded version, plus one if the address has changed.
+    /// The version of ``advertise``: the version in the Raft log, plus one if the log has a
+    /// different address.
     public var addressVersion: UInt64 {
         guard let record = membership[me] else { return 0 }
         return record.address == advertise ? record.addressVersion : record.nextAddressVersion

@@ -74,7 +74,8 @@ extension Hello {
         Array(members.filter { $0.address.utf8.count <= addressLimit }.prefix(Membership.limit))
     }
 
-    /// Returns whether this value differs from `last` and must be sent.
+    /// Returns whether this message must be sent because it differs from `last`, the one sent
+    /// before.
     ///
     /// The term and the last index change constantly and are ignored.
     public func isNew(since last: Hello?) -> Bool {

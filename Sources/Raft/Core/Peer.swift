@@ -22,13 +22,16 @@ struct Peer: Sendable {
     var inFlight: [LogIndex] = []
     /// Whether to send an append even if there are no new entries.
     var isAppendDue = false
-    /// The commit index last sent, capped at the last index of that append.
+    /// The commit index sent with the last append, capped at the index of that append's last entry.
     var sentCommit: LogIndex = 0
     /// When a snapshot was last requested or sent for the follower.
     var snapshotSince: Milliseconds = 0
     /// When the follower last responded; initially, when tracking began.
     var alive: Milliseconds
-    /// When the follower last advanced, was up to date or was down; an old value indicates a stall.
+    /// When ``match`` last advanced, for detecting a stalled follower.
+    ///
+    /// The time is also refreshed while the follower is up to date or down, because neither is a
+    /// stall.
     var advancedAt: Milliseconds
     /// Whether the follower has responded in this term.
     var isHeard = false

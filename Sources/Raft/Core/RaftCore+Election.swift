@@ -1,8 +1,8 @@
 extension RaftCore {
     /// Whether this node may start an election.
     ///
-    /// Besides voters, two kinds of nodes may, because they could be the only electable ones.
-    /// Neither counts its own vote.
+    /// Voters may campaign. So may two kinds of non-voter, because their logs may be the only ones
+    /// recent enough to win. A non-voter does not count its own vote.
     ///
     /// - A former voter whose removal is not committed yet.
     /// - A learner that was asked for a pre-vote by a node with a less up-to-date log.
@@ -43,7 +43,8 @@ extension RaftCore {
     }
 
     mutating func electionTimedOut() {
-        // Do not campaign on a stalled disk, because vote requests wait for a write.
+        // Do not campaign on a stalled disk, because vote requests are sent only after the new term
+        // is durable.
         let isStuck = persistence.oldestSince.map { now - $0 >= electionTimeout } ?? false
         guard mayCampaign, !isStuck, !isVotePending else {
             leader = nil
@@ -168,8 +169,10 @@ extension RaftCore {
         electionDeadline = min(electionDeadline, self.now + random.number(from: 20, to: 101))
     }
 
-    /// Stops campaigning on notice that entry `index` removed this node from the cluster, unless
-    /// this node's membership is at least as recent as that entry.
+    /// Handles a notice that log entry `index` removed this node from the cluster, and stops
+    /// campaigning.
+    ///
+    /// The notice is ignored if this node's log has a membership entry at or after `index`.
     mutating func handleRemovalNotice(at index: LogIndex) {
         let latest = history.latest
         guard role != .leader, latest.index > 0, index > latest.index else { return }

@@ -1,6 +1,6 @@
 extension RaftCore {
-    /// The smallest term increase that is ignored as implausible, so that a bad message cannot
-    /// exhaust the range of terms.
+    /// The term increase at which a message is ignored as implausible, so that one bad message
+    /// cannot exhaust the range of terms.
     static let termJumpLimit: Term = 1 << 32
 
     /// Handles a message from another node.
@@ -28,7 +28,7 @@ extension RaftCore {
         try dispatch(message)
     }
 
-    /// Returns `false` for responses from non-members, which are ignored regardless of their term.
+    /// Returns `false` for a response from a node outside the Raft membership, whatever its term.
     private func shouldProcess(_ message: Message) -> Bool {
         switch message.body {
         case .preVoteReply, .voteReply, .appended, .appendRejected, .heartbeatReply:
@@ -127,7 +127,7 @@ extension RaftCore {
         out.afterPersist.append(Message(from: id, to: peer, term: term, body: body))
     }
 
-    /// Queues a response that only needs the current term to be durable.
+    /// Queues a response, and delays it only if the current term is not durable yet.
     mutating func reply(_ body: Message.Body, to peer: NodeID) {
         if persistence.durableHardState.term == term {
             send(body, to: peer)

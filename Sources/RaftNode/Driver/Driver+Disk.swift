@@ -9,7 +9,8 @@ struct DiskWarnings {
     var warnedAt: Milliseconds?
     var isSlow = false
     var isStalled = false
-    /// The last term in which a handover to a faster master was reported.
+    /// The last term in which this node logged a leadership transfer to a master with a faster
+    /// disk.
     var handoverTerm: Term = 0
 }
 

@@ -3,9 +3,9 @@ import Raft
 
 /// One frame of a large Raft snapshot, whose state is divided into numbered pages.
 ///
-/// The layout is: version (1 byte), sequence (4), page count (4), each page's number (8) and bytes,
-/// then the message as a byte string. Only the last part has a message, which holds the snapshot
-/// without its pages.
+/// The encoding is: version (1 byte), sequence (4), page count (4), each page's number (8) and
+/// bytes, then the Raft message as a byte string. Only the last part has a message, which holds the
+/// snapshot without its pages.
 struct SnapshotPart: Sendable, Hashable {
     private static let version: UInt8 = 1
 
@@ -91,12 +91,12 @@ struct SnapshotAssembler {
 
     /// Adds a part, and returns the complete message after the last one.
     ///
-    /// A part with sequence 0 aborts any transfer in progress, whose sender retries if it is still
-    /// the leader.
+    /// A part with sequence 0 aborts any transfer in progress. The sender of the aborted transfer
+    /// retries if it is still the leader.
     mutating func add(_ part: SnapshotPart, from connection: UInt64) -> Message? {
         if part.sequence == 0 { self = SnapshotAssembler(connection: connection) }
         guard connection == self.connection else { return nil }
-        // An empty page takes memory too.
+        // Add a fixed overhead per page, so that empty pages also count against the memory limit.
         bytes += part.pages.values.reduce(0) { $0 + 64 + $1.count }
         guard part.sequence == expected, expected < .max, bytes <= 2 * Snapshot.pagesByteLimit
         else {

@@ -12,19 +12,19 @@
 /// json.bytes
 /// ```
 public struct JSONWriter: Sendable {
-    /// The text written so far, UTF-8.
+    /// The output so far, as UTF-8 bytes.
     public private(set) var bytes: [UInt8] = []
     private let pretty: Bool
     private var depth = 0
     private var needsComma = false
 
-    /// Creates an empty writer.
+    /// Creates an empty writer, which indents its output if `pretty` is set.
     public init(pretty: Bool = false) {
         self.pretty = pretty
         bytes.reserveCapacity(256)
     }
 
-    /// The text written so far.
+    /// The output so far, as a string.
     public var text: String { String(decoding: bytes, as: UTF8.self) }
 
     /// Writes an object whose fields `body` writes.
@@ -187,7 +187,8 @@ public struct JSONWriter: Sendable {
         bytes.append(0x22)
     }
 
-    /// Returns whether SeaweedFS escapes `byte`, or it may start U+2028 or U+2029.
+    /// Returns whether `byte` needs escaping, or may be the first byte of U+2028 or U+2029, which
+    /// SeaweedFS also escapes.
     private static func mayNeedEscape(_ byte: UInt8) -> Bool {
         byte < 0x20 || byte == 0x22 || byte == 0x5c || byte == 0x3c || byte == 0x3e
             || byte == 0x26 || byte == 0xe2

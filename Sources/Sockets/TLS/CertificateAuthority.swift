@@ -14,10 +14,11 @@ public struct CertificateAuthority {
     private let certificate: Certificate
     private let key: PrivateKey
 
-    /// Certificates are valid from an hour ago, for machines whose clocks are behind.
+    /// The number of seconds by which a new certificate is backdated, so that machines whose clocks
+    /// are behind accept it.
     private static let backdating = 3600
 
-    /// Creates the self-signed certificate and the key of a new authority.
+    /// Creates the self-signed certificate and the key of a new CA.
     public static func create(name: String, days: Int) throws(TLSError) -> Issued {
         try sign(
             name: name, days: days, by: nil,

@@ -5,7 +5,8 @@ internal import Glibc
 public struct TLSAcceptor: Sendable {
     /// A second protocol on the same port, with TLS settings of its own.
     ///
-    /// With TLS a client selects it by ALPN, without TLS by its first byte.
+    /// A TLS client selects this protocol through ALPN. A plaintext client selects it by sending
+    /// `firstByte` first.
     public typealias Secondary = (endpoint: TLSEndpoint, firstByte: UInt8)
 
     /// How long a client has from connecting to the end of its handshake.
@@ -18,7 +19,8 @@ public struct TLSAcceptor: Sendable {
     let primary: TLSEndpoint
     let secondary: Secondary?
 
-    /// An acceptor for one protocol, or two.
+    /// Creates an acceptor for the `primary` protocol, and optionally for a second one on the same
+    /// port.
     public init(_ primary: TLSEndpoint, secondary: Secondary? = nil) {
         self.primary = primary
         self.secondary = secondary
@@ -70,7 +72,8 @@ final class ServerHandshake: Handshake, ConnectionEvents {
     private let accept: (Connection) -> Void
     private var endpoint: TLSEndpoint
     private var timer: LoopTimer?
-    /// Bytes that a refused client may still send; `nil` unless it was refused.
+    /// How many more bytes from a refused client are discarded before the connection is closed;
+    /// `nil` unless the client was refused.
     private var discardLeft: Int?
 
     /// The first byte of a TLS handshake record.
@@ -153,7 +156,9 @@ final class ServerHandshake: Handshake, ConnectionEvents {
         accept(connection)
     }
 
-    /// Sends a refusal and waits for the client to close, because a TCP reset could discard it.
+    /// Sends a refusal, and waits for the client to close.
+    ///
+    /// Closing first could cause a TCP reset, and the client might then never read the refusal.
     private func refuse(with bytes: ByteBuffer) {
         connection.handshake = nil
         connection.tls = nil

@@ -2,13 +2,13 @@ internal import COpenSSL
 
 /// Why certificates, keys or TLS settings cannot be used.
 public struct TLSError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// What is wrong, and where.
+    /// The error message.
     public let description: String
 
-    /// An error with this text.
+    /// Creates an error with the given message.
     public init(_ description: String) { self.description = description }
 
-    /// An error with this text and the reason that OpenSSL gives.
+    /// Creates an error whose message is `text`, followed by the reason from OpenSSL's error queue.
     init(library text: String) { description = "\(text): \(TLSError.takeReason())" }
 
     /// Empties this thread's OpenSSL error queue, and returns the reason of its first entry.

@@ -10,15 +10,19 @@ import Platform
 /// if it has seen a higher version, and the coordinator then retries with a new version. Guarded by
 /// the lock of ``HintLog``.
 struct ChangeVersions {
-    /// The header with a change's version or, in a refusal, the replica's newest version.
+    /// The HTTP header that carries a change's version in a request.
+    ///
+    /// In a response that refuses the change, it carries the newest version that the replica has
+    /// seen.
     ///
     /// The name is in lower case, as `HTTPRequest.header(_:)` requires.
     static let header: StaticString = "x-change-version"
-    /// How often the tables rotate; long enough to cover a change that is still in flight.
-    static let keepTime = ReplicaUpload.largeTimeout
-    /// The number of files in `recent` at which the tables rotate early.
+    /// The interval between rotations, which is long enough that a version outlasts any change
+    /// still in flight.
     ///
-    /// A rotation discards the versions in `earlier`, and moves those in `recent` there.
+    /// A rotation discards the versions in `earlier`, and moves those in `recent` to `earlier`.
+    static let keepTime = ReplicaUpload.largeTimeout
+    /// The number of files in `recent` that triggers an early rotation.
     static let limit = 1 << 17
 
     private var recent: [NeedleRef: UInt64] = [:]

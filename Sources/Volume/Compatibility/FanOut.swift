@@ -31,8 +31,8 @@ struct FanOut: Sendable {
             case (.success, .check):
                 change.apply(isRepeated: false) { finish($0.mapError(ChangeError.local)) }
             case (.success(let replicas), _): lock(replicas, ConflictBackoff())
-            // The same volume lookup succeeded before the upload's body was read, so ask the client
-            // to retry.
+            // For an upload, this lookup already succeeded once, before the body was read. So treat
+            // the failure as transient, and ask the client to retry.
             case (.failure(let error), .put):
                 finish(.failure(.busy(error.message(for: id.volume, copies: count))))
             case (.failure(let error), _):
@@ -99,9 +99,9 @@ struct FanOut: Sendable {
 
     /// Determines whether a replica may have missed the change.
     ///
-    /// SeaweedFS and earlier releases also respond to a delete with 404 when they lack the whole
-    /// volume. So if the file existed locally, a 404 is a success only if the master still lists
-    /// the same replicas.
+    /// A 404 response to a delete is ambiguous: SeaweedFS and earlier weed releases send it both
+    /// for a missing file and for a missing volume. So if the file existed locally, a 404 counts as
+    /// success only if the master still lists the same replicas.
     private func needsHint(
         _ outcome: Outcome, _ replicas: [String], _ then: @escaping (Bool) -> Void
     ) {

@@ -39,7 +39,8 @@ final class FanOutRound<Local: Sendable> {
     private var responses: [ClientResponse] = []
     private var failures: [(address: String, reason: String)] = []
     private var isUncertain = false
-    /// The number of peers with a conflicting change that is newer or has priority.
+    /// The number of peers whose concurrent change of the file wins over this one, by a newer
+    /// version or a lower server address.
     private var preceding = 0
     private let id: FileID
     private let replicator: CompatibilityReplicator
@@ -80,8 +81,10 @@ final class FanOutRound<Local: Sendable> {
         }
     }
 
-    /// Sends the change to one peer, and resends it while that peer is busy replicating its own,
-    /// lower-priority change of the file.
+    /// Sends the change to one peer.
+    ///
+    /// If the peer is replicating its own change of the file, the server with the lower address has
+    /// priority. If this server has priority, it resends the change after `pause`.
     ///
     /// `problemOf` returns the error in a response, or `nil` for success.
     func send(

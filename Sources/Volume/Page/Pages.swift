@@ -28,8 +28,8 @@ enum FixedRoute: String, CaseIterable {
         switch self {
         case .status, .health, .ready, .overview, .favicon, .disks, .memory, .counters, .tls:
             .anyone
-        // A token is valid for one file only, so a server that requires write tokens refuses
-        // batches.
+        // A write token is valid for one file only, so a server that requires write tokens refuses
+        // batch deletes.
         case .batchDelete: .write
         case .undelete: .write
         case .deleted: .admin

@@ -38,7 +38,8 @@ extension VolumeRPCService {
     }
 }
 
-/// Collects directive results while a message is being sent, so that the next one batches them.
+/// Collects directive results while a response message is being sent, so that they go together in
+/// the next message.
 private final class PendingResults: Sendable {
     let wakes: AsyncStream<Void>
     let wake: AsyncStream<Void>.Continuation

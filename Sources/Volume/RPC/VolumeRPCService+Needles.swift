@@ -86,7 +86,7 @@ extension VolumeRPCService {
 
     /// The state of a file in the local replica.
     private struct LocalFile {
-        /// `nil` unless the file is live.
+        /// The stored cookie, or `nil` if the file is deleted or unknown.
         var cookie: UInt32?
         var isManifest = false
         /// Whether the file is live or has a tombstone.
@@ -120,7 +120,9 @@ extension VolumeRPCService {
             : DeleteRefusal(status: 304)
     }
 
-    /// Deletes a file on every replica.
+    /// Deletes one file on every replica, and returns its size.
+    ///
+    /// With `skipsCookie`, the cookie in `asked` need not match the stored one.
     private func delete(_ asked: FileID, _ volume: Volume, skipsCookie: Bool) async throws -> UInt32
     {
         let client = ChangeClient()
@@ -139,7 +141,8 @@ extension VolumeRPCService {
         let id = FileID(volume: asked.volume, key: asked.key, cookie: file.cookie ?? asked.cookie)
         var mutation = Mutation(.delete, id)
         mutation.client = client
-        // Do not forward the delete of a manifest: other releases would also delete its chunks.
+        // Do not forward the delete of a manifest, because a server that runs SeaweedFS or another
+        // weed release would also delete the chunks.
         let outcome =
             file.isKnown && !file.isManifest
             ? await service.writePath.deleteThroughFirstReplica(mutation, volume)

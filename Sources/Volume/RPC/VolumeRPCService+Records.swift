@@ -27,8 +27,8 @@ extension VolumeRPCService {
 
     /// Returns the cookie, timestamps and checksum of the record at an offset.
     ///
-    /// A negative size, which marks a deleted file in a SeaweedFS index, matches any record with
-    /// the key.
+    /// A SeaweedFS index marks a deleted file with a negative size. If the request has a negative
+    /// size, the record's size is not checked, and only its cookie and append time are returned.
     func readNeedleMeta(
         request: VolumeServerPb_ReadNeedleMetaRequest, context: ServerContext
     ) async throws -> VolumeServerPb_ReadNeedleMetaResponse {
@@ -113,8 +113,9 @@ extension VolumeRPCService {
         await withCheckedContinuation { continuation in
             service.replicas.awaitReadRule(of: volume) { _ in continuation.resume() }
         }
-        // Write only to the local replica in these cases: SeaweedFS tools repair replicas one at a
-        // time, or fill a replica that they created and that is not a member.
+        // SeaweedFS tools make this call to repair replicas one at a time (in compatibility mode),
+        // or to fill a new replica that is not a member. In both cases, write only to the local
+        // replica.
         if service.replicas.phase(of: volume) == .compatibility
             || !service.replicas.isMember(volume)
         {
@@ -143,7 +144,8 @@ extension VolumeRPCService {
         return (place, length)
     }
 
-    /// Reads from a volume on a thread that may wait for the disk.
+    /// Runs `body` with the volume on a thread that may block; `absent` is the error message if the
+    /// volume is not found.
     private func read<R: Sendable>(
         _ id: VolumeID, absent: String? = nil, _ body: @escaping @Sendable (Volume) throws -> R
     ) async throws -> R {

@@ -39,8 +39,9 @@ enum ReadPath {
 }
 
 extension ReplicaHost {
-    /// Calls `then` on `loop` with the ``ReadRule`` that says which replica may serve the read;
-    /// synchronously if the rule is already known.
+    /// Passes `then` the ``ReadRule``, which says which replica may serve a read.
+    ///
+    /// `then` is called synchronously if the rule is already known, and later on `loop` otherwise.
     func withReadRule(of volume: Volume, on loop: Loop, _ then: @escaping (ReadRule) -> Void) {
         let rule = readRule(of: volume)
         guard case .pending = rule else { return then(rule) }

@@ -30,7 +30,7 @@ struct ReadRequest: Sendable {
     }
 }
 
-/// The parameters of a read.
+/// The query parameters of a read.
 struct ReadQuery: Sendable {
     /// Whether to serve a deleted file that has not been vacuumed yet.
     var includesDeleted = false
@@ -45,7 +45,7 @@ struct ReadQuery: Sendable {
     /// The response headers that the client overrides.
     var overrides: [(header: StaticString, value: String)] = []
 
-    /// The parameters that can replace headers.
+    /// The query parameters that override a response header, each with the name of its header.
     static let overridable: [(parameter: String, header: StaticString)] = [
         ("response-content-type", "Content-Type"),
         ("response-content-disposition", "Content-Disposition"),

@@ -6,8 +6,9 @@ internal import Sockets
 
 /// Sends a range of a stored file from the page cache, without copying it.
 ///
-/// A slice that is not cached and recently verified is first read and verified on a worker, so that
-/// the event loop does not block on the disk. Confined to its event loop.
+/// A slice is sent at once if it is cached and was verified recently. Otherwise a worker thread
+/// reads and verifies it first, so that the event loop does not block on the disk. Confined to its
+/// event loop.
 final class StoredSlices: FileSource {
     /// The number of bytes sent between checks of the page cache.
     static let sliceBytes: UInt64 = 1 << 20

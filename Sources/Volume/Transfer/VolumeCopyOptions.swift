@@ -5,16 +5,20 @@ import WireMessages
 
 /// The options and progress of a `VolumeCopy` call, which makes this server fetch a volume.
 final class VolumeCopyOptions: Sendable {
-    /// The number of newly appended bytes that a move may leave for `VolumeTailReceiver` to fetch.
+    /// How many bytes the copy of a moving volume may lag behind its source; a later
+    /// `VolumeTailReceiver` call fetches the rest.
     static let moveLagBytes: UInt64 = 8 << 20
 
     /// The rate limit; 0 for none.
     let bytesPerSecond: Int64
     /// Whether the copy may lack the latest writes, because the leader will bring it up to date.
     let mayLag: Bool
-    /// Whether the copy is part of a move by a leader that keeps no catalog.
+    /// Whether the copy is part of a move that catches up through `VolumeTailReceiver`.
+    ///
+    /// Only a leader that keeps no catalog moves volumes this way.
     let isMoving: Bool
-    /// Whether this server must ask the leader to make the copy a member, as for an admin tool.
+    /// Whether this server must ask the leader to make the copy a member, because an admin tool
+    /// requested the copy.
     let asksToJoin: Bool
     /// How writes to the copy are blocked at first; `.sealed` refuses them until the leader has
     /// brought the copy up to date.
@@ -33,8 +37,8 @@ final class VolumeCopyOptions: Sendable {
     /// Applies the options to `transfer`; `url` is this server's address.
     func configure(_ transfer: inout VolumeTransfer, to url: String) {
         transfer.bytesPerSecond = Int(clamping: bytesPerSecond)
-        // Outside a move, fetch as much as possible: in compatibility mode, the leader does not
-        // reconcile the copy afterwards.
+        // Only a move fetches the remaining bytes later. Any other copy fetches as much as possible
+        // now, because the leader does not reconcile it if the volume is in compatibility mode.
         transfer.allowedLag = isMoving ? VolumeCopyOptions.moveLagBytes : 0
         transfer.mayLag = mayLag
         // Given this address, the source records hints for changes made during the copy. A move

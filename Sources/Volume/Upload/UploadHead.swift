@@ -20,7 +20,7 @@ struct UploadHead: Sendable {
     let form: Form
     /// The file's headers if the body is raw, represented like those of a multipart part.
     let raw: MultipartHeaders
-    /// The request's own `Content-MD5`, for parts that have none.
+    /// The request's `Content-MD5` header, used for a multipart part that has none of its own.
     let contentMD5: String
     var lastModified: UInt64?
     var ttl = TimeToLive.none
@@ -34,7 +34,8 @@ struct UploadHead: Sendable {
     /// Whether the request is another server's replication of a write, not a client's upload.
     var isReplicate: Bool { !mutation.isFromClient }
 
-    /// Creates the head of a ``MemberMessage``, which carries the file's metadata in its body.
+    /// Creates the parameters for a write from another member (a ``MemberMessage``), whose body
+    /// starts with `fieldBytes` of file metadata.
     init(_ fileID: FileID, _ stamp: ChangeStamp, fieldBytes: Int) {
         self.fileID = fileID
         form = .member(stamp, fieldBytes: fieldBytes)

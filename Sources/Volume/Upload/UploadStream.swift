@@ -22,7 +22,8 @@ final class UploadStream: BodySink {
     private var choice = PartChoice()
     private var headers: MultipartHeaders
     private var writer: SpoolWriter
-    /// The file's metadata, which precedes the data in a ``MemberMessage``.
+    /// The file's metadata, which precedes the data when another replica sends the file; see
+    /// ``MemberMessage``.
     private var fields = ByteBuffer()
     private var isPaused = false
     /// Whether the stream has finished or failed; further input is dropped.
@@ -123,11 +124,12 @@ final class UploadStream: BodySink {
             return dropWriter()
         }
         writer.append(bytes) { [weak self] result in self?.wrote(result) }
-        // Pause only during a disk job, because its completion is what resumes reading.
+        // Pause only while a write to the spool is in flight, because its completion resumes
+        // reading.
         if writer.isWritingToDisk, writer.waitingBytes > UploadStream.queueLimit { pause() }
     }
 
-    /// Handles the result of a disk job.
+    /// Handles the result of a write to the spool.
     private func wrote(_ result: Result<Void, NeedleError>) {
         if case .failure(let error) = result, !isDone {
             isDone = true

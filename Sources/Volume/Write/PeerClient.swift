@@ -41,7 +41,8 @@ final class PeerClient: Sendable {
         }
     }
 
-    /// Sends a forwarded change, or one that is replicated in compatibility mode.
+    /// Sends a write or delete to another server, either to forward it or to replicate it in
+    /// compatibility mode.
     func send(_ message: ReplicaRequest, to address: String) async -> Result<
         ClientResponse, ClientError
     > {

@@ -3,7 +3,7 @@ internal import ClusterClient
 internal import Model
 internal import ReplicaControl
 
-/// The implementation of `weed volume replication` for leaders that run jobs.
+/// Implements `weed volume replication` by submitting a job, for leaders that support jobs.
 extension VolumeAdmin.Replication {
     static func submit(
         _ replication: ReplicaPlacement, of id: VolumeID, isConfirmed: Bool, _ cluster: AdminSession

@@ -53,7 +53,7 @@ final class ExportListing: ExportList {
     func finish() throws(CommandFailure) { try output.finish() }
 }
 
-/// Times as `2006-01-02T15:04:05` in the local time zone.
+/// Formats and parses times such as `2006-01-02T15:04:05`, in the local time zone.
 enum LocalTime {
     static func text(_ seconds: UInt64) -> String {
         var time = time_t(clamping: seconds)
@@ -64,7 +64,7 @@ enum LocalTime {
         return String(decoding: text[..<count].map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// Parses a time to Unix seconds, clamped to 0, or returns `nil` if it is invalid.
+    /// Parses a time to Unix seconds, or returns `nil` if it is invalid; times before 1970 give 0.
     static func parse(_ text: String) -> UInt64? {
         guard let match = text.wholeMatch(of: /(\d{4})-(\d\d)-(\d\d)T(\d\d):([0-5]\d):([0-5]\d)/)
         else { return nil }

@@ -8,7 +8,7 @@ internal import Synchronization
 enum TLSSetup {
     /// The minimum interval between log lines about a listener's refused connections.
     private static let logInterval = Duration.seconds(10)
-    /// The check of the certificates now in use; `nil` until the server has started.
+    /// The result of checking the certificates now in use; `nil` until the server has started.
     private static let installed = Mutex<CertificateCheck?>(nil)
     /// The settings that a client command has connected with; `nil` before its first connection.
     private static let commandSettings = Mutex<SecuritySettings?>(nil)
@@ -29,7 +29,9 @@ enum TLSSetup {
         }
     }
 
-    /// The flaws of a client command's certificates, which explain more than a peer's TLS alert.
+    /// The flaws found in a client command's certificates.
+    ///
+    /// They explain a failed connection better than the peer's TLS alert does.
     static var commandFlaws: [CertificateCheck.Finding] {
         guard let settings = commandSettings.withLock({ $0 }) else { return [] }
         return (try? CertificateCheck(TLSConfiguration(settings: settings)))?.findings ?? []
@@ -74,7 +76,8 @@ enum TLSSetup {
         }
     }
 
-    /// Checks the certificates for `weed config`; throws a fatal flaw, and returns the others.
+    /// Checks the certificates for `weed config`; throws if one has a fatal flaw, and otherwise
+    /// returns the warnings.
     @discardableResult
     static func check(_ configuration: TLSConfiguration) throws(SecurityError) -> [String] {
         _ = try plan(configuration) { _ in .plaintext }
