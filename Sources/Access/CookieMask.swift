@@ -5,8 +5,9 @@
 /// masked where they originate, so the finished response is masked.
 package enum CookieMask {
     private static let cookieDigits = 8
-    /// The text that precedes a bare cookie, printed without leading zeros, in storage engine
-    /// errors.
+    /// The text that precedes a cookie without a file id in the storage engine's error messages.
+    ///
+    /// These cookies are printed without leading zeros, so they can have fewer than eight digits.
     private static let label = Array("cookie ".utf8)
 
     /// Returns plain text or HTML with all cookies hidden.
@@ -32,7 +33,7 @@ package enum CookieMask {
         return bytes
     }
 
-    /// Overwrites the end of each run of hexadecimal digits that ends in a cookie.
+    /// Replaces the digits of every cookie within `range` with `x`.
     private static func mask(_ bytes: inout [UInt8], in range: Range<Int>) {
         var start = range.lowerBound
         while start < range.upperBound {

@@ -26,7 +26,9 @@ public struct UsageError: Error, CustomStringConvertible {
     /// Creates an error with the given message.
     public init(_ message: String) { self.message = message }
 
-    /// Appends where each flag in the message was set, if in a file or the environment.
+    /// Returns this error, extended to say where the flags that its message mentions were set.
+    ///
+    /// Only flags that come from a file or the environment get this note.
     func naming(placesOf settings: [FlagSetting]) -> UsageError {
         let words = message.split { " =:,".contains($0) }
         let places = settings.filter {
@@ -42,7 +44,7 @@ public struct Command: Sendable {
     public let name: String
     /// A one-sentence description for the help.
     let summary: String
-    /// The subcommands.
+    /// Further help text, such as examples.
     let details: String
     /// The subcommands.
     public let commands: [Command]

@@ -60,11 +60,14 @@ package final class ProxyRequest {
     /// Whether reading the client's body has begun, which rules out a retry.
     package var hasReadBody: Bool { feed != nil }
 
-    /// Sends the request, followed by the client's body if the request's body is `pushed`.
+    /// Sends `request` to the upstream server, and calls `onHead` with the response's status and
+    /// headers.
     ///
-    /// `onHead` must call ``collect(_:then:)``, ``stream(_:)`` or ``discard(_:)`` before it returns.
-    /// `onFailure` is called at most once, possibly before this method returns, and only while the head is
-    /// awaited or the response is being collected.
+    /// If `request.body` is `.pushed`, the client's body is relayed as the body of the request.
+    ///
+    /// `onHead` must call ``collect(_:then:)``, ``stream(_:)`` or ``discard(_:)`` before it
+    /// returns. `onFailure` is called at most once, possibly before this method returns. It is
+    /// never called after `stream` or `discard`.
     package func send(
         _ request: ClientRequest, over client: HTTPClient,
         onHead: @escaping (ResponseHead) -> Void, onFailure: @escaping (Failure) -> Void
@@ -76,7 +79,10 @@ package final class ProxyRequest {
         readBodyIfReady()
     }
 
-    /// Cancels the request, without a callback, if it can still be retried; returns whether it did.
+    /// Cancels the request unless a response has arrived or reading the client's body has begun.
+    ///
+    /// Returns whether the request was cancelled. Neither `onHead` nor `onFailure` is called in
+    /// that case.
     package func cancelIfPending() -> Bool {
         guard case .awaitingHead = state, !hasReadBody else { return false }
         finish()

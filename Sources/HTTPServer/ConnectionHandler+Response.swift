@@ -37,7 +37,10 @@ extension ConnectionHandler {
         process()
     }
 
-    /// Responds with the range `body` of `record`, a buffer with free space in front for the head.
+    /// Writes a response whose body is the byte range `body` of the buffer `record`.
+    ///
+    /// The buffer has free space in front for the head, so that a large body is sent without a
+    /// copy.
     func respond(
         _ id: UInt64, _ status: HTTPStatus, _ record: consuming ByteBuffer, _ body: Range<Int>,
         _ headers: (inout HeaderWriter, ByteBuffer) -> Void
@@ -132,7 +135,10 @@ extension ConnectionHandler {
         pump.run()
     }
 
-    /// Once the response is sent or queued, takes the next request, drains the body or closes.
+    /// Advances the connection once the whole response has been sent or queued.
+    ///
+    /// A keep-alive connection discards the unread part of the request body, and then reads the
+    /// next request. Any other connection is closed.
     func responseWritten() {
         guard phase == .serving else { return }
         pump = nil

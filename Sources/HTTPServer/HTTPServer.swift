@@ -28,9 +28,10 @@ public final class HTTPServer: Sendable {
 
     /// Binds `host:port` (port 0 picks a free one) and serves until `shutdown`.
     ///
-    /// `takeover` receives the connections that start with its magic bytes. `addsRequestIDs` adds an
-    /// `X-Amz-Request-Id` to each response, echoed from the request or generated. `isMeasured`
-    /// enables ``traffic()``, and `tls` secures the port. Throws if the port cannot be bound.
+    /// `takeover` is a second protocol on the same port, such as Raft, which is recognized by the
+    /// first bytes of a connection. `addsRequestIDs` adds an `X-Amz-Request-Id` to each response,
+    /// echoed from the request or generated. `isMeasured` enables ``traffic()``, and `tls` secures
+    /// the port. Throws if the port cannot be bound.
     public static func start(
         host: String, port: Int, loops: Loops, limits: Limits = Limits(),
         logger: Logger, takeover: Takeover? = nil, addsRequestIDs: Bool = false,

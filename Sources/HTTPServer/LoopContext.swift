@@ -2,8 +2,9 @@ internal import Bytes
 internal import Log
 internal import Sockets
 
-/// The clock, date, buffer pools and timers shared by one event loop's connections, and confined to
-/// it.
+/// The clock, date, buffer pools and timers that the connections of one event loop share.
+///
+/// An instance is used only on its loop.
 final class LoopContext {
     let loop: Loop
     let limits: Limits
@@ -71,7 +72,8 @@ final class LoopContext {
         self.exchange = exchange
     }
 
-    /// Copies the first `count` bytes into a pooled buffer.
+    /// Copies a request's head (request line and headers), the first `count` bytes, into a pooled
+    /// buffer.
     func copyHead(_ bytes: borrowing Span<UInt8>, _ count: Int) -> ByteBuffer {
         unsafe heads.copy(bytes.extracting(0..<count).bytes)
     }

@@ -23,9 +23,13 @@ struct ImageLimits: Sendable {
     /// The maximum number of requests that share one task.
     var mergedRequests = 1024
     var cacheBytes = 64 << 20
-    /// The cache lifetime of failures, including a missing libvips, and of results for chunked
-    /// files.
+    /// How long cached information that may become outdated is kept.
+    ///
+    /// This applies to failures, such as a missing libvips, and to images made from files that are
+    /// stored in chunks.
     var shortLifetime = Duration.seconds(60)
-    /// The total size of large results, cached or in use, at which no further task starts.
+    /// The memory limit for large result images, whether cached or in use.
+    ///
+    /// No new task starts while the limit is reached.
     var liveResultBytes = 192 << 20
 }

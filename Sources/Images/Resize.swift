@@ -82,7 +82,9 @@ extension Resize {
         guard self != Resize() else { return nil }
     }
 
-    /// Returns whether `name` is among the parameters of which a resize or crop needs at least one.
+    /// Returns whether the query parameter `name` can trigger a resize or crop.
+    ///
+    /// The other parameters, such as `mode`, have no effect on their own.
     private static func isRequired(_ name: String) -> Bool {
         name == "width" || name == "height" || name == "crop_x2"
     }

@@ -58,7 +58,9 @@ struct Opening: Sendable {
         return old.idle
     }
 
-    /// Takes the previous handle for closing, or reports `isLate` if it still has readers.
+    /// Removes and returns the previous handle, for the caller to close.
+    ///
+    /// While that handle still has readers, returns no handle and sets `isLate`.
     mutating func takeFormer() -> (former: EnvironmentHandle?, isLate: Bool) {
         guard late == 0 else { return (nil, true) }
         defer { former = nil }

@@ -11,8 +11,10 @@ package final class EventCounter: Sendable {
     let labels: [String]
     private let counts: Mutex<[[String]: UInt64]>
 
-    /// Creates a counter whose `starting` series begin at 0, so that `rate()` sees their first
-    /// event.
+    /// Creates a counter with the given label names.
+    ///
+    /// Each element of `starting` is a combination of label values that is exported as 0 from the
+    /// start. Prometheus's `rate()` would otherwise miss the first event of that series.
     package init(_ labels: String..., starting: [String]...) {
         self.labels = labels
         counts = Mutex(Dictionary(uniqueKeysWithValues: starting.map { ($0, 0) }))

@@ -86,10 +86,10 @@ public struct HTML: Sendable, Hashable, ExpressibleByStringInterpolation {
 }
 
 extension HTML {
-    /// Returns a usage bar filled to the fraction `share`, which includes the reclaimable
-    /// `garbage`.
+    /// Returns a usage bar that is filled to the fraction `share`.
     ///
-    /// The bar is hidden from screen readers, so show the value as text too.
+    /// `garbage` is the fraction of the whole bar that is used but reclaimable. The bar is hidden
+    /// from screen readers, so show the value as text too.
     public static func bar(_ share: Double, garbage: Double = 0) -> HTML {
         bar(share, garbage, "")
     }

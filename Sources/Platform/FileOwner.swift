@@ -36,10 +36,11 @@ package struct FileOwner: Sendable, Equatable {
         _ = fchmod(descriptor, isDirectory ? mode | 0o700 : mode & 0o666 | 0o600)
     }
 
-    /// Runs `body` as this owner if the process runs as root and the owner can write to `directory`.
+    /// Runs `body`, with this owner as the effective user and group if possible.
     ///
-    /// Everything that `body` creates then belongs to the owner, even if the process is killed. All threads
-    /// change their identity.
+    /// The switch happens only if the process runs as root and the owner can write to `directory`.
+    /// It affects all threads. Everything that `body` creates then belongs to the owner, even if
+    /// the process is killed.
     package func impersonating<Value>(
         in directory: String, _ body: () throws -> Value
     ) rethrows -> Value {

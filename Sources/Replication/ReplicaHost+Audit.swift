@@ -9,7 +9,7 @@ internal import Synchronization
 /// reports an in-flight or partially applied change of the key, and a second read finds the same
 /// difference.
 extension ReplicaHost {
-    /// The maximum number of differences per page that are rechecked.
+    /// The maximum number of differences that get a second read, per page of compared keys.
     private static let auditedKeys = 64
     /// Files that expire within this many seconds are skipped, to allow for clock skew between
     /// members.
@@ -17,7 +17,8 @@ extension ReplicaHost {
 
     /// Counts intact local files that a peer lacks or has in another version.
     ///
-    /// The count ends with the first page of keys that has such a file.
+    /// Keys are compared page by page. The audit stops after the first page with a confirmed
+    /// difference, so the count is a lower bound.
     func audit(
         _ replica: Replica, against peers: [ReplicaPeer], in epoch: Epoch
     ) async throws(StepError) -> UInt64 {
@@ -52,10 +53,11 @@ extension ReplicaHost {
         return 0
     }
 
-    /// Returns the indices of the keys whose change this server is coordinating, or has applied on
-    /// only some members.
+    /// Returns the indices of the `keys` that are expected to differ between members at the moment.
     ///
-    /// Throws unless the replica is active, or a fenced witness.
+    /// A key qualifies if this server is coordinating a change of it, or if a failed change reached
+    /// only some members. Throws unless the replica is in `epoch`, and is either active or a fenced
+    /// witness.
     func changing(
         _ keys: [NeedleKey], of replica: Replica, in epoch: Epoch
     ) throws(StepError) -> [UInt32] {

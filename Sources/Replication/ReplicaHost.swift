@@ -12,8 +12,10 @@ package final class ReplicaHost: Sendable {
     package enum Masters: Sendable, Hashable {
         /// No master has responded since startup.
         case unknown
-        /// There are no masters, they run SeaweedFS or an earlier release, or their upgrade is on
-        /// hold.
+        /// There is no catalog.
+        ///
+        /// This is the case without masters, with masters that run SeaweedFS or release 0.1, and
+        /// while the operator postpones the catalog to allow a downgrade.
         case withoutCatalog
         case catalog(authority: UInt64)
     }
@@ -38,7 +40,10 @@ package final class ReplicaHost: Sendable {
     private let table: Mutex<Table>
     private let isStopping = Atomic(false)
 
-    /// Creates a host; `rememberedVersions` bounds memory and does not affect correctness.
+    /// Creates a host.
+    ///
+    /// `rememberedVersions` limits how many keys have their latest version kept in memory. It does
+    /// not affect correctness.
     package init(
         _ environment: any ReplicaEnvironment, masters: Masters, rememberedVersions: Int = 1 << 16
     ) {
@@ -94,9 +99,10 @@ package final class ReplicaHost: Sendable {
             }
     }
 
-    /// Creates an unreplicated volume's `.replica` file, which ties it to its directory.
+    /// Records in an unreplicated volume's `.replica` file which data directory holds the volume.
     ///
-    /// Replicated volumes get theirs on activation. The call blocks unless the file exists.
+    /// A replicated volume gets this file when the leader activates it. The call blocks if it has
+    /// to write the file.
     package func claim(_ volume: Volume) {
         guard masters != .withoutCatalog, volume.replicaFile?.directory ?? 0 == 0,
             Replica.isAlone(volume)
@@ -104,20 +110,23 @@ package final class ReplicaHost: Sendable {
         try? ReplicaRecorder(volume, environment).claim()
     }
 
-    /// Prepares a replica for a change of its replication setting by `VolumeConfigure`; may block.
+    /// Prepares a replica before the `VolumeConfigure` RPC changes its replication setting; may
+    /// block.
     ///
-    /// A member that is set to one replica gets a `.held` marker file. Otherwise it would accept
+    /// If the setting is lowered to `000` while the volume has several members, this writes the
+    /// `.held` marker file, so that the volume reopens sealed. Otherwise this replica would accept
     /// changes without the other members after a restart.
     package func prepare(_ volume: Volume, for replication: ReplicaPlacement?) throws(NeedleError) {
         let isOneOfSeveral = replica(volume)?.state.withLock {
             !$0.isUnmanaged && $0.status.phase != .single && $0.status.phase != .compatibility
         }
-        // With `nil`, the setting in the data file applies, which may be one replica.
+        // A `nil` setting restores the one in the data file's superblock, which may be `000`.
         if isOneOfSeveral == true, replication?.copies ?? 1 == 1 { try volume.mark() }
     }
 
-    /// Reports a setting changed by `VolumeConfigure` to the leader, which applies it to the whole
-    /// volume.
+    /// Tells the leader that `VolumeConfigure` has changed this replica's replication setting.
+    ///
+    /// The leader then applies the setting to the whole volume.
     package func configured(_ volume: Volume) {
         let replication = volume.replication
         replica(volume)?.change { state in
@@ -138,7 +147,10 @@ package final class ReplicaHost: Sendable {
         }
     }
 
-    /// Calls ``Replica/wait(since:until:_:_:)``, or returns `false` if the server is stopping.
+    /// Arranges for `wake` to be called when the replica's state changes or `deadline` passes.
+    ///
+    /// Returns `false` without waiting if the server is stopping. Otherwise returns the result of
+    /// ``Replica/wait(since:until:_:_:)``.
     func wait(
         for replica: Replica, since generation: UInt64, until deadline: Duration,
         _ wake: @escaping @Sendable () -> Void
@@ -151,8 +163,10 @@ package final class ReplicaHost: Sendable {
 
     /// Applies a client's change on every member.
     ///
-    /// Exactly one of the closures is called, once, on any thread. `inCompatibilityMode` receives
-    /// an ``Admission`` (permission to write), and must replicate the change and then end it.
+    /// Exactly one of the closures is called, once, on any thread. Normally `completion` receives
+    /// the outcome. If the volume is in compatibility mode, `inCompatibilityMode` receives an
+    /// ``Admission`` (permission to write) instead. That closure must replicate the change itself,
+    /// and then end the admission.
     package func submit<C: Change>(
         _ change: C, to volume: Volume,
         inCompatibilityMode: @escaping @Sendable (Admission) -> Void,
@@ -165,7 +179,9 @@ package final class ReplicaHost: Sendable {
             .start()
     }
 
-    /// Admits a change of a volume that has one replica; `nil` if it has to go through `submit`.
+    /// Returns permission to write directly to a volume that has only one replica.
+    ///
+    /// Returns `nil` if the caller must use `submit` instead.
     package func admitAlone(_ volume: Volume) -> Admission? {
         guard let replica = replica(volume) else { return nil }
         let isAdmitted = replica.state.withLock { state in
@@ -178,7 +194,7 @@ package final class ReplicaHost: Sendable {
         return isAdmitted ? Admission(replica: replica) : nil
     }
 
-    /// Admits the replay of hints; `nil` unless the volume is in compatibility mode.
+    /// Returns permission to replay hints, or `nil` unless the volume is in compatibility mode.
     package func admitHints(of volume: Volume) -> Admission? {
         guard let replica = replica(volume) else { return nil }
         let isAdmitted = replica.state.withLock { state in
@@ -189,11 +205,13 @@ package final class ReplicaHost: Sendable {
         return isAdmitted ? Admission(replica: replica) : nil
     }
 
-    /// Admits a change that another server sent without an epoch; returns `nil` if the replica is
-    /// not a member.
+    /// Returns permission to apply a change that another server sent without an epoch.
     ///
     /// The leader is notified, and puts the volume into compatibility mode until its replicas are
-    /// found equal. `needsMember` is false for a tool that fills an unlisted replica.
+    /// found equal.
+    ///
+    /// With `needsMember`, returns `nil` if the replica is known not to be a member. Pass `false`
+    /// when an admin tool copies files into an unlisted replica.
     package func admitWithoutEpoch(_ volume: Volume, needsMember: Bool = true) -> Admission? {
         guard let replica = replica(volume) else { return nil }
         let admitted = replica.state.withLock { state -> (isNew: Bool, drains: UInt64)? in
@@ -207,6 +225,9 @@ package final class ReplicaHost: Sendable {
     }
 
     /// Applies a change that another member coordinates, if its epoch and version allow it.
+    ///
+    /// If the local replica is about to be activated in the change's epoch, this waits for the
+    /// activation first.
     package func receive<Receipt: Sendable>(
         _ key: NeedleKey, _ stamp: ChangeStamp, in volume: Volume,
         apply:
@@ -222,8 +243,10 @@ package final class ReplicaHost: Sendable {
         }
     }
 
-    /// Waits for a pending activation, since a change can arrive from a member that was activated
-    /// earlier.
+    /// Calls `then`, first waiting for activation if the replica is still fenced in `stampEpoch`.
+    ///
+    /// The leader does not activate all members at the same instant, so another member may already
+    /// be sending changes.
     private func awaitActivation(
         of replica: Replica, in stampEpoch: UInt64, until deadline: Duration?,
         _ then: @escaping @Sendable () -> Void

@@ -53,7 +53,7 @@ package struct NameFormat {
     }
 }
 
-/// A relative path that stays inside the target, whatever a client stored as a file's name.
+/// A relative path that cannot leave the export's directory, whatever name a client gave the file.
 package struct ExportPath: Equatable {
     /// The maximum length of a path component on Linux file systems, in bytes.
     static let longestComponent = 255
@@ -76,8 +76,9 @@ package struct ExportPath: Equatable {
 
     /// Returns the paths to try for a file, in order, until one is free.
     ///
-    /// The second path adds the file id. Later ones also omit the directories, in case a file
-    /// already has a directory's name.
+    /// The first is a sanitized form of `wanted`, and the second adds the file id to the name.
+    /// Later ones also omit the directories, because an exported file may occupy the name of one of
+    /// them. Every path ends in `suffix`.
     static func candidates(
         for wanted: [UInt8], suffix: String, id: FileID
     ) -> some Sequence<ExportPath> {

@@ -30,7 +30,9 @@ package struct Health: Sendable {
     /// Whether the new leader is still waiting for known servers to reconnect.
     package let isWarmingUp: Bool
 
-    /// Builds the report, calling `visit` for at least every volume that has an issue.
+    /// Builds the report.
+    ///
+    /// `visit` is called for every volume that has an issue, and possibly for some healthy volumes.
     package init(
         _ map: some ClusterMap, _ scheduler: Scheduler, _ conditions: Conditions,
         visit: (VolumeHealth) -> Void = { _ in }
@@ -58,7 +60,9 @@ package struct Health: Sendable {
         !isWarmingUp && silentServers.isEmpty && !findings.keys.contains { $0.severity.isFault }
     }
 
-    /// Returns the number of volumes with any of these issues, which must be mutually exclusive.
+    /// Returns the sum of the volume counts of these kinds of issue.
+    ///
+    /// Pass only kinds that cannot occur together, or a volume is counted twice.
     package func count(_ kinds: VolumeIssue.Kind...) -> Int {
         kinds.reduce(0) { $0 + (findings[$1]?.count ?? 0) }
     }
@@ -85,9 +89,9 @@ extension Health.Finding {
     }
 }
 
-/// A server address whose catalog directories are not reported by any connected server.
+/// A server with data directories that are in the catalog, but that no connected server reports.
 ///
-/// This is not a fault in itself. The affected volumes are reported separately.
+/// This alone does not make the cluster unhealthy. The affected volumes are reported separately.
 package struct AbsentServer: Sendable {
     package let url: String
     /// The disconnected directories, sorted by path.
@@ -115,7 +119,7 @@ package struct AbsentServer: Sendable {
 }
 
 extension ClusterMap {
-    /// Directories of the catalog that no connected server has, by address and path.
+    /// The directories in the catalog that no connected server has, sorted by address and path.
     var disconnectedDirectories: [DirectoryRow] {
         catalog.directories.values.filter { server(holding: $0.id) == nil }
             .sorted { ($0.url, $0.path, $0.id) < ($1.url, $1.path, $1.id) }

@@ -32,7 +32,9 @@ extension ReplicaPlacement {
         servers.map { fit(servers, main: $0) }.max() ?? 0
     }
 
-    /// Returns the fit when `main` is the rack that the setting's digits are relative to.
+    /// Returns the fit of `servers` if the first replica is in the rack `main`.
+    ///
+    /// "Same rack", "other rack" and "other data center" are then judged from that rack.
     func fit(_ servers: [Location], main: Location) -> Int {
         var (inRack, racks, centers) = (0, Set<String>(), Set<String>())
         for server in servers {
@@ -48,7 +50,8 @@ extension ReplicaPlacement {
             + min(centers.count, Int(otherDataCenters))
     }
 
-    /// Returns whether candidates from `pool` can complete the placement without moving `chosen`.
+    /// Returns whether adding servers from `pool` can satisfy this setting without moving the
+    /// replicas on `chosen`.
     func canComplete(_ chosen: [Location], from pool: [Location]) -> Bool {
         let best = fit(chosen)
         if best == copies { return true }

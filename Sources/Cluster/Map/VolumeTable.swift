@@ -71,7 +71,7 @@ package struct VolumeTable<Value: Sendable>: Sendable {
         return keys
     }
 
-    /// The values, in an order that differs between processes.
+    /// The values, in no particular order.
     @inlinable package var values: FlattenSequence<[[Value]]> {
         pages.values.map(\.values).joined()
     }

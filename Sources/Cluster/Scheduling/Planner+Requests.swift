@@ -72,7 +72,8 @@ extension Planner {
         case .repair:
             guard !set.isWhole else { return Job(.repair, set, []) }
             if set.responsive.count >= set.wanted {
-                // Only surplus members are missing, so there is nothing to copy.
+                // Enough members are responding, so give up the missing ones instead of replacing
+                // them.
                 var row = set.row
                 row.abandonMissing(of: set)
                 return Job(.repair, set, [.record(.put(row))])
@@ -83,8 +84,8 @@ extension Planner {
             guard set.members.isEmpty else {
                 throw Obstacle(.refused, "volume \(id) is not lost: it is on \(set.urls)")
             }
-            // If the volume were forgotten, a connected stale replica would at once re-enter the
-            // catalog as a member.
+            // This is a `forget` request. Refuse it while a stale replica is connected, because
+            // that replica would at once re-enter the catalog as a member.
             if let url = set.replicas.lazy.compactMap(\.observed).first?.server.url {
                 throw Obstacle(
                     .refused,
@@ -122,7 +123,8 @@ extension Planner {
 
     /// Plans the creation of a volume.
     ///
-    /// Each server picks the directory itself, so the catalog at first lists all its directories.
+    /// Each server chooses the data directory for its replica. The leader cannot know that choice
+    /// yet, so the new row lists every directory of these servers as joining.
     private func create(_ info: VolumeInfo, _ keys: [ServerKey], _ step: Step) throws(Obstacle)
         -> Job
     {
@@ -226,8 +228,8 @@ extension Planner {
             throw Obstacle(.notFound, "volume \(set.id) is not on \(try connected(key).url)")
         }
         let id = victim.directory
-        // Ignore members on servers that take no directives: a tool deletes those without asking
-        // the leader, and may just have done so.
+        // Members on servers that take no directives, such as SeaweedFS, do not count as remaining.
+        // An admin tool deletes them without asking the leader, so they may already be gone.
         let isLast = set.replicas.allSatisfy {
             $0.role != .member || $0.directory == id || $0.server?.takesDirectives == false
         }
@@ -252,7 +254,8 @@ extension Planner {
 
     /// Plans the deletion of an unlisted replica that cannot be opened.
     ///
-    /// Its directory is not reported, so the step names the server's first directory instead.
+    /// The removal step needs a directory, but heartbeats do not say which one holds this replica.
+    /// The server's first directory stands in for it.
     private func discard(_ id: VolumeID, on key: ServerKey) throws(Obstacle) -> Job {
         let server = try connected(key)
         let isListed = ReplicaSet(id, in: map)?.replicas.contains { $0.server?.key == key } == true
@@ -316,7 +319,8 @@ extension Planner {
                             + "choose one with node=")
             }
             let replica = try replica(on: key, of: set)
-            // Unlist all other replicas, because they may be newer than the accepted one.
+            // Remove all other replicas from the row. They may be newer than the accepted one, and
+            // as unlisted replicas they are kept while they have changes that it lacks.
             (row.replicas, row.stage) = ([CatalogReplica(replica.directory, .member)], .established)
             row.endEpoch()
             (row.mode, row.hasDiverged) = (set.wanted == 1 ? .single : .compatibility, false)

@@ -58,15 +58,24 @@ package struct VolumeSchedulingState: Sendable {
     package internal(set) var errors: [Job.Kind: String] = [:]
 
     var comparisons: [DirectoryID: Comparison] = [:]
-    /// For each replica, the epoch of the fence that reset its `hasUnreplicatedChanges` flag.
+    /// For each replica, the epoch in which a fence directive cleared its `hasUnreplicatedChanges`
+    /// flag.
     ///
-    /// An entry is kept until the replica's heartbeats reflect that fence.
+    /// Heartbeats from before the fence may still show the flag as set. An entry is kept until the
+    /// replica's heartbeats reach the recorded epoch.
     var resets: [OpenID: Epoch] = [:]
     /// The servers to which a copy has failed, oldest failure first.
     var failedTargets: [ServerKey] = []
     var backOffs: [Job.Kind: BackOff] = [:]
-    /// When three timeouts began: a newly discovered volume had all its replicas, a TTL volume was
-    /// found empty, and an unfinished replica was found missing from its server.
+    /// The start times of three waiting periods, each `nil` unless its condition holds.
+    ///
+    /// `completeSince`: a volume in the adopting stage has all its replicas. After the wait it
+    /// becomes established.
+    ///
+    /// `emptySince`: a volume with a TTL is empty. After the wait it is deleted.
+    ///
+    /// `abandonedSince`: a joining replica is missing from its server. After the wait it is
+    /// retired.
     var completeSince, emptySince, abandonedSince: Duration?
     /// When to compare diverged members again.
     var nextComparison: Duration?
@@ -80,7 +89,10 @@ package struct VolumeSchedulingState: Sendable {
             && abandonedSince == nil && nextComparison == nil && wakeAt == nil
     }
 
-    /// Returns the number of files and deletes unique to a replica, or `nil` until it is compared.
+    /// Returns how many files and deletes the replica in `directory` has that the members lack.
+    ///
+    /// Returns `nil` if the replica has not been compared with them, or if the comparison is out of
+    /// date.
     package func uniqueFiles(in directory: DirectoryID, of set: ReplicaSet) -> UInt64? {
         guard let comparison = comparisons[directory], let replica = set.replica(in: directory),
             comparison.holds(for: replica, in: set)

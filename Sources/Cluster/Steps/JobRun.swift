@@ -12,11 +12,18 @@ struct JobRun: Sendable {
 
     let job: Job
     let environment: any ClusterEnvironment
-    /// The result of ``Step/verify(without:)``: the `removable` replicas may be deleted as long as
-    /// none of the verified `members` is reopened.
+    /// The result of ``Step/verify(without:)``, which a later step needs in order to delete
+    /// replicas.
+    ///
+    /// The `removable` replicas may be deleted because the remaining `members` were verified. The
+    /// proof becomes invalid if a server reopens one of these members, which changes the member's
+    /// `OpenID`.
     var proof: (removable: [DirectoryID], members: [(DirectoryID, OpenID?)])?
 
-    /// The size of each member to be removed, when this job found it to have no unique changes.
+    /// The size of each member to be removed, at the time this job compared it with the remaining
+    /// members.
+    ///
+    /// While the size is unchanged, the expensive comparison need not be repeated.
     var comparedSizes: [DirectoryID: UInt64] = [:]
 
     var id: VolumeID { job.volume }
@@ -45,7 +52,11 @@ struct JobRun: Sendable {
         }
     }
 
-    /// Waits until a step may begin.
+    /// Records that the job has reached a step, first waiting if the step must not run yet.
+    ///
+    /// A reconfiguration or removal waits for the volume's control job (see `Job.Kind.isControl`)
+    /// to end. If the job yields to admin tools, these steps also wait until no tool holds the
+    /// admin lock.
     private func enter(_ step: Step, at position: Int) async throws(StepError) {
         guard !job.kind.isControl else { return }
         let isExclusive: Bool
@@ -96,7 +107,10 @@ struct JobRun: Sendable {
         return set
     }
 
-    /// Waits until heartbeats reflect a step, so that the checker does not schedule it again.
+    /// Waits until heartbeats show the effect of a step, so that ``Checker`` does not ask for the
+    /// work again.
+    ///
+    /// `isShown` tests the volume's reported replicas for that effect.
     ///
     /// - Returns: `false` on timeout.
     @discardableResult
@@ -142,7 +156,9 @@ struct JobRun: Sendable {
         throw StepError(.stale, "volume \(id) keeps changing: try again")
     }
 
-    /// Sends a directive, which the server rejects if `replica` was reopened since it was observed.
+    /// Sends a directive to a replica, and returns the reply.
+    ///
+    /// The server rejects the directive if it has reopened the volume since it reported `replica`.
     @discardableResult
     func direct(
         _ replica: ObservedReplica, _ action: Directive.Action, epoch: Epoch = 0,

@@ -26,9 +26,10 @@ extension ClusterClient {
         try await find(ListedJob.All.self, at: "/vol/jobs", [("id", "0")]) != nil
     }
 
-    /// Returns whether the master runs with `-disableHttp`, even if it has no catalog.
+    /// Returns whether the master runs with `-disableHttp`.
     ///
-    /// Such a master serves its health report, but not `/dir/status`.
+    /// With that flag, a master serves its health report but not `/dir/status`. Unlike
+    /// `catalogAccess()`, this test also works for a master without a catalog.
     func isHTTPDisabled() async throws(ClientFailure) -> Bool {
         guard try await send("GET", "/dir/status", []).response.status == 404 else { return false }
         return try await send("GET", "/cluster/report", []).response.status == 200
@@ -42,10 +43,11 @@ extension AdminSession {
         return try await healthSummary()?.catalog == nil ? .absent : .disabled
     }
 
-    /// Returns whether the leader runs jobs, which SeaweedFS and release 0.1 do not.
+    /// Returns whether the leader runs jobs; SeaweedFS and release 0.1 do not.
     ///
-    /// Throws under `-disableHttp`. Returning `false` would make the command change replicas
-    /// directly, as it does for older masters, and conflict with the leader's jobs.
+    /// Throws if the leader runs jobs but `-disableHttp` makes them inaccessible. Returning `false`
+    /// would make the calling command change replicas directly, as it does for older masters, and
+    /// conflict with the leader's jobs.
     package func hasJobs() async throws(ClientFailure) -> Bool {
         let access = try await catalogAccess()
         guard access != .disabled else { throw AdminSession.disabledHTTP }

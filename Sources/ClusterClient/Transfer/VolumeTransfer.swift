@@ -65,7 +65,8 @@ package struct VolumeTransfer: Sendable {
     package var mayLag = false
     /// The rate limit shared with other maintenance work.
     ///
-    /// It does not apply to later rounds, which might otherwise never catch up with new writes.
+    /// It applies only while a file is fetched from its beginning. Throttled catch-up rounds might
+    /// never overtake new writes.
     package var budget: MaintenanceBudget?
     /// The destination server, to which the source should replay changes made during the transfer.
     package var receiver = ""
@@ -89,6 +90,8 @@ package struct VolumeTransfer: Sendable {
     }
 
     /// Copies the data file from `start`, in rounds, until the lag is within ``allowedLag``.
+    ///
+    /// `first` is the source's status before the first round.
     package func fetchData(_ first: FileStatus, from start: UInt64) async throws -> Progress {
         var (copied, status) = (start, first)
         for round in 1...VolumeTransfer.rounds {

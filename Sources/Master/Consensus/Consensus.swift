@@ -33,7 +33,8 @@ protocol Consensus: Proposer {
     func remove(_ id: NodeID) async throws(ProposalError)
     /// Transfers leadership to `id`, or to any master if `nil`, and waits for the new leader.
     func transfer(to id: NodeID?) async throws(ProposalError)
-    /// Offers Raft a host address to advertise, which this machine acquired after startup.
+    /// Tells Raft about an address that this machine acquired after startup, so that Raft can
+    /// advertise it.
     func found(host: String)
     /// Calls `body`, which must not block, when this master has stopped to join another cluster.
     func onDeparture(_ body: @escaping @Sendable (Departure) -> Void)

@@ -6,7 +6,7 @@ import WireMessages
 
 /// Forwards or redirects leader-only calls while this master is a follower.
 extension MasterRPC {
-    /// How long a stream waits for a leader, when there is none or a leader term has just ended.
+    /// How long a streaming call waits for a leader to become known before the call fails.
     static let successorTimeout = Duration.milliseconds(500)
 
     /// Forwards a call to the leader, or returns `nil` if this master has become the leader.
@@ -58,10 +58,11 @@ extension MasterRPC {
         }
     }
 
-    /// Runs a stream handler for as long as this master is the leader.
+    /// Runs the stream handler `body` for as long as this master is the leader.
     ///
     /// If this master is not the leader or loses leadership, `other` receives the leader's address.
-    /// A stream that arrives just after this master's election waits until its term has started.
+    /// A stream that arrives just after this master won an election waits until the master is ready
+    /// to serve as leader.
     func whileLeading(
         _ body: @escaping @Sendable () async throws -> Void,
         otherwise other: @escaping @Sendable (PeerAddress) async throws -> Void

@@ -16,7 +16,9 @@ public struct MasterConfiguration: Sendable {
     public var peers = PeerList.absent
     /// The initial election timeout and Raft heartbeat interval.
     public var raft = RaftSettings()
-    /// Whether to leave the catalog off to allow a downgrade; ignored once the catalog is on.
+    /// Whether to postpone enabling the catalog, so that the masters can still be downgraded.
+    ///
+    /// This has no effect once the catalog is enabled.
     public var holdsUpgrade: Bool {
         get { raft.holdsUpgrade }
         set { raft.holdsUpgrade = newValue }
@@ -38,8 +40,8 @@ public struct MasterConfiguration: Sendable {
     /// Seconds that a volume may be under-replicated before it is repaired; 0 disables automatic
     /// repair.
     ///
-    /// Volume servers keep writing to a replica for 30 seconds after the master loses contact with
-    /// it.
+    /// When choosing a short delay, note that volume servers keep sending writes to a replica for
+    /// 30 seconds after the master has lost contact with that replica.
     public var repairAfterSeconds = 15 * 60
     /// Seconds between checks for uneven disk usage, which trigger balancing; 0 disables them.
     public var balanceIntervalSeconds = 10 * 60
@@ -72,12 +74,15 @@ public struct MasterConfiguration: Sendable {
     public var fileSizeLimit: UInt64?
     /// The value of the `Version` field in responses.
     public var version = "4.48"
-    /// Whether a volume server runs in this process; a new cluster then waits for no other servers.
-    public var hasVolumeServer = false
-    /// The range from which the leader draws a number of volume ids to skip.
+    /// Whether a volume server runs in this process, as with `weed server`.
     ///
-    /// Ids are skipped when servers report volumes that this cluster did not create, because
-    /// offline servers may hold more of them.
+    /// If so, a new cluster that finds existing volumes does not wait for more volume servers to
+    /// connect.
+    public var hasVolumeServer = false
+    /// The minimum and maximum number of volume ids that the leader skips as a safety margin.
+    ///
+    /// The leader skips ids when servers report volumes that this cluster did not create, because
+    /// offline servers may hold further volumes with higher ids.
     var unknownVolumeIDs = RescueMargins.unknownVolumeIDs
     /// The seed for choosing volumes and servers; `nil` uses a random seed.
     ///

@@ -1,12 +1,16 @@
 import Model
 
-/// Finds volume servers that would refuse the write tokens of the leader or of a replica's server.
+/// Finds volume servers that would reject write tokens because their keys differ from the signer's.
 ///
-/// The check compares key marks, which are short hashes of the token keys. A server reports the
-/// mark of its signing key, followed by those of the keys that it accepts. This needs no failed
-/// write, and also works in compatibility mode, in which servers do not check each other.
+/// A server must accept tokens signed by the leader, and by every server with which it shares a
+/// volume. The check compares *key marks*, which are short hashes of the token keys. A server
+/// reports the mark of its signing key, followed by the marks of the keys that it accepts. A
+/// mismatch is therefore found before a write fails, even in compatibility mode, where volume
+/// servers do not test each other's tokens.
 enum KeyMismatch {
-    /// Returns one message for each such server; `leaderMark` is 0 if the leader has no key.
+    /// Returns one message for each server that would reject tokens.
+    ///
+    /// `leaderMark` is the mark of the leader's signing key, or 0 if the leader has no key.
     static func all(in topology: Topology, leaderMark: UInt32) -> [String] {
         let servers = topology.sortedServers.filter { !$0.keyMarks.isEmpty }
         let signers = Dictionary(grouping: servers) { $0.keyMarks[0] }

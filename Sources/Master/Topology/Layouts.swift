@@ -28,7 +28,9 @@ struct Layouts: RandomAccessCollection, MutableCollection {
         return lastUsed
     }
 
-    /// Adds a volume to the layout for `key`, creating it if needed; returns the layout's index.
+    /// Adds a volume to the layout for `key`, and returns the layout's index.
+    ///
+    /// The layout is created if it does not exist.
     mutating func add(_ id: VolumeID, to key: LayoutKey) -> Int {
         let index = indexes[key] ?? unused.popLast() ?? all.count
         if index == all.count {

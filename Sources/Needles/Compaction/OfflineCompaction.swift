@@ -78,10 +78,12 @@ public enum OfflineCompaction {
         }
     }
 
-    /// Throws if compaction needs the index, and the server may keep it in another directory.
+    /// Throws if the data directory has no index for the volume, and compacting without one is
+    /// unsafe.
     ///
-    /// Only the index can tell an empty file written by SeaweedFS from a delete, or say which file
-    /// a damaged record belongs to.
+    /// The server may keep the index in another directory (`-dir.idx`). Only the index can tell an
+    /// empty file written by SeaweedFS from a delete, or say which file a damaged record belongs
+    /// to.
     private static func checkIndexIsNotElsewhere(_ paths: VolumePaths) throws(NeedleError) {
         let real = PosixDisk()
         guard paths.indexGenerations().isEmpty, !real.exists(paths.legacyIndex),

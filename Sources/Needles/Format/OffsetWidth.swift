@@ -1,7 +1,7 @@
 internal import Platform
 internal import Synchronization
 
-/// The size in bytes of an offset in a SeaweedFS `.idx` row.
+/// The size in bytes of an offset in an entry of SeaweedFS's `.idx` file.
 ///
 /// Each SeaweedFS build reads only one width: four bytes in ordinary builds, five in large-disk
 /// builds.
@@ -25,7 +25,7 @@ public enum OffsetWidth: Int, Sendable {
         }
     }
 
-    /// The size of an index row (key, offset and size) in bytes.
+    /// The size of an `.idx` entry (key, offset and size) in bytes.
     var rowBytes: Int { rawValue + 12 }
 }
 
@@ -35,16 +35,17 @@ final class OffsetWidthDetector: Sendable {
 
     /// Records the width found in a volume's files.
     ///
-    /// Four takes precedence, because release 0.1 wrote five to every `.vif` regardless of the
-    /// build.
+    /// If volumes disagree, a width of four wins. A width of five is weaker evidence, because weed
+    /// release 0.1 wrote five to every volume's settings file (`.vif`).
     func find(_ width: OffsetWidth?) {
         guard let width else { return }
         state.withLock { if $0.found != .four { $0.found = width } }
     }
 
-    /// Infers the width from a volume's `.idx` if it is still unknown.
+    /// Infers the width from the contents of a volume's `.idx`, unless the width is already known.
     ///
-    /// SeaweedFS does not add the width to an existing `.vif` that lacks it.
+    /// This is needed because an old `.vif` may not state the width, and SeaweedFS never adds it
+    /// later.
     func find(in volume: borrowing Volume.State, _ paths: VolumePaths, _ disk: any Disk) {
         let files = volume.preparation?.staleFiles ?? []
         guard width == nil, files.contains(where: { $0.hasSuffix(".idx") }),

@@ -15,7 +15,8 @@ struct IndexEntry: Equatable {
     private var hasSummary = false
     private var storedSummary = RecordSummary(fingerprint: 0, stamp: 0)
 
-    /// The file's hash and append time, if the volume keeps them and the lookup loaded them.
+    /// The file's fingerprint and append time; `nil` if the index has none or the lookup did not
+    /// load them.
     var summary: RecordSummary? {
         get { hasSummary ? storedSummary : nil }
         set {
@@ -32,10 +33,11 @@ struct IndexEntry: Equatable {
     /// The maximum addressable size of a data file: 2^40 units of 8 bytes.
     static let largestOffset: UInt64 = 1 << 43
 
-    /// The 16 bytes of an index value as two words: offset ÷ 8 (5 bytes), flags (1), zeros (2);
-    /// size (4), CRC-32C over the key and the first twelve bytes (4).
+    /// Encodes the entry as the 16-byte value that the index stores for `key`.
     ///
-    /// All big-endian (`docs/reference/format.md`, index).
+    /// The first word holds the offset divided by 8 (5 bytes), flags (1 byte) and zeros (2 bytes).
+    /// The second holds the size (4 bytes) and a CRC-32C of the key and the preceding twelve bytes.
+    /// All fields are big-endian (`docs/reference/format.md`, index).
     func words(for key: NeedleKey) -> (UInt64, UInt64) {
         let first = (offset >> 3) << 24 | (isDeleted ? 1 << 16 : 0)
         let crc = IndexEntry.checksum(key, first, size)

@@ -17,10 +17,13 @@ struct Recovery {
     private var fault: String?
     /// The generation numbers of the volume's index files (`<volume>.<n>.lmdb`), newest first.
     private var generations: [UInt64]
-    /// A valid index that no longer matches, perhaps because the data file's end was lost or
-    /// damaged.
+    /// An intact index that no longer matches the data file, kept to salvage its entries in a
+    /// rebuild.
+    ///
+    /// The mismatch may mean that the end of the data file was lost or damaged.
     private var outdated: (number: UInt64, index: NeedleIndex, mark: Checkpoint)?
-    /// The offset width in the `.vif`.
+    /// The size of an offset in SeaweedFS's `.idx`, according to the volume's settings file
+    /// (`.vif`).
     private(set) var offsetWidth: OffsetWidth?
 
     /// Prepares a recovery; pass the index generations, newest first, to avoid a directory listing.
@@ -119,9 +122,11 @@ struct Recovery {
         return nil
     }
 
-    /// Opens an index if it is sound and describes the data file.
+    /// Opens the index of generation `number`; returns `nil` if it is corrupt or does not match the
+    /// data file.
     ///
-    /// A lack of memory, descriptors or permission is thrown, because the index may still be valid.
+    /// Throws if the process lacks memory, descriptors or permission, because the index may still
+    /// be valid.
     private mutating func usableIndex(
         _ number: UInt64, _ data: DataFile, _ length: UInt64
     ) throws(NeedleError) -> (NeedleIndex, Checkpoint)? {
@@ -164,7 +169,8 @@ struct Recovery {
         let walk = try walk(
             generation.data, .tail(isOwn: isOwn), from: mark.watermark, to: length, hints: hints,
             into: &builder)
-        // Assign rather than add: every startup finds the same tail until a write truncates it.
+        // Set the damage count instead of adding to it. Every startup finds the same unreadable
+        // bytes at the end of the file, until a write truncates them.
         if walk.lostTail > mark.counts.damagedBytes {
             builder.counts.damagedBytes = walk.lostTail
             var noted = mark
@@ -185,7 +191,8 @@ struct Recovery {
         state.tally = builder.digest.map(DigestTally.init(complete:))
         state.damagedFiles = try walk.stillDamaged(builder)
         state.restoreDamage(builder)
-        // An `.idx` that weed exported has nothing new, unless another program has appended since.
+        // If the data file has not grown since a complete checkpoint, any `.idx` is weed's own
+        // export, and does not count as another program's (foreign) file.
         let isSame = mark.isComplete && walk.end == mark.watermark
         prepare(&state, walk, length, isForeign: !isSame)
         if mark.isDamaged {
@@ -298,11 +305,14 @@ struct Recovery {
         return state
     }
 
-    /// Treats the data below an earlier index's watermark as known, even if it is now unreadable.
+    /// Carries the counts and the data length of the outdated index's checkpoint over to the
+    /// rebuilt index.
     ///
-    /// A truncated file is extended with zeros, so that no new record reuses the offset of a lost
-    /// one.
-    /// - Returns: whether the volume is to be read-only.
+    /// The outdated index describes all data below its watermark, so only gaps above the watermark
+    /// count as new damage. A data file that is now shorter than the watermark is extended with
+    /// zeros, so that no new record reuses the offset of a lost one.
+    ///
+    /// - Returns: Whether the caller must make the volume read-only because of damage.
     private func keepExtent(
         of mark: Checkpoint, _ data: DataFile, _ length: UInt64, _ walk: inout Walk,
         _ builder: inout IndexBuilder
@@ -329,7 +339,11 @@ struct Recovery {
         return true
     }
 
-    /// Records the cleanup that is needed before the first change, and reports the walk's findings.
+    /// Notes in `state` what the first change must clean up: a torn tail, and SeaweedFS's index
+    /// files.
+    ///
+    /// `isForeign` says that another program may have written those index files. Also adds the
+    /// findings of `walk`, the scan of the data file, to the report.
     private mutating func prepare(
         _ state: inout Volume.State, _ walk: Walk, _ length: UInt64, isForeign: Bool
     ) {

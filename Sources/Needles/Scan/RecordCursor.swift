@@ -30,7 +30,10 @@ struct RecordCursor: Sendable {
         enum Kind {
             /// One record with corrupt data, whose header and fields match their seal.
             case sealed(RecordFrame)
-            /// Any number of records, up to the next intact one or the end.
+            /// Damage that may cover any number of records.
+            ///
+            /// It ends at the intact record `next`, or at the end of the scanned range if `next` is
+            /// `nil`.
             case unknown(next: ScannedRecord?)
             /// Preallocated zeros up to the end.
             case zeros
@@ -57,15 +60,16 @@ struct RecordCursor: Sendable {
     private var scanner: RecordScanner
     private let volume: Volume?
 
-    /// Starts at an offset, or at the first record.
+    /// Creates a cursor at the offset `start`, or at the first record if `start` is `nil`.
     ///
-    /// If `volume` is given, reads fail once it is closed, so that a scan cannot delay shutdown.
+    /// If `volume` is given, reads fail once the volume is closed, so that a scan cannot delay
+    /// shutdown.
     init(_ data: DataFile, from start: UInt64? = nil, to end: UInt64, of volume: Volume? = nil) {
         scanner = RecordScanner(data, from: start ?? data.superBlock.firstRecord, to: end)
         self.volume = volume
     }
 
-    /// Where the next step begins.
+    /// The offset of the next record or damaged range.
     var position: UInt64 { scanner.position }
     var isAtEnd: Bool { scanner.position >= scanner.end }
 
@@ -84,7 +88,10 @@ struct RecordCursor: Sendable {
         }
     }
 
-    /// Maps steps through `keep` until there are `count` results or `bytes` have been scanned.
+    /// Passes the next records and damaged ranges to `keep`, and returns its non-`nil` results.
+    ///
+    /// The batch ends after `count` results, after `bytes` scanned bytes, or at the end of the
+    /// range.
     mutating func batch<Element>(
         count: Int = RecordCursor.recordsPerBatch, bytes: UInt64 = RecordCursor.bytesPerBatch,
         _ keep: (Step) throws(NeedleError) -> Element?

@@ -40,11 +40,12 @@ extension Volume {
         return nil
     }
 
-    /// Returns the byte range that another replica lacks, given its newest append time `since`.
+    /// Returns the byte range of the data file that another replica needs in order to catch up.
     ///
-    /// Blocks. The range is empty if no record is newer. Otherwise its start is found by a binary
-    /// search or, if that fails, by a scan from the beginning of the file. Throws if the range
-    /// contains damage that cannot be attributed to a file.
+    /// `since` is the append time of the other replica's newest record. The range is empty if no
+    /// local record is newer. Otherwise its start is found by a binary search or, if that fails, by
+    /// a scan from the beginning of the file. Blocks. Throws if the range contains damage that
+    /// cannot be attributed to a file.
     public func missing(
         since: UInt64
     ) throws(NeedleError) -> (data: DataSnapshot, range: Range<UInt64>) {
@@ -77,9 +78,9 @@ extension Volume {
         }
         var cursor = RecordCursor(data, to: end, of: self)
         var start: UInt64?
-        // If no record has the exact time, start at the end of the intact record that precedes the
-        // first newer one. Damaged bytes between the two may hide a newer record, so they are
-        // included.
+        // If no record was appended exactly at `since`, the range must cover the first newer
+        // record. It also covers any damaged bytes just before that record, because they may hide
+        // another newer one.
         var behind = cursor.position
         while let step = try cursor.next() {
             guard case .record(let record) = step else { continue }

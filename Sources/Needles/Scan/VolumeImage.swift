@@ -26,7 +26,7 @@ package final class VolumeImage: Sendable {
     package let length: UInt64
     /// The number of files that are not deleted, including expired and damaged ones.
     package let fileCount: UInt64
-    /// The files whose newest record is damaged, by key.
+    /// The files whose newest record is damaged, sorted by key.
     package let damaged: [FileID]
     /// The damaged ranges that cannot be attributed to a file, in ascending order.
     package let gaps: [Range<UInt64>]
@@ -111,8 +111,10 @@ package final class VolumeImage: Sendable {
         try file(key, try index.lookup(key))
     }
 
-    /// Returns the live keys among up to `limit` entries from `first`, and the key at which to
-    /// resume.
+    /// Returns one page of the keys of files that are not deleted, starting at the key `first`.
+    ///
+    /// At most `limit` index entries are examined. `next` starts the next page, and is `nil` after
+    /// the last page.
     package func keys(
         from first: NeedleKey, limit: Int
     ) throws(NeedleError) -> (keys: [NeedleKey], next: NeedleKey?) {
@@ -138,7 +140,7 @@ package final class VolumeImage: Sendable {
         try DataSnapshot(data, length: length).read(at: range.lowerBound, count: range.count)
     }
 
-    /// The CRC-32C of a range of a data file, continuing from that of the bytes before it.
+    /// Returns the CRC-32C of a range of a data file; `crc` is the checksum of the preceding bytes.
     package static func checksum(
         of path: String, _ range: Range<UInt64>, continuing crc: UInt32 = 0
     ) throws(NeedleError) -> UInt32 {

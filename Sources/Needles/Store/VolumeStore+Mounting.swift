@@ -33,7 +33,8 @@ extension VolumeStore {
 
     /// Opens a volume that was unmounted, failed to open, or was added while the server ran.
     ///
-    /// Blocks, for a full scan if the index must be rebuilt. Does nothing for an open volume.
+    /// Blocks, and scans the whole data file if the index must be rebuilt. Does nothing for an open
+    /// volume.
     public func mount(_ id: VolumeID) throws(NeedleError) {
         let skipped = workers.map { $0.monitor?.stall }
         let found = try find(id, skipping: skipped.map { $0 != nil })
@@ -106,7 +107,10 @@ extension VolumeStore {
         return lines
     }
 
-    /// Returns the directories that contain a volume's data file, and the volume's base name.
+    /// Returns the indices of the directories that contain a volume's data file, and the volume's
+    /// base name.
+    ///
+    /// Failed directories are not searched, nor are those whose element of `isSkipped` is true.
     func find(
         _ id: VolumeID, skipping isSkipped: [Bool]
     ) throws(NeedleError) -> (places: [Int], name: VolumeName?) {

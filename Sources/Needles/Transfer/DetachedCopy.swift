@@ -3,16 +3,16 @@ package import Model
 package import Platform
 internal import Synchronization
 
-/// Receives a volume's data file, or a suffix of it, into a folder outside any store.
+/// Receives a volume's data file, or only its end, into a folder that no volume server uses.
 ///
-/// Unlike an ``IncomingVolume``, the partial file survives a restart, so an interrupted transfer
-/// can resume. Every call blocks.
+/// Unlike with an ``IncomingVolume``, the partial file survives a restart, so an interrupted
+/// transfer can resume. Every call blocks.
 package final class DetachedCopy: Sendable {
     /// The data that could not be copied intact.
     package struct Loss: Sendable {
         /// The unreadable files, sorted by key; their cookies may be corrupt too.
         package var damaged: [FileID] = []
-        /// Bytes of damage whose content is unknown.
+        /// The total size of the gaps: damaged ranges that cannot be attributed to a file.
         package var gapBytes: UInt64 = 0
 
         package init() {}
@@ -78,8 +78,9 @@ package final class DetachedCopy: Sendable {
 
     /// Returns whether the data can be indexed without the source's index.
     ///
-    /// Every record must be intact and have a seal, the metadata checksum that weed adds. Calls
-    /// `each` with the key of every record read.
+    /// Every record must be intact and have a seal, the metadata checksum that weed adds. `version`
+    /// is the record format version that the source reported, or 0 if unknown. Calls `each` with
+    /// the key of every record read.
     package func isSelfContained(
         version: UInt32, each: (NeedleKey) -> Void = { _ in }
     ) throws(NeedleError) -> Bool {
@@ -101,7 +102,10 @@ package final class DetachedCopy: Sendable {
         return scanner.position == length
     }
 
-    /// Verifies a complete data file against the received index, and appends correction records.
+    /// Verifies a completely received data file against the source's index.
+    ///
+    /// Where they disagree, records are appended to the data file to make it match; see
+    /// ``CopyCheck``.
     ///
     /// - Returns: The keys of the damaged files.
     package func check(_ origin: CopyOrigin) throws(NeedleError) -> Set<NeedleKey> {
@@ -119,7 +123,9 @@ package final class DetachedCopy: Sendable {
         }
     }
 
-    /// Replaces a damaged file with `record`, unless that is damaged too or is another version.
+    /// Replaces a damaged file with `record`, and returns whether it did.
+    ///
+    /// `record` is rejected if it is damaged too, or holds a different version of the file.
     package func replace(_ key: NeedleKey, with record: [UInt8]) throws(NeedleError) -> Bool {
         try checked.withLock { (checked) throws(NeedleError) -> Bool in
             try checked?.replace(key, with: record) ?? false
@@ -183,7 +189,10 @@ package final class DetachedCopy: Sendable {
 }
 
 extension DetachedCopy {
-    /// Removes a volume from `directory`, writes a new `.vif` and returns the data file's path.
+    /// Prepares `directory` for a received volume, and returns the path at which its data file
+    /// belongs.
+    ///
+    /// Removes any existing volume of that name, and writes a new settings file (`.vif`).
     package static func makeRoom(
         for name: VolumeName, in directory: String, replication: ReplicaPlacement, on disk: any Disk
     ) throws(NeedleError) -> String {

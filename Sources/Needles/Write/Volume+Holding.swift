@@ -54,7 +54,8 @@ extension Volume {
         }
     }
 
-    /// Accepts changes again, but keeps the marker file.
+    /// Accepts changes again, but keeps any marker file, which seals the volume when it is next
+    /// opened.
     package func releaseHold() {
         let before = held.exchange(VolumeHold.none.rawValue, ordering: .acquiringAndReleasing)
         if before != VolumeHold.none.rawValue { environment.onChange() }
@@ -104,10 +105,11 @@ public struct AppendedRecords: Sendable {
 }
 
 extension Volume {
-    /// Returns the complete records from `offset` on, up to a few thousand or 64 MiB.
+    /// Returns one batch of complete records from `offset` on, within the limits of
+    /// ``RecordCursor``.
     ///
-    /// Blocks. Throws if the range is damaged, or if a compaction since `revision` has invalidated
-    /// the offset.
+    /// Blocks. `revision` is the compaction revision to which `offset` refers. Throws if the volume
+    /// has been compacted since, or if a record is damaged.
     public func records(
         from offset: UInt64, revision: UInt32
     ) throws(NeedleError) -> AppendedRecords {

@@ -9,7 +9,10 @@ public struct HeartbeatConfiguration: Sendable {
     public var masters: [PeerAddress]
     /// The cluster id and masters that an earlier run persisted.
     public var memory: ClusterMemory
-    /// The server's configured id; if empty, the report's id is used, or `ip:port` with SeaweedFS.
+    /// The id that the operator configured for this volume server, or empty.
+    ///
+    /// If it is empty, a weed master identifies the server by ``ServerReport/id``, and a SeaweedFS
+    /// master by `ip:port`.
     public var id = ""
     /// Time between two heartbeats while nothing changes.
     public var interval = Duration.seconds(5)
@@ -52,13 +55,15 @@ public final class HeartbeatClient: Sendable {
     static let quickPollLimit = 100
     /// The polling interval during a prolonged election.
     static let steadyPause = Duration.milliseconds(250)
-    /// How long a search for the leader waits for a master to name one other than the failed one.
+    /// How long the client waits for some master to name a new leader before it retries a failed
+    /// leader.
     static let alternativeLeaderWait = Duration.milliseconds(100)
     /// The interval between checks for a change of leader.
     static let successorPause = Duration.milliseconds(300)
     /// The timeout of each query in a check for a change of leader.
     static let leaderProbeTimeout = Duration.milliseconds(250)
-    /// The delay after a master reports duplicate directory ids.
+    /// The delay before reconnecting when a master says that this server's directories are already
+    /// connected.
     ///
     /// The master may not have noticed yet that this server's previous stream has ended.
     static let duplicatePause = Duration.seconds(2)
@@ -102,8 +107,8 @@ public final class HeartbeatClient: Sendable {
         var wake: AsyncStream<Void>.Continuation?
         /// The master that the stream is connected to.
         ///
-        /// It is set before the first response, so that `masterHosts` covers that master's earliest
-        /// calls.
+        /// It is set before the first response, because the master may call this server at once,
+        /// and the access check must then find that master in `masterHosts`.
         var target: PeerAddress?
         var waiters: [UInt64: CheckedContinuation<Void, Never>] = [:]
         var nextWaiter: UInt64 = 0
@@ -140,7 +145,10 @@ public final class HeartbeatClient: Sendable {
         wake?.yield()
     }
 
-    /// Passes each response's ``Membership/catalogAuthority`` to `observer` before storing it.
+    /// Sets a closure that receives the ``Membership/catalogAuthority`` of every heartbeat
+    /// response.
+    ///
+    /// The closure runs before ``membership`` is updated.
     public func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) {
         state.withLock { $0.authorityObserver = observer }
     }
@@ -201,9 +209,10 @@ public final class HeartbeatClient: Sendable {
 
     /// Merges a master's cluster information into ``memory``; pass the result to ``remember(_:)``.
     ///
-    /// The leader's list of masters (`isLeading`) replaces the known list. Any other master may
-    /// have been removed from the cluster and have a stale list. Such a list only adds to the known
-    /// one, and only while no leader accepts heartbeats.
+    /// If the information comes from the leader (`isLeading`), `masters` replaces the known
+    /// masters. Any other master may have been removed from the cluster and be out of date. Its
+    /// list is ignored while a leader accepts heartbeats, and is otherwise added to the known
+    /// masters.
     func learn(masters: [String], topologyID: String, epoch: UInt64 = 0, isLeading: Bool)
         -> ClusterMemory?
     {

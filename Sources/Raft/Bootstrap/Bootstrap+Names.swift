@@ -8,10 +8,14 @@ struct ListedName: Sendable, Hashable {
     var isLookedUp = false
     /// Whether a lookup has succeeded.
     var isResolved = false
-    /// Whether the name has ever had several addresses of one family, and so may stand for several
-    /// masters.
+    /// Whether the name may stand for several masters.
+    ///
+    /// This is set for good once a lookup returns more than one IPv4 address, or more than one IPv6
+    /// address.
     var isGroup = false
-    /// The resolved addresses as `host:port`; empty unless they are dialed individually.
+    /// The resolved addresses, as `host:port`, that this node dials individually.
+    ///
+    /// The list stays empty while there is no sign that the name may stand for several masters.
     var addresses: [String] = []
     var dueAt: Milliseconds = 0
 }
@@ -21,7 +25,9 @@ struct ListedName: Sendable, Hashable {
 // dials every address of a name, and samples a possible load balancer, which means opening new
 // connections to see which master responds.
 extension Bootstrap {
-    /// The maximum number of dialed addresses from `-peers`, which leaves room for Raft members.
+    /// The maximum number of addresses that this node dials for `-peers`, including resolved ones.
+    ///
+    /// The limit leaves room among the node's contacts for the addresses of Raft members.
     private static let listedLimit = 48
     /// The interval between samples of an entry that may be a load balancer.
     private static let sampleInterval: Milliseconds = 500
@@ -111,7 +117,11 @@ extension Bootstrap {
         settle(now)
     }
 
-    /// Whether this node is a sole member whose `-ip`, also in `-peers`, may be a load balancer's.
+    /// Whether this node's advertised address may be a load balancer that also leads to other
+    /// masters.
+    ///
+    /// This is suspected when the node is the only member of its cluster, and advertises an entry
+    /// of `-peers` that does not name this machine.
     private var mayShareOwnAddress: Bool {
         guard phase == .member, membership.members.count == 1,
             settings.peers.addresses.contains(advertise),
@@ -124,7 +134,11 @@ extension Bootstrap {
         settings.machineHosts.contains { host == $0 || host.hasPrefix($0 + ".") }
     }
 
-    /// Updates ``Contact/isListed`` from the addresses behind `-peers`, and adds missing contacts.
+    /// Marks the contacts that `-peers` leads to as ``Contact/isListed``, and creates those that
+    /// are missing.
+    ///
+    /// They are the entries themselves, their resolved addresses, and the masters found by
+    /// sampling.
     private mutating func relist() {
         var listed: [String] = []
         for address in settings.peers.addresses + discovered + names.flatMap(\.addresses)
@@ -156,7 +170,10 @@ extension Bootstrap {
         return isMachineHost(place.host)
     }
 
-    /// Whether every entry of `-peers` has led to this process, but some may also lead to others.
+    /// Whether this node seems to be the only master in `-peers`, but cannot be sure.
+    ///
+    /// Every entry has led back to this process so far, but at least one entry could also lead to
+    /// other masters.
     var isUnsureAlone: Bool {
         let entries = settings.peers.addresses
         return entries.allSatisfy { contact(at: $0)?.isSelf == true }
@@ -181,15 +198,18 @@ extension Bootstrap {
         contacts.filter { $0.isListed && !$0.isSelf && $0.hello == nil && !isOptional($0) }
     }
 
-    /// Returns whether an unresponsive address can be ignored as a secondary address of a listed
-    /// master.
+    /// Returns whether a cluster may be created although the address `silent` has not responded.
+    ///
+    /// That is allowed if the address seems to be only an extra DNS address of a master in
+    /// `-peers`.
     private func isOptional(_ silent: Contact) -> Bool {
         let entries = settings.peers.addresses
         guard !entries.contains(silent.address), !discovered.contains(silent.address) else {
             return false
         }
         return names.filter { $0.addresses.contains(silent.address) }.allSatisfy { name in
-            // The list names each master individually, and this host has several addresses.
+            // A master advertises this name as its own, so all addresses of the name belong to that
+            // one master.
             let isHostName =
                 name.entry == advertise || contact(at: name.entry)?.hello?.advertise == name.entry
             if entries.count > 1, isHostName { return true }

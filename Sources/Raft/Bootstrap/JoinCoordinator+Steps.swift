@@ -146,8 +146,8 @@ extension JoinCoordinator {
             if hello.boot != job.boot { return .done(.duplicate(address: job.address)) }
         }
         if !HostPort.same(known.address, job.address) {
-            // If another process with this node id runs at the old address, the directory was
-            // copied.
+            // Probe the old address too. If another process with this node id still runs there, the
+            // master has not moved: its state directory was copied.
             job.oldAddress = known.address
             guard let old = ask(&job.oldProbe, known.address, now) else { return .wait }
             if case .responded(let hello) = old, hello.node == job.node, hello.boot != job.boot {

@@ -37,13 +37,16 @@ struct EntryLog: Sendable {
         return entries[Int(from - baseIndex) - 1..<Int(last - baseIndex)]
     }
 
-    /// Returns the total cost of the entries after `start` through `last`, clamped to the log.
+    /// Returns the total size in bytes of the entries after `start` through `last`, clamped to the
+    /// log.
     func cost(after start: LogIndex, through last: LogIndex) -> Int {
         total(through: max(start, last)) - total(through: start)
     }
 
-    /// Returns the first index at which the entries after `start` cost at least `bytes`, or else
-    /// the last index.
+    /// Returns the lowest index at which the sizes of the entries after `start` add up to `bytes`
+    /// or more.
+    ///
+    /// Returns the log's last index if all those entries together are smaller.
     func firstIndex(costing bytes: Int, after start: LogIndex) -> LogIndex {
         var (low, high) = (min(start, lastIndex), lastIndex)
         while low < high {
@@ -104,8 +107,10 @@ struct EntryLog: Sendable {
         return low
     }
 
-    /// Returns whether a log with this last entry is at least as up-to-date as this log (Raft
-    /// paper, 5.4.1).
+    /// Returns whether another node's log is at least as up-to-date as this one (Raft paper,
+    /// 5.4.1).
+    ///
+    /// `index` and `term` identify the last entry of the other log.
     func isCovered(byLastIndex index: LogIndex, lastTerm term: Term) -> Bool {
         term > lastTerm || term == lastTerm && index >= lastIndex
     }
@@ -115,7 +120,9 @@ extension Entry {
     /// The size counted against limits: the payload plus an estimated overhead.
     var cost: Int { payload.count + 32 }
 
-    /// Returns the entry's type, or throws if it is unknown, which halts the node.
+    /// Returns the entry's type.
+    ///
+    /// Throws if the type is unknown. That error halts the node.
     func knownType() throws(RaftCodingError) -> EntryType {
         guard let known = EntryType(rawValue: type) else {
             throw .invalid(what: "entry \(index)", field: "type", value: "\(type)")

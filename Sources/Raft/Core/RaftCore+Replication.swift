@@ -67,8 +67,10 @@ extension RaftCore {
         return entries
     }
 
-    /// Requests a snapshot, through ``Ready``, for a live follower whose next entries were
-    /// compacted.
+    /// Asks the driver to make a snapshot for a follower that needs entries lost to log compaction.
+    ///
+    /// The request goes into ``Ready/wantSnapshot``. Does nothing while the follower is not
+    /// responding.
     private mutating func requestSnapshot(for peer: inout Peer) {
         guard peer.isHeard, isAlive(peer) else { return }
         peer.flow = .snapshot

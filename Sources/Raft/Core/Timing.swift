@@ -29,7 +29,9 @@ public struct RaftTiming: Sendable, Hashable {
     /// Whether the current log write has been pending for at least ``stall``.
     public var isDiskStalled: Bool { pendingWrite >= RaftTiming.stall }
 
-    /// The timeout of a leadership transfer, whose target must store the last entries and its vote.
+    /// The timeout of a leadership transfer.
+    ///
+    /// It includes time for the new leader to persist the last log entries and its own vote.
     public var transferTimeout: Milliseconds { responseTimeout + 3 * commit }
 
     /// The time to add to a wait for an election or a few commits; 0 on fast disks and networks.
@@ -75,9 +77,9 @@ struct Delays: Sendable {
 
     /// The gap between ticks above which the process counts as paused.
     static let pause: Milliseconds = 100
-    /// The interval between test writes to an idle disk that was slow.
+    /// The interval between test writes to an idle disk that was slow, to detect its recovery.
     static let probeInterval: Milliseconds = 3000
-    /// The interval between test writes to any other idle disk, which detect a hang.
+    /// The interval between test writes to an idle disk that was fast, to detect a hang.
     static let idleProbeInterval: Milliseconds = 10_000
     /// The maximum number of times that the wait between elections doubles.
     static let backoffLimit = 3
@@ -109,8 +111,8 @@ extension RaftCore {
 
     /// The wait between elections while no leader is known.
     ///
-    /// A long configured timeout exists to avoid deposing a leader, so it does not apply without
-    /// one.
+    /// A long configured election timeout is ignored here. Its purpose is to keep a working leader
+    /// in office, and without a leader it would only prolong the outage.
     var retryTimeout: Milliseconds {
         let timeout = max(settings.shortTimeout, measuredTimeout)
         return max(timeout, min(timeout << delays.failedElections, 3 * settings.delayLimit))

@@ -21,7 +21,8 @@ public struct ServerReport: Sendable, Hashable {
     public var directorySlots: [DirectorySlots]
     /// The volumes that the server is serving.
     public var volumes: [VolumeInfo]
-    /// Why a directory accepts no new volumes or has unserved ones, by directory.
+    /// An error message for each data directory that accepts no new volumes or cannot serve all of
+    /// its volumes.
     public var directoryProblems: [String: String]
     /// The total and free bytes by disk type; empty if unknown.
     public var diskSpace: [String: DiskSpace] = [:]
@@ -35,7 +36,9 @@ public struct ServerReport: Sendable, Hashable {
     public var openingVolumes: [VolumeID] = []
     /// The volumes whose writes are paused until a move ends.
     public var heldVolumes: [VolumeID] = []
-    /// Ids of the directories that get no new volumes, as a ``ReportReply`` asked.
+    /// The ids of the directories that accept no new volumes because the leader is draining them.
+    ///
+    /// This confirms ``ReportReply/closedDirectories``.
     public var closedDirectories: Set<String> = []
     /// Whether the server is in maintenance mode, in which it accepts no new volumes.
     public var isInMaintenance = false
@@ -51,7 +54,7 @@ public struct ServerReport: Sendable, Hashable {
     package var markedReadOnly: Set<VolumeID> = []
     /// Why the server cannot replicate writes to other servers, by their `host:port`.
     package var peerFailures: [String: String] = [:]
-    /// Short hashes (marks) of the server's write-token keys, by which the leader compares keys.
+    /// Short hashes of the server's write-token keys, by which the leader detects mismatched keys.
     package var keyMarks: [UInt32] = []
     /// Whether the server's last reload of its security settings failed.
     package var hasFailedReload = false
@@ -109,7 +112,7 @@ public struct DiskSpace: Sendable, Hashable {
 public struct ReportReply: Sendable, Hashable {
     /// The size in bytes above which a volume gets no more assigns.
     public var volumeSizeLimit: UInt64
-    /// The cluster's identity; a volume server remembers it and refuses others.
+    /// The cluster's id; a volume server remembers it, and refuses masters of any other cluster.
     public var topologyID: String
     /// The addresses of all known masters.
     public var masters: [String]

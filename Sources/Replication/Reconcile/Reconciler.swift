@@ -18,11 +18,14 @@ struct Reconciler {
         self.write = write
     }
 
-    /// Makes the local replica equal to the first source (mirror), or merges all sources into it.
+    /// Updates the local replica from the source replicas of `reconciliation`.
     ///
-    /// A source that is not fenced may change meanwhile; its changes may then be missed.
-    /// - Returns: The number of files written, deleted or repaired, and the number of replaced
-    ///   records that were backed up.
+    /// The rule `mirror` makes the local replica equal to the first source, and the rule `merge`
+    /// merges all sources into it. A source that is not fenced may change meanwhile, and those
+    /// changes may be missed.
+    ///
+    /// - Returns: `files` counts the files that were written, deleted or repaired. `displaced`
+    ///   counts the local records that were backed up before being replaced or deleted.
     func run(
         _ reconciliation: Reconciliation
     ) async throws(StepError) -> (files: UInt64, displaced: UInt64) {
@@ -45,10 +48,12 @@ struct Reconciler {
         return (copier.files + healed, copier.displaced)
     }
 
-    /// Counts the deletes and the live, unexpired, intact files that only this replica has.
+    /// Counts the files and deletes that this replica has and all `peers` lack.
     ///
-    /// Differences in compression are ignored. A record that a peer knows to be damaged counts as
-    /// missing there.
+    /// Expired and damaged local files are not counted, and differences in compression are ignored.
+    /// A peer whose record is known to be damaged is treated as lacking the file. With
+    /// `onlyUnhealed`, a file counts only if it is so damaged on every peer that its version there
+    /// is unknown.
     func compare(with peers: [ReplicaPeer], onlyUnhealed: Bool = false) async throws(StepError)
         -> UInt64
     {

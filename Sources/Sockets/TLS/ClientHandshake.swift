@@ -1,10 +1,11 @@
 internal import Bytes
 
 extension Loop {
-    /// Connects to a host under the policy of `tls`, and calls `then` after the handshake.
+    /// Connects to a host, performs a TLS handshake if the policy of `tls` requires one, and calls
+    /// `then`.
     ///
-    /// The handshake has its own timeout of `limit`, at least 3 s. There is no fallback to
-    /// plaintext.
+    /// `limit` applies separately to connecting and to the handshake, but the handshake gets at
+    /// least 3 s. A failed handshake never falls back to plaintext.
     public func connect(
         host: String, port: Int, within limit: Duration, tls: TLSEndpoint?,
         _ then: @escaping (Result<Connection, SocketError>) -> Void

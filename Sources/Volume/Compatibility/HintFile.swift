@@ -2,7 +2,7 @@ import Bytes
 import Model
 import Platform
 
-/// A record that a file may differ between the local replica and the others.
+/// A note that a file may differ between the local replica and the others.
 struct Hint: Hashable, Sendable {
     var volume: VolumeID
     var key: NeedleKey

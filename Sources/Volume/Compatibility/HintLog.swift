@@ -42,10 +42,11 @@ final class HintLog: Sendable {
         /// The crash-recovery table; `nil` if it could not be mapped, in which case interrupted
         /// changes get no hints.
         var inFlight: InFlightTable?
-        /// The needles locked by a change or replay that this server leads, with the changes queued
-        /// for each.
+        /// The needles that this server has locked, each with the changes that wait for the lock.
         ///
-        /// While a needle is also in ``following``, none of these changes has started.
+        /// A needle is locked for a replay, or for a change that this server leads. If the needle
+        /// is also in ``following``, even the first change is still waiting, for the other server's
+        /// change to end.
         var leading: [NeedleRef: [Waiter]] = [:]
         /// The number of in-flight changes per needle that other servers lead.
         var following: [NeedleRef: Int] = [:]
@@ -69,8 +70,7 @@ final class HintLog: Sendable {
     let logger: Logger
     private let observer = Mutex<(@Sendable () -> Void)?>(nil)
 
-    /// Loads the pending hints, and adds hints for changes that were in flight when the process
-    /// ended.
+    /// Loads the pending hints, and adds hints for changes that the previous run left unfinished.
     ///
     /// Hints that earlier runs left in the directories `others` are moved to `directory`. Blocks.
     init(
@@ -335,7 +335,8 @@ final class HintLog: Sendable {
 
     /// Ends a replay, and returns whether the hint was removed.
     ///
-    /// The hint is removed if the replicas are now equal and the file got no new hint meanwhile.
+    /// `isEqual` says that the replay made the file equal on all replicas. The hint is then
+    /// removed, unless the file got a new hint during the replay.
     @discardableResult
     func endReplay(_ hint: Hint, _ slot: Int, isEqual: Bool) -> Bool {
         let ref = NeedleRef(hint.fileID)

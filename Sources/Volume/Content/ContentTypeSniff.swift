@@ -57,7 +57,9 @@ extension ContentType {
         ([0x00, 0x61, 0x73, 0x6d], "application/wasm"),
     ]
 
-    /// For each byte value, whether a signature starts with it; lets most files skip both lists.
+    /// For each byte value, whether a signature in `front` or `back` starts with that byte.
+    ///
+    /// Most files need no search of these lists.
     private static let openings = (0..<256).map { byte in
         (front + back).contains { $0.magic.first == UInt8(byte) }
     }

@@ -13,8 +13,10 @@ extension VolumeRPCService {
     static let leaderTimeout = Duration.seconds(10)
     private static let leaderPause = Duration.milliseconds(250)
 
-    /// Whether the masters keep a catalog; throws if that is unknown because none has responded
-    /// yet.
+    /// Returns whether the masters keep a catalog.
+    ///
+    /// Throws if that is unknown because no master has responded yet. `action` names the caller's
+    /// operation in the error message.
     func hasCatalog(_ action: String) async throws -> Bool {
         // A server that has never reported to a weed master cannot be in a catalog.
         if service.replicas.masters == .unknown, !wasInCluster() { return false }
@@ -31,7 +33,8 @@ extension VolumeRPCService {
 
     /// Asks the leader to make a newly copied replica a member.
     ///
-    /// A rejected replica is deleted, unless it replaced an existing one.
+    /// If the leader rejects the replica, it is deleted. With `isReplacement`, the copy has
+    /// overwritten an earlier replica on this server, and is kept even then.
     func join(_ volume: Volume, copiedFrom source: PeerAddress, isReplacement: Bool) async throws {
         let id = volume.id
         do throws(PeerError) {
@@ -54,6 +57,8 @@ extension VolumeRPCService {
     }
 
     /// Asks the leader to remove a replica, then deletes the local files if they still exist.
+    ///
+    /// With `onlyEmpty`, throws instead if the volume contains files.
     func remove(_ id: VolumeID, onlyEmpty: Bool) async throws {
         let volume = service.store.volume(id)
         if onlyEmpty, let files = volume?.info.files, files > 0 {

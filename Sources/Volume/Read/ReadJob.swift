@@ -30,7 +30,7 @@ struct ReadJob: Sendable {
         return job
     }
 
-    /// The threads that may wait for the disk of the local replica.
+    /// The worker threads for blocking I/O on the disk of the local replica.
     var pool: WorkerPool { context.directories.all[directory].disk }
 
     var includesDeleted: Bool { ask.query?.includesDeleted ?? false }
@@ -109,9 +109,11 @@ struct ReadJob: Sendable {
         }
     }
 
-    /// Responds to a local miss with 404, or with 503 if the replica may be stale.
+    /// Responds when the local replica lacks the file: with 404, or with 503 if the replica may be
+    /// stale.
     ///
-    /// In compatibility mode the replica may have missed the write, so the others are tried first.
+    /// In compatibility mode the local replica may have missed the write, so the other replicas are
+    /// tried before a 404.
     func notFound(_ volume: Volume?) {
         guard isConfirmed else { return send(.unavailable) }
         guard let volume, volume.replication.copies > 1,
@@ -181,9 +183,10 @@ struct ReadJob: Sendable {
         }
     }
 
-    /// Starts a streamed response, first checking a file that is stored in chunks for missing ones.
+    /// Starts a streamed response.
     ///
-    /// Once the headers are sent, a missing chunk can only abort the connection.
+    /// For a file that is stored in chunks, first checks that the requested chunks exist. Once the
+    /// headers are sent, a missing chunk can be reported only by aborting the connection.
     private func begin(_ response: ReadResponse, _ content: ReadContent, _ parts: [ReadPart]) {
         guard case .chunks(let manifest) = content else {
             return prefetch(response, content, parts)

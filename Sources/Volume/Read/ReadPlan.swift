@@ -66,11 +66,11 @@ enum ReadPlan {
         return response
     }
 
-    /// Whether a compressed file is sent as gzip.
+    /// Returns whether a file that is stored compressed is sent as gzip, rather than decompressed.
     ///
-    /// A client that accepts both encodings gets the one whose entity tag it names. Otherwise a
-    /// range request gets decompressed bytes, because few clients can use a fragment of a gzip
-    /// stream.
+    /// The two encodings have different entity tags. If the client accepts both, and a conditional
+    /// header names one of the tags, the client gets that encoding. Otherwise it gets gzip, except
+    /// in a range request, because few clients can use a fragment of a gzip stream.
     private static func sendsGzip(_ checksum: UInt32, _ ask: ReadRequest) -> Bool {
         guard ask.codings.acceptsGzip else { return false }
         guard ask.codings.acceptsIdentity else { return true }
@@ -128,7 +128,10 @@ enum ReadPlan {
         if let query = ask.query, !query.overrides.isEmpty { apply(query.overrides, to: &response) }
     }
 
-    /// Applies stored headers: type and encoding only as defaults, the disposition unconditionally.
+    /// Adds the custom headers that were stored with the file to the response.
+    ///
+    /// `Content-Type` and `Content-Encoding` apply only if the response has none yet.
+    /// `Content-Disposition` replaces the response's value.
     private static func apply(
         _ pairs: [(name: String, value: String)], to response: inout ReadResponse
     ) {

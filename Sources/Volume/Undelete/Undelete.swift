@@ -42,8 +42,9 @@ struct Undelete: Sendable {
     /// Whether to use the local replica's record without consulting other replicas.
     var isLocal = false
     var restoresChunks = true
-    /// Whether a dry run fails if the volume is unwritable; off when probing for the latest
-    /// version.
+    /// Whether a dry run fails if the volume is not writable.
+    ///
+    /// This is off in the dry runs that only find the replica with the file's latest version.
     var checksWrites = true
 
     func run() async throws(Failure) -> Outcome {
@@ -129,7 +130,7 @@ struct Undelete: Sendable {
         return outcome
     }
 
-    /// Throws if a write is known to fail, without writing.
+    /// Checks, without writing anything, that the volume would accept a write, and throws if not.
     private func checkWritable(_ volume: Volume) async throws(Failure) {
         if let reason = volume.readOnlyReason {
             throw Failure(.local(.readOnly(id.volume, reason: reason)))
@@ -139,7 +140,9 @@ struct Undelete: Sendable {
         }
     }
 
-    /// Restores the deleted chunks if a dry run succeeds for all, and returns their number.
+    /// Restores the deleted chunks of a manifest, and returns their number.
+    ///
+    /// All chunks get a dry run first. If any dry run fails, no chunk is restored.
     private func restoreChunks(of manifest: StoredNeedle) async throws(Failure) -> Int {
         let ids = try await onDisk { try manifest.listedChunks()?.chunks ?? [] }
         let deleted = try await undelete(chunks: ids, isDryRun: true)

@@ -47,7 +47,8 @@ extension WriteHandler {
             case nil, .notMember?: break
             case let error?: return (text, 0, error.description)
             }
-            // An unreadable file can still be deleted.
+            // Refuse to delete a chunk manifest. An unreadable file does not count as one, so that
+            // it can still be deleted.
             do {
                 let look = { @Sendable in WriteHandler.manifest(id, volume) != nil }
                 if try await directories[volume].disk.run(look) {

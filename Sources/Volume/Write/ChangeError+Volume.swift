@@ -15,8 +15,9 @@ extension ChangeError {
             ))
     }
 
-    /// Returns the retryable `busy` if an unresponsive disk caused this error, and otherwise
-    /// `self`.
+    /// Converts an error that an unresponsive disk caused into `.busy`, which clients can retry.
+    ///
+    /// Returns any other error unchanged.
     func recognizingStall(of volume: Volume) -> ChangeError {
         guard case .local(let error) = self else { return self }
         return volume.monitor?.stall(in: error).map { .busy($0) } ?? self

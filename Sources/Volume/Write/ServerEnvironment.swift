@@ -34,7 +34,8 @@ final class ServerEnvironment: ReplicaEnvironment {
         channels = PeerChannels(loops: loops)
     }
 
-    /// Sets or clears the closure that is called when a heartbeat is due.
+    /// Sets or clears the closure that is called when a replica's status changes and needs a
+    /// heartbeat.
     func observe(_ observer: (@Sendable () -> Void)?) {
         self.observer.withLock { $0 = observer }
         hintLog.observe(observer)

@@ -133,7 +133,10 @@ struct DrainCommand: Runnable {
         return drain
     }
 
-    /// Updates the progress bar, adding the bytes of unfinished moves, which `drain` omits.
+    /// Updates the progress bar.
+    ///
+    /// `drain` counts only finished moves, so this also asks the master how far the running moves
+    /// are.
     private static func show(
         _ drain: MoveReports.Drain, in bar: ProgressBar, _ client: ClusterClient
     ) async {

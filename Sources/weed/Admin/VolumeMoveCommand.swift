@@ -59,7 +59,9 @@ extension VolumeAdmin {
             try outcomes.finish()
         }
 
-        /// Polls the moves until all have ended, or all remaining ones have waited for `timeout`.
+        /// Polls the moves until all have ended.
+        ///
+        /// Cancels the remaining moves once all of them have been waiting to start for `timeout`.
         private static func monitor(
             _ begun: [VolumeID: MoveReports.Move], _ endpoints: [(String, String)],
             _ timeout: Duration,
@@ -96,7 +98,8 @@ extension VolumeAdmin {
         /// Returns the current state of a move.
         ///
         /// A new leader does not know the move, so the move is resubmitted unless the catalog shows
-        /// that it completed. Returns `nil` if the new leader has no catalog.
+        /// that it completed. Returns `nil` if the outcome cannot be determined because the new
+        /// leader has no catalog.
         private static func poll(
             _ move: MoveReports.Move, _ endpoints: [(String, String)], _ client: ClusterClient
         ) async throws(CommandFailure) -> MoveReports.Move? {

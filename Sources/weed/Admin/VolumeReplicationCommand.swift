@@ -152,8 +152,9 @@ extension VolumeAdmin {
                         + "requires; first choose a replication that they satisfy")
             }
             var audit = await set.audit(set.current, cluster)
-            // Prefer a replica that already has the new setting. If an earlier run changed it while
-            // another replica was absent, it has the writes made since then.
+            // Prefer a replica that already has the new setting. An earlier run of this command may
+            // have reconfigured it while another replica was offline, and the offline replica lacks
+            // the writes made since.
             func rank(_ replica: Replica) -> (Int, Int, UInt64, UInt64) {
                 (
                     audit.isIntact(replica.node) ? 1 : 0,
@@ -183,7 +184,9 @@ extension VolumeAdmin {
             return best.kept
         }
 
-        /// Returns the ways to complete `chosen` with replicas of `rest` to satisfy `replication`.
+        /// Returns the sets of replicas whose number and placement satisfy `replication`.
+        ///
+        /// Each set consists of `chosen` and some replicas from `rest`.
         private static func choices(
             _ rest: ArraySlice<Replica>, for replication: ReplicaPlacement, chosen: [Replica] = []
         ) -> [[Replica]] {

@@ -128,7 +128,7 @@ final class BenchmarkWorkers {
         }
     }
 
-    /// Schedules the retry of an assign, as when the master responds 503 while creating volumes.
+    /// Runs `body` after the pause between two attempts of an assign.
     private func later(_ body: @escaping () -> Void) {
         _ = loop.after(.milliseconds(100), body)
     }

@@ -19,10 +19,16 @@ struct MasterPart: Sendable {
     private let loops: Loops
     /// The task that sends metrics to a Prometheus push gateway.
     private let push: Task<Void, Never>?
-    /// The task that looks in `-peers` for the source address of outgoing connections.
+    /// The task that sets the source address of outgoing connections once the names in `-peers`
+    /// resolve.
+    ///
+    /// See ``dialFromListedAddress(_:_:)``.
     private let sourceSearch: Task<Void, Never>?
 
     /// Starts the master, and returns once it is serving requests.
+    ///
+    /// `flag` is the name of the port's flag, for error messages. `hasVolumeServer` says that this
+    /// process also runs a volume server.
     static func start(
         _ settings: MasterSettings, _ process: ProcessSettings, _ context: ServerProcess.Context,
         flag: String, hasVolumeServer: Bool = false
@@ -82,9 +88,15 @@ struct MasterPart: Sendable {
         configuration.peers = .list([departure.address] + others.prefix(PeerList.limit - 1))
     }
 
-    /// Makes outgoing connections use this master's address in `-peers`, which other masters admit.
+    /// Makes outgoing connections originate from the address under which `-peers` lists this
+    /// master.
     ///
-    /// - Returns: A task that waits for host names to resolve, or `nil` if no DNS lookup is needed.
+    /// A machine can have several addresses, and the other masters accept connections from the
+    /// listed one. Does nothing if the process binds to a specific address, or if `-ip` is itself
+    /// in `-peers`.
+    ///
+    /// - Returns: A task that keeps trying until the host names resolve, or `nil` if no DNS lookup
+    ///   is needed.
     private static func dialFromListedAddress(
         _ settings: MasterSettings, _ process: ProcessSettings
     ) -> Task<Void, Never>? {
@@ -107,10 +119,14 @@ struct MasterPart: Sendable {
         }
     }
 
-    /// Uses the first local host in `hosts` as the source address, unless `given` (the value of
-    /// `-ip`) already has the address of such a host.
+    /// Finds this machine among `hosts`, and makes that host the source address of outgoing
+    /// connections.
     ///
-    /// - Returns: Whether any of the hosts resolves to this machine.
+    /// A host matches if it resolves to a non-loopback address of this machine, and the first match
+    /// is used. `given` is the value of `-ip`. If it resolves to the address of any matching host,
+    /// the source address is left unchanged.
+    ///
+    /// - Returns: Whether any host matches.
     private static func useOwnEntry(of hosts: [String], unlessAt given: String?) -> Bool {
         func own(_ host: String) -> [String] {
             Resolver.shared.known(host).filter {

@@ -64,7 +64,10 @@ struct UnknownSettings {
         settings[name] == nil || name.hasSuffix(".enabled") && (try? settings.flag(name)) != true
     }
 
-    /// Returns the settings that switch on the protection (tokens or TLS) an unknown name suggests.
+    /// Returns the real settings that the author of an unknown setting may have meant to use.
+    ///
+    /// These are the settings that enable tokens or TLS, guessed from the `words` of the unknown
+    /// name and from its `value`. The result is empty if the setting seems unrelated to both.
     private func switches(_ words: [String], _ value: String) -> [String] {
         if words.contains(where: ["jwt", "signing"].contains) {
             guard words.contains(where: ["key", "keys", "secret"].contains) else { return [] }

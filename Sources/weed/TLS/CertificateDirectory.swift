@@ -7,19 +7,19 @@ internal import Sockets
 ///
 /// Its subdirectories `ca`, `client` and `hosts/<host>` are each created atomically.
 struct CertificateDirectory {
-    /// Days that a new authority is valid.
+    /// The number of days for which a new CA is valid.
     static let authorityDays = 3650
 
     /// The absolute path.
     let path: String
-    /// Whether the authority was created just now.
+    /// Whether the initializer created the CA, rather than finding an existing one.
     let isNew: Bool
     let authority: CertificateAuthority
     /// The contents of `ca/ca.crt`, which may hold several CA certificates during a rotation.
     let authorityFile: [UInt8]
     let tokenKey: String
 
-    /// Opens a directory, and creates it and its authority if they do not exist.
+    /// Opens a directory, and creates the directory and its CA if they do not exist.
     init(_ directory: String) throws(CommandFailure) {
         try CertificateDirectory.makeDirectory(directory)
         guard let real = unsafe realpath(PathText.path(directory), nil) else {
