@@ -2,8 +2,9 @@ internal import Synchronization
 
 /// Holds a running server's access policy, which is replaced when security settings are reloaded.
 public final class AccessControl: Sendable {
-    /// The header that says why a request was refused, where the body must be empty to match
-    /// SeaweedFS.
+    /// The response header that says why a request was refused.
+    ///
+    /// It is used in responses whose body must stay empty for compatibility with SeaweedFS.
     public static let refusalHeader: StaticString = "x-weed-refusal"
 
     private let current: Mutex<AccessPolicy>

@@ -22,10 +22,11 @@ public enum Permission: Sendable, Hashable {
     /// reading its topology.
     case join
 
-    /// Whether the permission applies only if ``AccessPolicy/isEnforced(inNewCluster:)`` is true.
+    /// Whether the permission is checked only when enforcement is on; see
+    /// ``AccessPolicy/isEnforced(inNewCluster:)``.
     ///
-    /// Earlier releases did not check these permissions, so an upgrade could otherwise lock callers
-    /// out.
+    /// Earlier releases did not check `assign` and `join`, so always checking them could lock out
+    /// existing callers after an upgrade.
     public var needsEnforcement: Bool { self == .assign || self == .join }
 }
 

@@ -28,8 +28,10 @@ extension FlagReader {
 
     /// Returns a path without quotes or comments and with `~` expanded, or `nil` if it is invalid.
     ///
+    /// With `isList`, the value is a comma-separated list of paths.
+    ///
     /// Release 0.1 took paths literally, so it may have created a directory named `~/data`, for
-    /// example. If such a directory holds server data, the literal path is returned with a warning.
+    /// example. If the literal path holds server data, it is returned unchanged, with a warning.
     func resolve(_ found: Found, isList: Bool) -> String? {
         func items(_ text: String) -> [String] {
             isList ? text.split(separator: ",").map { String($0.trimmed) } : [text]

@@ -1,6 +1,6 @@
 /// A value from a settings file or the environment, without the quotes and the comment around it.
 struct WrittenValue {
-    /// The value in command-line form.
+    /// The value without quotes or comment, as it would be passed on the command line.
     private(set) var text: String
     /// The value with its quotes and comment, as release 0.1 and SeaweedFS read it.
     let literal: String

@@ -31,9 +31,10 @@ public final class ClientCall: BodySink {
     /// Whether the call has ended, so that its ``ResponseReceiver`` gets no more callbacks.
     public var isOver: Bool { receiver == nil }
 
-    /// Whether the call may reuse a connection regardless of how long that has been idle.
+    /// Whether the call may use a pooled connection that has been idle for a long time.
     ///
-    /// The server may be about to close such a connection, so the call must be able to retry.
+    /// The server may close an idle connection at any moment, so only a call that can still be
+    /// retried may take that risk.
     var mayReuse: Bool { request.isRepeatable && !isSecondTry }
 
     /// Cancels the call and closes its connection, without notifying the receiver.
@@ -69,7 +70,8 @@ public final class ClientCall: BodySink {
     /// Whether more of the body can be pushed; if not, wait for ``ResponseReceiver/canTakeMore()``.
     public var isWritable: Bool { connection?.isWritable ?? (early.count < ClientCall.earlyLimit) }
 
-    /// The number of pieces buffered before connecting at which back-pressure starts.
+    /// The number of body pieces that can be buffered while connecting before ``isWritable`` turns
+    /// false.
     private static let earlyLimit = 2
 
     // MARK: Pushed body

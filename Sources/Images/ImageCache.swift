@@ -11,7 +11,8 @@ package struct ImageVersion: Hashable, Sendable {
     /// Creates a version, in which `writtenAt` distinguishes overwrites with the same checksum.
     ///
     /// `isChunked` means that the file is a manifest of separately stored chunks. Overwriting a
-    /// chunk does not change the manifest's version, so cached results for such a file must expire.
+    /// chunk does not change the manifest's version, so cached results for a chunked file must
+    /// expire.
     package init(file: FileID, checksum: UInt32, writtenAt: UInt64, isChunked: Bool) {
         self.file = file
         self.checksum = checksum
@@ -68,7 +69,9 @@ struct ImageCache {
         return entry.outcome
     }
 
-    /// Keeps an outcome, unless it would take more than an eighth of the cache.
+    /// Caches an outcome, unless it would take more than an eighth of the cache.
+    ///
+    /// The entry expires at `until`, or never if that is `nil`.
     mutating func store(_ outcome: ImageOutcome, for key: Key, until: ContinuousClock.Instant?) {
         _ = remove(key)
         let entry = Entry(outcome: outcome, expiry: until)

@@ -2,7 +2,7 @@ import CLMDB
 import Glibc
 import Synchronization
 
-/// Predicts whether a lookup in a memory-mapped data file would wait for the disk.
+/// Predicts whether a lookup in LMDB's memory-mapped file would wait for the disk.
 ///
 /// It follows LMDB's path through the tree (see ``FileCheck`` for the layout), and calls `mincore`
 /// before it touches a page. It reads without a transaction, so the result is only a prediction.
@@ -65,7 +65,10 @@ struct MappedTrees: Sendable {
         return unsafe leaf(of: record, key, last, now) != nil
     }
 
-    /// Returns the address of the leaf for `key`, 0 if the tree is empty, or `nil` if not resident.
+    /// Returns the address of the leaf page for `key`, or 0 if the tree is empty.
+    ///
+    /// Returns `nil` if a page on the way is malformed or not in memory. `last` is the number of
+    /// the file's last page.
     private func leaf(of tree: UInt, _ key: UnsafeRawBufferPointer, _ last: UInt, _ now: UInt)
         -> UInt?
     {
@@ -83,7 +86,9 @@ struct MappedTrees: Sendable {
         return nil
     }
 
-    /// Returns the last node at or below `key`, or else the first; `nil` for a malformed page.
+    /// Returns the address of the last node in `page` whose key is at most `key`.
+    ///
+    /// If every key is larger, returns the first node. Returns `nil` if the page is malformed.
     private static func node(in page: UInt, atOrBelow key: UnsafeRawBufferPointer) -> UInt? {
         func node(_ index: Int) -> UInt? {
             let start = UInt(load(page, FileCheck.headerBytes + 2 * index, UInt16.self))
@@ -139,7 +144,8 @@ private enum ResidentPages {
     static func contains(_ page: UInt, _ now: UInt) -> Bool {
         let index = Int((page &* 0x9e37_79b9_7f4a_7c15) >> (64 - slotBits))
         let slot = unsafe UnsafePointer<Atomic<UInt>>(bitPattern: slots).unsafelyUnwrapped + index
-        // Addresses have 48 bits, of which the low 12 are zero.
+        // Pack the page address and the time into one word. An address has 48 bits, of which the
+        // low 12 are zero, so the shift leaves 24 bits for the time.
         let mark = page << 12 | now & 0xff_ffff
         if unsafe slot.pointee.load(ordering: .relaxed) == mark { return true }
         guard ask(page) else { return false }

@@ -112,7 +112,7 @@ public struct PosixDisk: Disk {
     /// `access(2)`.
     public func exists(_ path: String) -> Bool { unsafe access(path, F_OK) == 0 }
 
-    /// See ``NetworkFileSystem``.
+    /// Returns the type of the network file system that contains `path`, or `nil` if there is none.
     public func networkFileSystem(at path: String) -> String? { NetworkFileSystem.name(at: path) }
 
     /// The device number of `stat(2)`.

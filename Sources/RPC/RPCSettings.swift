@@ -14,8 +14,9 @@ public enum RPCSettings {
     static let messageSeconds: Int64 = 60
     /// The maximum length of a method path in an error message.
     static let pathBytes = 100
-    /// The timeout of a keepalive ping, which is sent after two to three such intervals of silence.
+    /// How long to wait for the response to a keepalive ping.
     ///
+    /// A ping is sent once a connection has been silent for two to three times this duration.
     /// SeaweedFS closes connections that are pinged more often than every 20 s.
     static let keepaliveTimeout = Duration.seconds(20)
     /// A connection without calls is closed after this time, and opened anew when needed.

@@ -22,8 +22,8 @@ extension Contents {
             nodeState: try nodeState(txn.reading, &refuse), hardState: before,
             link: try last(txn.reading, &refuse))
         for batch in batches { try apply(batch, to: &tail, of: node, txn, &refuse) }
-        // Write even an unchanged hard state, because `RaftCore` times such writes to test the
-        // disk.
+        // Write the hard state even if it is unchanged, because `RaftCore` tests the disk by
+        // rewriting the hard state and timing the write.
         if tail.hardState != before || batches.contains(where: { $0.hardState != nil }) {
             try putHardState(tail.hardState, txn)
         }
@@ -214,7 +214,10 @@ extension Contents {
     /// The maximum number of entries that log compaction removes in one transaction.
     static let compactionBatch: UInt64 = 8192
 
-    /// Removes entries that the snapshot covers, up to an index.
+    /// Removes up to ``compactionBatch`` of the oldest entries, but none after `index` or the
+    /// snapshot.
+    ///
+    /// Returns the first remaining index, and whether all removable entries are gone.
     func removeFirst(
         upTo index: LogIndex, _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> (first: LogIndex, isDone: Bool) {

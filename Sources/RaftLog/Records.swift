@@ -4,7 +4,7 @@ public import Raft
 public struct StoredNodeState: Sendable, Hashable {
     /// The node's progress towards Raft membership.
     public var phase: Phase
-    /// The cluster's id and recovery epoch, or `nil` until the node has chosen a cluster.
+    /// The identity of the node's cluster, or `nil` until the node has chosen a cluster.
     public var identity: ClusterIdentity?
     /// The index of the entry that removed the node; set only in ``Phase/removed``.
     public var removedAt: LogIndex?
@@ -52,7 +52,7 @@ public struct AdvertiseRecord: Sendable, Hashable {
     /// The origin of the address.
     public var source: AddressSource
 
-    /// Creates a record.
+    /// Creates an advertised address from its fields.
     public init(address: String, version: UInt64, date: UInt64, source: AddressSource) {
         self.address = address
         self.version = version
@@ -61,7 +61,7 @@ public struct AdvertiseRecord: Sendable, Hashable {
     }
 }
 
-/// A stored address at which a node may be reachable, which is only advisory.
+/// A stored address at which to try to reach a node; it may be out of date.
 public struct RecordedHint: Sendable, Hashable {
     /// The node's id.
     public var node: NodeID
@@ -72,7 +72,7 @@ public struct RecordedHint: Sendable, Hashable {
     /// The origin of the address.
     public var source: AddressSource
 
-    /// Creates a hint.
+    /// Creates a stored address for `node`.
     public init(node: NodeID, address: String, date: UInt64, source: AddressSource) {
         self.node = node
         self.address = address

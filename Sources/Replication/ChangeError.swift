@@ -10,20 +10,24 @@ package enum ChangeError: Error, Sendable, CustomStringConvertible {
 
     /// The local replica refused the change, or failed.
     case local(NeedleError)
-    /// The replica may have a newer change of the key; a retry needs a version above this one.
+    /// The replica may have a newer change of the key; a retry needs a version above the associated
+    /// value.
     case superseded(UInt64)
     /// The replica is not active in the epoch of the change, or its server lacks the volume.
     case wrongEpoch(VolumeID)
     /// Another member has too many queued changes, so the change is retried in the same epoch.
     case overloaded
-    /// Another member changed nothing and would refuse again, for example because it is read-only.
+    /// Another member rejected the change without applying it, for example because it is read-only;
+    /// a retry would fail too.
     case refused(String)
     /// Another member did not respond, or failed midway. It may or may not have the change.
     case indeterminate(String)
 
     // MARK: Failures of the whole change
 
-    /// Other replicas are unknown, refused the change, or failed. The change may still take effect.
+    /// The other replicas could not be located, or one of them refused the change or failed.
+    ///
+    /// The change may still take effect.
     case replicas(String)
     /// The client should retry. The change may still take effect.
     case busy(String)

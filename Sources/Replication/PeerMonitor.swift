@@ -1,14 +1,17 @@
 internal import Synchronization
 
-/// Tracks the peers to which this server cannot send changes, so that heartbeats can report them.
+/// Tracks the peers to which this server cannot replicate, so that heartbeats can report them.
 ///
-/// A server is checked when it becomes a peer or a change to it fails. Checks repeat until one
-/// succeeds.
+/// A check tests that a peer is reachable and accepts this server's writes. A peer is checked when
+/// it is new, and when replicating a write or delete to it fails. Checks repeat until one succeeds.
 final class PeerMonitor: Sendable {
     static let interval = Duration.seconds(2)
 
     private struct Watch {
-        /// The first error, kept unchanged because the leader must process every new error text.
+        /// The error of the first failed check.
+        ///
+        /// Later errors do not replace it, because each new text would be another status change for
+        /// the leader to process.
         var failure: String?
         /// A sequence number that invalidates the timers of earlier checks.
         var round = 0

@@ -58,8 +58,8 @@ package final class SecurityMonitor: Sendable {
         try state.withLock { state in
             state.subscribers.removeAll { $0.name == name }
             state.subscribers.append(Subscriber(name: name, files: files, prepare: prepare))
-            // Take a new snapshot only if this subscriber has files. The snapshot marks all files
-            // as applied, including any that changed after an earlier subscriber read them.
+            // The snapshot marks every subscriber's files as loaded, so it could hide a change made
+            // after an earlier subscriber read them. Take it only if this subscriber adds files.
             if !files(current).isEmpty {
                 state.attempted = snapshot(of: .success(current), for: state.subscribers)
             }
@@ -72,12 +72,13 @@ package final class SecurityMonitor: Sendable {
         try state.withLock { apply(snapshot(of: load(), for: $0.subscribers), &$0) }.get()
     }
 
-    /// Reloads if the files have changed; returns `nil` if there was no reload or it failed as
-    /// before.
+    /// Reloads if the files have changed or the last reload failed, and returns the result.
+    ///
+    /// Returns `nil` if no reload was attempted, or if a retry failed with the same error again.
+    /// Retrying unchanged files is useful because a certificate may not have been valid yet.
     ///
     /// Two polls in a row must see the same contents, so that neither a half-written file nor a
-    /// certificate without its new key is loaded. A failed reload is retried, because a certificate
-    /// may become valid.
+    /// certificate without its new key is loaded.
     package func poll() -> Result<Void, SecurityError>? {
         state.withLock { state in
             var seen = snapshot(of: load(), for: state.subscribers)

@@ -51,9 +51,10 @@ package struct SecuritySources: Sendable {
         return SecuritySettings(path: nil, entries: [:], environment: environment)
     }
 
-    /// Returns the security files in the searched and `further` directories that are not in effect.
+    /// Returns the paths of security files that exist but are not in effect.
     ///
-    /// A copy of the file that `settings` were read from is not listed.
+    /// Searches ``directories`` and `further`. A file is left out if it has the same content as the
+    /// file that `settings` were read from.
     package func ignoredFiles(beside settings: SecuritySettings, further: [String]) -> [String] {
         var known = [settings.path.flatMap { try? readFile($0) }].compactMap(\.self)
         let paths = (directories + further).flatMap {
@@ -100,9 +101,10 @@ package struct SecuritySources: Sendable {
             throw SecurityError("\(problem): correct -config_dir")
         }
         guard code != ENOENT, code != ENOTDIR else { return false }
-        // An inaccessible directory is an error if it exists only to hold security settings. The
-        // others get a warning: a service user often cannot enter the home or working directory
-        // that it inherits, and `packageDirectory` has other uses.
+        // An inaccessible SeaweedFS configuration directory is an error, because it may hide
+        // security settings. Three cases get only a warning: the working directory and a directory
+        // under an inaccessible parent, since a service user often cannot enter the working or home
+        // directory that it inherits; and `packageDirectory`, since it has other uses.
         guard
             [".", Self.packageDirectory].contains(directory)
                 || (unsafe lstat(PathText.path(directory), &status)) != 0

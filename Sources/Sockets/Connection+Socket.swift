@@ -54,7 +54,7 @@ extension Connection {
         if let tls { return tls.send(file, count: limit) }
         if let script { return script.send(file, count: limit) }
         var offset = off_t(file.offset)
-        // `sendfile` has no MSG_NOSIGNAL flag, so the loop's thread blocks SIGPIPE.
+        // `sendfile` has no MSG_NOSIGNAL flag, so SIGPIPE is masked on the loop's thread instead.
         let count = unsafe sendfile(descriptor, file.descriptor, &offset, limit)
         // The file ends before the slice does.
         if count == 0 { return -Int(EIO) }

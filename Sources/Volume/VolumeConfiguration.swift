@@ -22,9 +22,11 @@ public struct VolumeConfiguration: Sendable {
     public var publicPort: Int?
     /// Host by which peers reach this server.
     public var ip = "127.0.0.1"
-    /// `host:port` by which clients reach this server; empty for `ip` and the (public) port.
+    /// The `host:port` by which clients reach this server.
+    ///
+    /// If empty, it defaults to `ip` with `publicPort`, or with `port` if there is no public port.
     public var publicURL = ""
-    /// Port of the gRPC service, as reported to masters; 0 for the port + 10000.
+    /// The gRPC port that is reported to masters; 0 means `port` + 10000.
     public var grpcPort = 0
     /// The server's data center; empty for the default.
     public var dataCenter = ""
@@ -42,7 +44,8 @@ public struct VolumeConfiguration: Sendable {
     public var heartbeatSeconds = 5
     /// The interval between hint replays, which repair files that may differ between replicas.
     public var hintReplaySeconds = 1.0
-    /// Seconds within which every record is read from the disk and verified; 0 disables that.
+    /// The period in seconds within which scrubbing reads and verifies every record; 0 disables
+    /// scrubbing.
     public var scrubPeriodSeconds = 14 * 86_400
     /// The version shown in headers and status pages.
     public var version = "0.1"

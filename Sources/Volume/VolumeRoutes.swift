@@ -9,8 +9,8 @@ struct VolumeRoutes: RequestHandler {
     let service: VolumeService
 
     func handle(_ request: HTTPRequest, _ exchange: Exchange) {
-        // File ids start with a digit and fixed paths with a letter, so file requests need no
-        // `String`.
+        // File ids start with a digit, and other routes such as `/status` with a letter. Checking
+        // that byte routes a file request without allocating a `String` for its path.
         let target = request.withPath { path -> Target? in
             guard path.count > 1, path[1] >= 0x30, path[1] <= 0x39 else { return nil }
             return Target(path: path)

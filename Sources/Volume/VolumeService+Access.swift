@@ -74,11 +74,13 @@ extension Caller {
 }
 
 extension HTTPRequest {
-    /// Whether a write does more than a client's token for one file should allow.
+    /// Returns whether a write needs more trust than a client's token for one file gives.
     ///
-    /// A manifest (`cm=true`) lists other files as its chunks, and servers fetch those with their
-    /// own tokens, so its author could read any file. A ``MemberMessage`` can carry a manifest too,
-    /// and changes only one replica, which would make the replicas diverge.
+    /// A chunk manifest (`cm=true`) does if reads require tokens (`hasReadKey`). Servers fetch the
+    /// files that it lists with their own tokens, so the client could use it to read any file.
+    ///
+    /// A replication request (``MemberMessage``) always does. It can carry a manifest too, and it
+    /// changes only one replica, so the client could make the replicas diverge.
     fileprivate func exceedsOneFile(hasReadKey: Bool) -> Bool {
         hasHeader(MemberMessage.epochHeader)
             || hasReadKey && hasQuery && UploadHead.isTrue(query["cm"])

@@ -35,7 +35,8 @@ extension FlagReader {
         ignored(prefix + "inflightUploadDataTimeout", bounded)
         ignored(prefix + "inflightDownloadDataTimeout", bounded)
         ignored(prefix + "tags", "placement uses disk types, not tags")
-        // SeaweedFS prefixes this flag in both `weed server` and `weed volume`.
+        // Unlike the other flags, this one has the prefix `volume.` even in SeaweedFS's `weed
+        // volume`.
         ignored(
             "volume.allowUntrustedRemoteEndpoints", isSwitch: true,
             "files are never fetched from remote storage")

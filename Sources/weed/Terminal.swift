@@ -22,7 +22,10 @@ enum Terminal {
     }
     private static let outputError = Atomic<CInt>(0)
 
-    /// Prints a line to standard error, as a JSON log record after ``writeJSON()``.
+    /// Prints a line to standard error.
+    ///
+    /// Once ``writeJSON()`` has been called, the line is printed as a JSON log entry with the given
+    /// `level`.
     static func error(_ text: String, _ level: Logger.Level = .info) {
         guard isJSON.load(ordering: .relaxed) else { return draw(text + "\n") }
         let words = text.drop { $0 == " " }

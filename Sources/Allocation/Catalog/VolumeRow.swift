@@ -25,7 +25,7 @@ package struct CatalogReplica: Sendable, Hashable {
     }
 }
 
-/// The catalog's record of one volume: its settings, epochs and replicas.
+/// The catalog's entry for one volume: its settings, epochs and replicas.
 package struct VolumeRow: Sendable, Hashable {
     /// The volume's place in its life cycle.
     package enum Stage: UInt8, Sendable, CaseIterable {
@@ -34,7 +34,7 @@ package struct VolumeRow: Sendable, Hashable {
         /// The volume was discovered on servers, and every replica that appears becomes a member.
         case adopting = 1
         case established = 2
-        /// A tombstone, which keeps a returning server from resurrecting the deleted volume.
+        /// The volume was deleted; the row remains so that a returning server cannot resurrect it.
         case deleted = 3
     }
 
@@ -55,8 +55,9 @@ package struct VolumeRow: Sendable, Hashable {
     package var epoch: Epoch = 0
     /// The epoch in which the current set of members was committed.
     package var memberEpoch: Epoch = 0
-    /// Whether the replication setting changed, so that replicas are added without the repair
-    /// delay.
+    /// Whether the replica count is being adjusted to a new replication setting.
+    ///
+    /// Missing replicas are then added at once, without the delay that precedes a repair.
     package var isResizing = false
     /// Whether the members' contents differ, which forces compatibility mode until they are merged.
     package var hasDiverged = false
@@ -96,10 +97,12 @@ package struct VolumeRow: Sendable, Hashable {
     }
 }
 
-/// The catalog's record of a data directory, or of a server without persistent directory ids.
+/// The catalog's entry for a data directory.
+///
+/// If a server reports no persistent directory ids, one entry stands for the whole server.
 package struct DirectoryRow: Sendable, Hashable {
     package var id: DirectoryID
-    /// The directory's persistent id as reported by its server, of which `id` is the hash.
+    /// The persistent id that the server reports for the directory; `id` is a hash of this string.
     package var name: String
     /// The server's persistent id.
     package var serverID: String

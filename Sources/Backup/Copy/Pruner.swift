@@ -6,7 +6,7 @@ internal import Model
 /// Pruning is skipped while a restore or a verification is reading the backup directory.
 struct Pruner {
     private let directory: BackupDirectory
-    /// The retention counts before this run's `-generations` flag was applied.
+    /// How many generations each volume kept before this run's `-generations` flag was applied.
     private let earlier: Retention
     private var retention: Retention
     /// Whether pruning was skipped because a restore or a verification held the lock.
@@ -39,11 +39,11 @@ struct Pruner {
                 + removed.listed(50))
     }
 
-    /// Removes the folders of deleted volumes, and the records of runs that no volume needs.
+    /// Removes the folders of deleted volumes, and the generations that no volume uses any more.
     mutating func finish(_ generation: Generation, volumes: [VolumeID], scope: VolumeScope) throws {
         _ = try exclusively { [directory] in
             for id in volumes { try directory.history(of: id).removeIfDeleted() }
-            // Keep the record of the last complete run, from which the backup's age is reported.
+            // Keep the last complete generation, because the backup's age is reported from it.
             let complete = try directory.lastCompleteGeneration(of: scope)
             try directory.pruneGenerations(except: [generation.number, complete?.number ?? 0])
         }

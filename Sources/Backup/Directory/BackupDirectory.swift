@@ -19,8 +19,10 @@ package struct BackupDirectory: Sendable {
 
     var folder: String { path + "/generations" }
     private var volumesFolder: String { folder + "/volumes" }
-    /// A file that is locked along with the folder, because NFS does not share folder locks between
-    /// hosts; release 0.2 did not create it.
+    /// A file that is locked along with `folder`, because NFS does not share folder locks between
+    /// hosts.
+    ///
+    /// The file is missing in a directory that only release 0.2 has written to.
     private var readersFile: String { folder + "/readers.lock" }
 
     package init(_ path: String, console: any Console, disk: any BackupDisk = PosixDisk()) {
@@ -70,7 +72,8 @@ package struct BackupDirectory: Sendable {
                 }
                 usleep(20_000)
             } catch .disk(let error) {
-                // Continue without the lock. A backup cannot run on a file system without locks.
+                // Continue without the lock. If the file system does not support locks, a backup
+                // cannot run on it either, so nothing is pruned.
                 console.notice("\(error); do not run a backup in \(path) meanwhile")
                 return ()
             }
@@ -102,7 +105,7 @@ package struct BackupDirectory: Sendable {
         try RecordFile.read(Generation.self, at: "\(folder)/\(number).json", on: disk)
     }
 
-    /// Returns the newest generation whose JSON record is intact.
+    /// Returns the newest generation whose JSON file is intact.
     func newestGeneration() throws -> Generation? {
         var damage: (any Error)?
         for number in try generations().reversed() {
@@ -136,7 +139,7 @@ package struct BackupDirectory: Sendable {
         VolumeHistory(volume: id, folder: "\(volumesFolder)/\(id)", root: path, disk: disk)
     }
 
-    /// Removes the records of generations that no volume uses, except those in `kept`.
+    /// Removes the JSON files of generations that no volume uses, except the generations in `kept`.
     func pruneGenerations(except kept: [Int]) throws {
         var unused = Set(try generations()).subtracting(kept)
         for id in try volumes() where !unused.isEmpty {

@@ -27,7 +27,8 @@ package struct BackupMetrics {
         _ directory: BackupDirectory, _ scope: VolumeScope
     ) -> KeyValuePairs<String, String> {
         let path = PathText.shown(directory.path)
-        // Prometheus treats an empty label as absent.
+        // The default collection has an empty name. Show it as "(none)", because Prometheus treats
+        // an empty label as absent.
         let collection = scope.collection.map { $0.isEmpty ? "(none)" : PathText.shown($0) }
         switch (scope.volume, collection) {
         case (nil, nil): return ["dir": path]

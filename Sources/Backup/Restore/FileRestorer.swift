@@ -6,7 +6,8 @@ internal import Needles
 struct FileRestorer: Sendable {
     enum Outcome: Sendable, Hashable {
         case same, restored
-        /// The file differs from the backup and was not restored.
+        /// The file is absent from the cluster (`missing`) or differs from the backup (`changed`),
+        /// and was not restored.
         case missing, changed
         /// The backup has no usable version of the file.
         case expired, damaged
@@ -74,7 +75,10 @@ struct FileRestorer: Sendable {
         }
     }
 
-    /// Restores one file; `prepare` runs before it is written.
+    /// Compares one file with the cluster, and restores it if it differs and the options allow
+    /// that.
+    ///
+    /// `prepare` is called just before the file is written.
     func restore(
         _ file: VolumeImage.File, prepare: () async throws -> Void = {}
     ) async -> Outcome {
@@ -85,7 +89,8 @@ struct FileRestorer: Sendable {
             guard let node = differing.first?.node else { return .same }
             guard !file.isExpired else { return .expired }
             let isMissing = differing.allSatisfy { $0.found == .missing }
-            // The cluster may have a newer version that the damaged backup has lost.
+            // If damage to the backup may have destroyed a newer version of the file, do not
+            // overwrite the cluster's version.
             guard isMissing || !volume.mayBeOutdated(file) else { return .damaged }
             guard isMissing ? options.addsMissing : options.overwrites else {
                 return isMissing ? .missing : .changed
@@ -114,7 +119,8 @@ struct FileRestorer: Sendable {
             if case .unreachable(let text) = status.file { throw ClientFailure(text) }
             statuses.append((node, status))
         }
-        // Equal replicas may have different modification times, so a match on any one is enough.
+        // In-sync replicas may store different modification times for a file, so the backup's time
+        // needs to match only one replica.
         let modified = needle.length == 0 ? 0 : needle.lastModified ?? 0
         let isSameAge = modified == 0 || statuses.contains { $0.status.modified == modified }
         return statuses.filter { !isSameAge || !matches(needle, $0.status) }
@@ -131,7 +137,7 @@ struct FileRestorer: Sendable {
         let ttls = needle.ttl.isNone ? [.none, volumeTTL] : [needle.ttl]
         guard ttls.contains(where: { $0.seconds == status.ttl.seconds }) else { return false }
         if let digest = status.metadataDigest { return digest == needle.metadataDigest }
-        // Older servers send no digest of the metadata. Compare record sizes instead, unless the
+        // Older servers send no hash of the metadata. Compare record sizes instead, unless the
         // server may have added a modification time or a TTL.
         return size == needle.recordSize || needle.lastModified == nil || needle.ttl != status.ttl
     }

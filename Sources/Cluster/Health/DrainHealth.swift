@@ -14,11 +14,16 @@ package struct DrainHealth: Sendable {
     package let marks: [DirectoryID]
     /// The volumes that remain to be moved, with their sizes, in id order.
     package private(set) var volumes: [(id: VolumeID, bytes: UInt64)] = []
-    /// The reason for each remaining volume that cannot be moved now.
+    /// The remaining volumes that cannot be moved now, each with the reason.
     package private(set) var stuck: [VolumeID: String] = [:]
-    /// Other reasons that removal is unsafe; the master adds some, such as erasure-coded shards.
+    /// Reasons that removal is unsafe, apart from the remaining volumes.
+    ///
+    /// The master appends reasons of its own, for example that the server has erasure-coded shards.
     package var problems: [String] = []
-    /// Whether a replica here still has work pending, or a new leader is waiting for its servers.
+    /// Whether it is too early to tell that removal is safe.
+    ///
+    /// This is the case while a replica on the drained disks is being copied or awaits a
+    /// comparison, and while a new leader waits for volume servers to reconnect.
     package private(set) var isBusy = false
 
     private let directories: [DirectoryID]

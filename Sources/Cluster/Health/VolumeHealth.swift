@@ -4,7 +4,7 @@ internal import ReplicaControl
 
 /// The health issues of one volume: how its reported replicas differ from the catalog.
 package struct VolumeHealth: Sendable {
-    /// The tolerated delay between the expiry of a volume's replicas, in seconds.
+    /// How many seconds apart a volume's replicas may expire and still count as expiring together.
     private static let expirySlack: Int64 = 60
 
     package let set: ReplicaSet
@@ -20,7 +20,8 @@ package struct VolumeHealth: Sendable {
             acceptedID: map.acceptedVolumeID, conditions)
     }
 
-    /// Returns whether a volume is live, fully replicated and free of issues.
+    /// Returns whether a volume is fully replicated, free of issues, and neither being created nor
+    /// deleted.
     ///
     /// The result does not depend on the time or on scheduler state, so it can be cached.
     package static func hasNoIssue(_ set: ReplicaSet, in map: some ClusterMap) -> Bool {

@@ -7,7 +7,10 @@ enum LegacyEvidence {
     /// The tolerated clock skew between two servers, in seconds.
     private static let clockSlack: Int64 = 10
 
-    /// Returns each member that lags behind enough other members to satisfy the replication.
+    /// Returns the members that appear to be stale.
+    ///
+    /// A member counts as stale only if the members that are ahead of it are enough to satisfy the
+    /// replication setting by themselves.
     static func stale(in set: ReplicaSet) -> [ObservedReplica] {
         set.members.filter { member in
             set.members.count { isAhead($0.info, of: member.info) } >= set.wanted
@@ -22,9 +25,9 @@ enum LegacyEvidence {
 
     /// Returns whether `one` appears to have newer changes than `other`.
     ///
-    /// Between compactions, every change grows the data file. Sizes are not comparable across
-    /// compaction revisions, so there the higher revision is ahead if it also has a later write or
-    /// fewer files.
+    /// If both have the same compaction revision, `one` must be larger, because every change grows
+    /// the data file. Otherwise sizes are not comparable: `one` must have the higher revision, and
+    /// either a later write or fewer files.
     private static func isAhead(_ one: VolumeInfo, of other: VolumeInfo) -> Bool {
         let (gap, overflow) = one.modifiedAtSecond.subtractingReportingOverflow(
             other.modifiedAtSecond)

@@ -19,7 +19,7 @@ package struct ServerShare: Sendable {
         shares.map { $0.wanted > 0 ? abs($0.excess) / $0.wanted : 0 }.max() ?? 0
     }
 
-    /// The shares of the servers that take volumes of a disk type.
+    /// Returns the share of each server that accepts new volumes of `diskType`.
     package static func all(
         _ diskType: String, _ map: some ClusterMap, _ scheduler: Scheduler
     ) -> [ServerShare] {
@@ -69,13 +69,15 @@ package struct ServerShare: Sendable {
 
 /// Moves volumes one at a time until the servers in each data center are equally full.
 package struct Balance: Sendable {
-    /// The spreads at which automatic balancing starts and stops.
+    /// Automatic balancing starts when the ``ServerShare/spread(_:)`` exceeds `begin`, and stops
+    /// when it falls to `end`.
     private static let begin = 0.2
     private static let end = 0.05
     /// The minimum time before the same volume is moved again.
     private static let restTime = Duration.seconds(600)
 
-    /// The number of candidate moves after which a search pauses, to let other scheduler work run.
+    /// The number of candidate moves that a search evaluates before it pauses to let other
+    /// scheduler work run.
     private static let searchLimit = 1024
 
     /// The position at which an interrupted search resumes, as indices into the sorted servers.
@@ -162,7 +164,11 @@ package struct Balance: Sendable {
         }
     }
 
-    /// Returns the best move off the fullest server that has a useful one.
+    /// Returns the move that most improves the balance between a pair of servers, trying the
+    /// fullest source and the emptiest target first.
+    ///
+    /// Returns `nil` if no move is both possible and useful, or if the search pauses at
+    /// ``searchLimit``. `search` then holds the position at which to resume.
     private func bestMove(
         _ shares: [ServerShare], _ planner: Planner<some ClusterMap>, _ search: inout Search
     ) -> Job? {
@@ -176,7 +182,8 @@ package struct Balance: Sendable {
                 $1.excess < 0 && $1.server.takesDirectives
                     && $1.server.location.dataCenter == source.server.location.dataCenter
             }
-            // Toward the search limit, 64 examined servers count as one candidate move.
+            // Filtering the servers takes time too, so every 64 servers count as one candidate move
+            // toward `searchLimit`.
             weighed += ordered.count / 64
             guard weighed < Balance.searchLimit else {
                 search.isInterrupted = true

@@ -30,8 +30,9 @@ struct Comparison: Sendable {
 
     /// Returns whether the result is still valid.
     ///
-    /// The size is checked because a replica that takes no directives, or that a tool writes to,
-    /// can gain files while it stays open.
+    /// A result of "no unique files" also requires that the replica's size is unchanged. A replica
+    /// can gain files without being reopened, if its server does not support directives or a tool
+    /// writes to it.
     func holds(for replica: ObservedReplica, in set: ReplicaSet) -> Bool {
         incarnations == (set.members + [replica]).map(Incarnation.init)
             && (uniqueFiles > 0 || replica.info.size == size)

@@ -140,17 +140,19 @@ final class MasterGroup: Sendable {
     /// The cluster's identity; empty before there is a cluster.
     var topologyID: String { state.withLock { $0.raftStatus.topologyID } }
 
-    /// The recovery epoch, which increases when an operator recovers the cluster from lost masters.
+    /// A number that increases each time an operator recovers the cluster after losing its quorum.
     var topologyEpoch: UInt64 { state.withLock { $0.raftStatus.epoch } }
 
-    /// Whether this master was elected and has not served yet.
+    /// Whether this master has won the election but is not serving as the leader yet.
     var isElected: Bool { state.withLock { $0.raftStatus.isLeading && !$0.isOwn } }
 
     var leader: PeerAddress? { state.withLock { $0.leader } }
 
     var shownLeader: PeerAddress? { state.withLock { $0.shownLeader } }
 
-    /// Returns the advertised form of an address from ``leader(within:otherThan:orSuccessor:)``.
+    /// Maps the address at which this master reaches the leader to the leader's advertised address.
+    ///
+    /// Any other address is returned unchanged.
     func shown(_ leader: PeerAddress) -> PeerAddress {
         state.withLock { $0.leader == leader ? $0.shownLeader ?? leader : leader }
     }
@@ -180,7 +182,8 @@ final class MasterGroup: Sendable {
 
     /// Returns whether a request was forwarded by another master, which has already authorized it.
     ///
-    /// Both the node id in the request (`mark`) and its source `address` must belong to a member.
+    /// Both the node id in the request (`mark`) and its source `address` must belong to another
+    /// master.
     func isMember(_ mark: String, at address: String) -> Bool {
         guard let id = Hexadecimal.parse(mark) else { return false }
         let isOther = state.withLock { view in
@@ -191,7 +194,8 @@ final class MasterGroup: Sendable {
 
     /// Returns whether an IP address belongs to a Raft member or to a master in `-peers`.
     ///
-    /// An unknown address causes their host names to be resolved again, as DNS may have changed.
+    /// If the address is unknown, the masters' host names are resolved again, as DNS may have
+    /// changed.
     func isMemberHost(_ address: String) -> Bool {
         hostTable.isKnown(address, in: state.withLock { $0.hosts })
     }
@@ -200,7 +204,8 @@ final class MasterGroup: Sendable {
         address.withLock { PeerAddress(host: $0.host, port: $0.port, grpcPort: $0.grpcPort) }
     }
 
-    /// The sorted addresses of all members; only that of this master before it has joined a cluster.
+    /// The sorted addresses of all masters, or only this master's address until it has joined a
+    /// cluster.
     var masterAddresses: [PeerAddress] { masterAddresses(of: state.withLock { $0.raftStatus }) }
 
     /// Returns ``masterAddresses`` for a given Raft status.
@@ -214,7 +219,8 @@ final class MasterGroup: Sendable {
         }
     }
 
-    /// The member addresses that volume servers store; empty before there is a cluster.
+    /// The masters' addresses in the form that volume servers store; empty before there is a
+    /// cluster.
     var memberNames: [String] {
         state.withLock { $0.raftStatus.membership.members.isEmpty }
             ? [] : masterAddresses.map(\.long)

@@ -31,8 +31,8 @@ struct MasterHandler: RequestHandler {
         guard route == .assign, MasterHandler.isSmallForm(request) else {
             return respond(route, request, exchange)
         }
-        // A body can be read only once. With the form in the query, the request can still be
-        // forwarded if the leader changes.
+        // Move the form's fields into the query string. The body can be read only once, and the
+        // request may still have to be forwarded if the leader changes.
         readForm(request, exchange) { respond(route, request.movingToQuery(form: $0), exchange) }
     }
 

@@ -22,9 +22,10 @@ struct Reply: Sendable {
     /// The reason for denying access, which is sent in a header because the body is empty.
     var refusal: String?
 
-    /// The header that forbids caching, which every response carries.
+    /// The header that forbids caching; every response carries it.
     ///
-    /// A cached assign would hand out a file id twice, and a permanent redirect never expires.
+    /// Otherwise a cache could hand out the same assigned file id twice, or keep a redirect
+    /// forever.
     static let uncached = "Cache-Control: no-store\r\n"
 
     static let json = "application/json"

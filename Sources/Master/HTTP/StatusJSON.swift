@@ -109,7 +109,8 @@ extension Topology {
         }
     }
 
-    /// Writes the unwritable volumes of a ``Layout`` with their reasons, if there are any.
+    /// Writes the volumes of a ``Layout`` that accept no writes, each with the reason; omits an
+    /// empty list.
     private func writeUnwritable(_ layout: Layout, to json: inout JSONWriter) {
         let entries = layout.volumes.compactMap { volumes[$0] }
             .filter { $0.reason != nil }.sorted { $0.id < $1.id }
@@ -160,6 +161,8 @@ extension Topology {
     }
 
     /// Writes a `/collection/info` object with the totals of `layouts`.
+    ///
+    /// With `counted`, the object includes the field `VolumeCount`, set to the number of layouts.
     func writeCollection(
         _ name: String, _ layouts: [Layout], counted: Bool, version: String,
         to json: inout JSONWriter

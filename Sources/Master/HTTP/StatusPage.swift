@@ -6,7 +6,7 @@ import ReplicaControl
 
 /// The master's HTML status page, which shows health issues and their remedies first.
 enum StatusPage {
-    /// The query parameter prefix of each table.
+    /// The prefixes that keep the query parameters of the page's tables apart, one per table.
     static let tables = ["", "s-", "c-", "m-", "j-", "a-"]
 
     static func html(_ core: MasterCore, _ address: TableQuery) -> HTML {

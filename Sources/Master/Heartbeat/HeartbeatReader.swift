@@ -10,7 +10,7 @@ import WireMessages
 struct HeartbeatReader {
     private(set) var server: ServerIdentity?
 
-    /// Returns whether a message has all server fields; in a delta, omitted fields are unchanged.
+    /// Returns whether a message describes the server in full, rather than only what has changed.
     static func isFull(_ message: MasterPb_Heartbeat) -> Bool {
         message.grpcPort > 0 || !message.maxVolumeCounts.isEmpty
     }
@@ -59,8 +59,9 @@ struct HeartbeatReader {
         heartbeat.markedReadOnly = Set(
             [message.volumes, message.changedVolumes].joined().filter(\.isMarkedReadOnly).map(\.id))
         if message.hasReplicaDigest { heartbeat.digest = message.replicaDigest }
-        // A server that sends a checksum (`digest`) already lists the volumes that it is opening in
-        // `absences`. Adding entries here would make the leader's checksum differ.
+        // Treat volumes that are being opened as absent, unless the server sent a checksum of its
+        // state (`digest`). In that case it has listed them in `absences` itself, and an added
+        // entry would make the leader compute a different checksum.
         for id in message.openingVolumes
         where heartbeat.absences[id] == nil && heartbeat.digest == nil {
             heartbeat.absences[id] = .opening

@@ -1,4 +1,5 @@
-/// Tracks the volume servers that were rejected for having a connected server's id or directory.
+/// Tracks the volume servers that were rejected because a connected server has the same server id
+/// or directory id.
 ///
 /// The rejected server may have the newer files, so the conflict is reported as a health issue for
 /// as long as that server keeps trying to connect.

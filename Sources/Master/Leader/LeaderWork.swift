@@ -25,11 +25,13 @@ extension MasterCore {
             group.addTask { await self.updateOutdatedVolumes() }
             group.addTask { await self.trimMemory() }
             var seconds = 0
-            // Each step counts as one second without a heartbeat. Its length, 1 s by default, is
-            // chosen so that a server counts as unresponsive after half of the heartbeat timeout.
+            // Each iteration adds one "second" to every server's time without a heartbeat. The real
+            // interval is 1 s by default, and scales with the heartbeat timeout, so that a server
+            // counts as unresponsive after half of that timeout.
             let step = configuration.reportTimeout / (2 * ServerNode.silenceLimit)
             while (try? await Task.sleep(for: step)) != nil {
-                // Release the lock between servers, because a partition affects many at once.
+                // Release the lock after each server, because a network partition can silence many
+                // servers at once.
                 for key in change({ $0.topology.countSilentSecond() }) {
                     guard let url = change({ $0.topology.noteSilence(of: key) }) else { continue }
                     logger.warning("volume server is not responding", metadata: ["url": "\(url)"])
@@ -64,7 +66,8 @@ extension MasterCore {
         } while (try? await Task.sleep(for: .seconds(300))) != nil
     }
 
-    /// Ends an overdue wait for servers (``WarmUp``), and creates volumes where few are writable.
+    /// Ends the ``WarmUp`` if it has timed out, and creates volumes for layouts with too few
+    /// writable ones.
     func tick(now: ContinuousClock.Instant) {
         let (wanting, isLate) = shared.withLock { shared in
             let isLate = shared.leader?.warmUp.expire(now: now) ?? false
@@ -76,10 +79,10 @@ extension MasterCore {
         for (layout, count) in wanting { growth.growAhead(layout, count: count) }
     }
 
-    /// Waits until the leader has determined whether the catalog is on.
+    /// Waits until the leader has determined whether the catalog is on, that is, stored in Raft.
     ///
-    /// Heartbeat responses carry that state, and a premature "off" would make a volume server stop
-    /// using epochs.
+    /// The catalog stays off until every master supports it. Heartbeat responses say whether it is
+    /// on, and a premature "off" would make a volume server stop using epochs.
     func awaitCatalog() async throws(ProposalError) {
         func state() -> Bool? {
             shared.withLock { $0.leader?.term == nil ? nil : $0.leader?.environment != nil }
@@ -131,7 +134,10 @@ extension MasterCore {
         return false
     }
 
-    /// Runs a new scheduler on the catalog in the Raft state; a catalog that is off starts empty.
+    /// Runs a new scheduler and its jobs until the task is cancelled.
+    ///
+    /// The scheduler starts from the catalog in the Raft state, which is empty while the catalog is
+    /// off.
     private func execute(_ term: LeaderTerm) async {
         guard !Task.isCancelled else { return }
         let environment = LeaderEnvironment(

@@ -4,9 +4,10 @@ import Model
 import Synchronization
 import ReplicaControl
 
-/// Maintains ``LegacyMembership``, the table in the Raft state that release 0.1 also reads.
+/// Maintains ``LegacyMembership``, a table in the Raft state that predates the catalog.
 ///
-/// The table holds the active drains, and the set of valid replicas of each repaired volume.
+/// The table holds the active drains and, for each repaired volume, a *replica set*: the
+/// directories that have a valid replica. Masters of release 0.1 read it too.
 extension MasterCore {
     /// The maximum number of replica sets committed per round.
     private static let legacyUpdateLimit = 256
@@ -53,8 +54,9 @@ extension MasterCore {
 
     /// Keeps the table's replica sets current, because new catalog rows are built from them.
     ///
-    /// A set is deleted once its volume has a committed catalog row. While the catalog is off, rows
-    /// exist only in memory, and the set mirrors the row's members instead.
+    /// A replica set is deleted once its volume's catalog row is committed to Raft. Until every
+    /// master supports the catalog, rows exist only in the leader's memory, so the replica set is
+    /// kept and updated to match the row's members.
     func syncLegacyMembership(_ term: LeaderTerm) async {
         while (try? await Task.sleep(for: .seconds(1))) != nil {
             let stale = shared.withLock {
@@ -87,8 +89,8 @@ extension MasterShared {
         var stale: [(VolumeID, [DirectoryID])] = []
         while stale.count < limit, let id = leader?.pendingLegacyUpdates.popFirst() {
             let row = topology.catalog[id]
-            // A volume that is still being adopted into the catalog needs its set. The commit that
-            // ends the adoption queues the volume again.
+            // Keep the replica set while the volume's catalog row is still being built
+            // (`adopting`). The volume is queued again when its row leaves that stage.
             guard row?.stage != .adopting, topology.legacyMembership.know(id) else { continue }
             let members = topology.catalog.isEnabled ? [] : row?.members.sorted() ?? []
             if members != topology.legacyMembership.members[id] { stale.append((id, members)) }

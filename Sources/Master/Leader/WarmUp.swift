@@ -2,16 +2,19 @@ import Allocation
 
 /// The period after an election in which the leader waits for known volume servers to reconnect.
 struct WarmUp {
-    /// The maximum time between the disconnects of servers that count as one cluster shutdown.
+    /// Servers that disconnected within this many seconds of the last server count as having
+    /// stopped together, in a cluster shutdown.
     private static let shutdownSeconds: UInt64 = 60
 
-    /// How long the warm-up lasts at least after an awaited server reports.
+    /// The minimum time left in the warm-up after an awaited server sends its first heartbeat.
     ///
-    /// A large cluster thus gets more time for as long as its servers keep arriving.
+    /// This extends the warm-up of a large cluster for as long as its servers keep reconnecting.
     private static let extensionTime = Duration.seconds(3)
 
     private var until: ContinuousClock.Instant?
-    /// The directories of the servers that have not reported yet, by address; `nil` when they are not known.
+    /// The servers that have not sent a heartbeat yet, as a map from address to data directories.
+    ///
+    /// The value is `nil` if the leader does not know which servers to expect.
     private var awaited: [String: Set<DirectoryID>]?
     /// The ids of the servers that have reported.
     private var arrived: Set<String> = []
@@ -27,8 +30,8 @@ struct WarmUp {
     /// Returns the servers to wait for, or `nil` if none are known.
     ///
     /// These are the servers that were connected to the previous leader or, after a cluster
-    /// shutdown, those that stopped last. If the catalog has no servers, the addresses in
-    /// `remembered` are used.
+    /// shutdown, the servers that stopped last. If the catalog has no servers, the result is
+    /// `remembered`, the addresses in the volume locations that an earlier leader announced.
     static func servers(in catalog: Catalog, remembered: Set<String>) -> [String: Set<DirectoryID>]?
     {
         let all = catalog.directories.values

@@ -196,7 +196,7 @@ struct Watchers: Sendable {
             let servers = nodes("filer", group: group).map(\.client.address).sorted()
             let version = max(now, (rings[group]?.version ?? 0) + 1)
             let ring = LockRing(group: group, servers: servers, version: version)
-            // A ring without filers is kept too: its version must not go back.
+            // Keep a ring even if it has no filers, so that its version never decreases.
             if rings.count < Watchers.limit || rings[group] != nil { rings[group] = ring }
             notify(.ring(ring)) {
                 $0.group == group && ($0.type == "filer" || $0.type == "s3")

@@ -17,7 +17,8 @@ struct LeaderView {
     let identityConflicts: [String]
     /// A short hash of the key with which this master signs write tokens; 0 if there is no key.
     let keyMark: UInt32
-    /// The remaining seconds of warm-up, in which a new leader waits for known servers, or `nil`.
+    /// How many more seconds a new leader waits for known servers to reconnect; `nil` once the wait
+    /// is over.
     let secondsLeft: Int?
     /// The addresses of the known servers that have not reconnected.
     let awaited: [String]
@@ -65,7 +66,9 @@ extension MasterCore {
         return shared.withLock { LeaderView($0, keyMark: mark) }
     }
 
-    /// Evaluates every volume, which is slow, and calls `visit` for each volume with an issue.
+    /// Returns a snapshot of the cluster's health, and calls `visit` for each volume with an issue.
+    ///
+    /// On the leader this is slow, because it evaluates every volume.
     func clusterView(visit: (VolumeHealth) -> Void = { _ in }) -> ClusterView {
         let masters = currentMasters
         guard masters.isOwn, let view = leaderView else {
@@ -82,7 +85,7 @@ extension ContinuousClock.Instant {
     var secondsAgo: Int64 { max(0, (ContinuousClock.now - self).components.seconds) }
 }
 
-/// A row of the volume table, with the statistics of the volume's largest replica.
+/// A row of the status page's volume table, with the statistics of the volume's largest replica.
 ///
 /// The row holds no references, so that 100,000 rows are cheap to copy.
 struct VolumeTableRow {

@@ -4,7 +4,7 @@ import Platform
 import Synchronization
 
 extension MasterCore {
-    /// Returns the catalog's record of the volumes in each directory of a server.
+    /// Returns the volumes that the catalog lists in each data directory of the server at `url`.
     ///
     /// A server whose directories are all missing or empty needs this to tell data loss from a
     /// first start.

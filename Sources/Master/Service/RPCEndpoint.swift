@@ -16,9 +16,9 @@ protocol RPCEndpoint: Sendable {
 protocol LocationSource: Sendable {
     /// Streams location changes from `master` to `receive`, and returns when the stream ends.
     ///
-    /// `receive` is called with `nil` once, before the first change. `own` is the caller's address.
-    /// If `own` is `nil` and `master` is a follower, the follower sends its cached locations
-    /// instead of redirecting to the leader.
+    /// Before the first change, `receive` is called with `nil` to signal the start of a new stream.
+    /// `own` is this master's address. If `own` is `nil` and `master` is a follower, the follower
+    /// sends its cached locations instead of redirecting to the leader.
     func watch(
         _ master: PeerAddress, as own: String?,
         _ receive: @escaping @Sendable (LocationChange?) -> Void

@@ -6,7 +6,8 @@ import Synchronization
 
 /// Decides which hosts may open a Raft connection, and thereby send any Raft message.
 ///
-/// The Raft node needs the gate before ``MasterCore`` exists; see ``follow(_:)``.
+/// The Raft node needs the gate before ``MasterCore`` exists, so the core is attached later, with
+/// ``follow(_:)``.
 final class RaftGate: Sendable {
     private let access: AccessControl
     private let named: Set<String>

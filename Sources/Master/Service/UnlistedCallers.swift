@@ -2,9 +2,11 @@ import Access
 import Log
 import Pages
 
-/// Tracks callers that the access policy does not list, for the log and the status page.
+/// Tracks callers that are not on the white list or otherwise trusted, for the log and the status
+/// page.
 ///
-/// It covers attempts to join the cluster, assign file ids or take an admin lock.
+/// It covers their attempts to join the cluster, assign file ids or take an admin lock. These
+/// attempts are refused if enforcement (`-guard.enforce`) is on, and served otherwise.
 struct UnlistedCallers: Sendable {
     private let recent = RecentCallers()
 
@@ -20,6 +22,8 @@ struct UnlistedCallers: Sendable {
     }
 
     /// Returns a health issue that lists the recent callers that `policy` still does not admit.
+    ///
+    /// `areRefused` selects the wording: whether the callers were refused or served.
     func healthIssues(_ policy: AccessPolicy, areRefused: Bool) -> [HealthIssue] {
         let callers = recent.all().filter { !policy.admits($0) }.map(\.address)
         guard !callers.isEmpty else { return [] }

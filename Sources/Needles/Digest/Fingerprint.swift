@@ -33,7 +33,8 @@ struct Mixer {
     }
 }
 
-/// The inputs of a file's fingerprint, except for the text fields.
+/// The inputs of a file's fingerprint, except for its name, content type and custom metadata
+/// (`pairs`).
 ///
 /// A fingerprint is a 64-bit hash of content and metadata by which replicas compare a file.
 struct FingerprintInput {
@@ -43,17 +44,17 @@ struct FingerprintInput {
     var checksum: UInt32
     var flags = Record.Flags()
     var ttl = TimeToLive.none
-    /// Hashed only if there is a TTL.
+    /// The last-modified time, which is hashed only if the file has a TTL.
     ///
-    /// Storing the same bytes again renews the TTL, and a replica that missed the renewal must
-    /// differ.
+    /// Storing the same bytes again renews the TTL, and a replica that missed the renewal must have
+    /// a different fingerprint.
     var lastModified: UInt64?
 
     /// The fingerprint of a file without name, content type and pairs.
     var bareFingerprint: UInt64 { fingerprint(name: [UInt8]?.none, mime: nil, pairs: nil) }
 
     func fingerprint<Text: Collection<UInt8>>(name: Text?, mime: Text?, pairs: Text?) -> UInt64 {
-        // An empty file is stored without fields.
+        // An empty file is stored without metadata, so only its key and cookie affect the hash.
         let isEmpty = length == 0
         let kind = flags.intersection([.compressed, .chunkManifest]).rawValue
         var mixer = Mixer()
@@ -71,11 +72,11 @@ struct FingerprintInput {
 }
 
 extension Volume {
-    /// Returns the fingerprint that `content` will have once stored.
+    /// Returns the fingerprint that `content` will have in a volume with the given TTL and format
+    /// version.
     ///
-    /// `checksum` is the CRC-32C of the body. The TTL defaults to `volumeTTL`, and the
-    /// last-modified time to `second`, the time of the write. Format version 1 stores no fields, so
-    /// they are ignored.
+    /// `checksum` is the CRC-32C of the body. `second` is the time of the write, and the default
+    /// for the last-modified time. Format version 1 stores no metadata, so none is hashed.
     package static func fingerprint(
         key: NeedleKey, cookie: UInt32, content: NeedleContent, checksum: UInt32,
         volumeTTL: TimeToLive = .none, version: UInt8 = 3, second: UInt64 = 0
@@ -93,9 +94,11 @@ extension Volume {
             pairs: content.storedPairs?.utf8)
     }
 
-    /// The fingerprint that a file has once it is stored in this volume.
+    /// Returns the fingerprint that `content` will have in this volume, using the volume's own TTL
+    /// and format.
     ///
-    /// Content with a TTL must have its last-modified time, or have been copied from a record.
+    /// The time of the write is not known here. So if a TTL applies, `content` must either have its
+    /// last-modified time set or have been copied from a record.
     package func fingerprint(key: NeedleKey, cookie: UInt32, content: NeedleContent) -> UInt64 {
         let block = state.withLock { $0.generation.data.superBlock }
         return Volume.fingerprint(

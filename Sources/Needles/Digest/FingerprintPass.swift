@@ -4,13 +4,13 @@ internal import Model
 internal import Synchronization
 
 extension Volume {
-    /// Computes every file's missing fingerprint (hash), so that their sum, ``digest``, is
+    /// Computes the missing fingerprints (per-file hashes), so that their sum, ``digest``, becomes
     /// available.
     ///
-    /// From then on, every change updates the digest. Blocks and is limited to the maintenance
-    /// rate, while the volume stays in service. An interrupted pass resumes without rereading
-    /// records. If the index cannot be written, the fingerprints are kept in memory until the
-    /// volume is closed.
+    /// From then on, every change updates the digest. The call blocks and its disk reads are
+    /// rate-limited, while the volume stays in service. An interrupted pass resumes without
+    /// rereading records. If the index cannot be written, the fingerprints are kept in memory until
+    /// the volume is closed.
     package func prepareFingerprints() throws(NeedleError) {
         guard digest == nil else { return }
         // Start between two commit batches, so that every later record gets a fingerprint.
@@ -108,7 +108,10 @@ private struct FingerprintPass {
         return entry
     }
 
-    /// Scans the record headers for delete times, because the index does not point to tombstones.
+    /// Stores the deletion time of each deleted file in its index entry.
+    ///
+    /// The index does not point to tombstones, so this scans the data file's record headers to find
+    /// them.
     private mutating func stampTombstones(in generation: Volume.Generation) throws(NeedleError) {
         let data = generation.data
         guard data.version == 3,
@@ -198,7 +201,9 @@ extension RecordScanner {
         return nil
     }
 
-    /// Returns whether the fields end where the size field says, so that it is safe to skip by it.
+    /// Returns whether the metadata at offset `fields` ends exactly where the header's size says.
+    ///
+    /// If so, the size can be trusted to skip the record without verifying its data.
     private mutating func fieldsFit(
         _ fields: UInt64, _ header: RecordHeader
     ) throws(NeedleError) -> Bool {

@@ -5,8 +5,9 @@ internal import Platform
 extension Record {
     /// Appends the record of a needle to `buffer`, in format `version`.
     ///
-    /// Version 1 stores no fields. If the body is spooled or `hasData` is false, the data is
-    /// omitted, and the caller must write it after the first `headLength` bytes of the record.
+    /// Version 1 stores no metadata, such as the name. If the body is in a temporary file (a spool)
+    /// or `hasData` is false, the data is omitted, and the caller must write it after the first
+    /// `headLength` bytes of the record.
     ///
     /// `offset` is the record's position in the data file. `now` is the monotonic append time,
     /// which may be ahead of the wall time `clock`.
@@ -83,8 +84,8 @@ extension Record {
     ) {
         let start = buffer.writerIndex
         buffer.writeMultipleIntegers(cookie, key, UInt32(0))
-        // The offset matters only if the seal (the metadata checksum in the padding) is truncated,
-        // and the padding of a delete always fits all four bytes.
+        // Any offset will do. It is used only if the padding is too short for the four-byte seal
+        // (the metadata checksum), which never happens for a delete.
         let parts = Parts(
             head: start..<buffer.writerIndex, fields: buffer.writerIndex, size: 0, offset: 0)
         put(
@@ -105,13 +106,14 @@ extension Record {
         if name != nil || verbatim?.name != nil { flags.insert(.name) }
         if mime != nil || verbatim?.mime != nil { flags.insert(.mime) }
         if !ttl.isNone { flags.insert(.ttl) }
-        // Replicas compare the last-modified time of a file with a TTL, so a copy must not gain
-        // one.
+        // If a record with a TTL is copied and has no last-modified time, do not add one. The time
+        // is part of that file's fingerprint, so the replicas would differ.
         if !ttl.isNone, let verbatim, verbatim.lastModified == nil { flags.remove(.lastModified) }
         let second = clock / 1_000_000_000
         let modified = content.lastModified ?? second
-        // If the append time is ahead of the clock, count the TTL from the last-modified time,
-        // unless the client backdated that time: a file may expire late, but never early.
+        // A TTL normally counts from the append time. If that time is ahead of the clock, the file
+        // would expire late, so count from the last-modified time instead. Do not do so if the
+        // client backdated the last-modified time, because a file must never expire early.
         if !ttl.isNone, now > clock + toleratedLead, modified < now / 1_000_000_000,
             modified + storingDelay >= second
         {
@@ -149,17 +151,20 @@ extension Record {
     private struct Parts {
         /// The bytes before the data.
         var head: Range<Int>
-        /// Where the fields begin; checksum and time follow them.
+        /// Where the metadata fields after the data begin; the checksum and append time follow
+        /// them.
         var fields: Int
         var size: UInt32
         var offset: UInt64
     }
 
-    /// Writes checksum, append time and padding.
+    /// Writes the checksum, the append time and the padding that contains the seal.
     ///
-    /// If the seal is shorter than four bytes, the time is incremented until the seal would detect
-    /// a torn write that zeroes the cookie.
-    /// - Returns: the append time.
+    /// A seal that is truncated to fit the padding could still match after a torn write has zeroed
+    /// the cookie. In that case the append time is incremented, which changes the seal, until the
+    /// tear would be detected.
+    ///
+    /// - Returns: The append time that was written.
     @discardableResult
     private static func put(
         footerFor parts: Parts, checksum: UInt32, version: UInt8, now: UInt64, isDelete: Bool,

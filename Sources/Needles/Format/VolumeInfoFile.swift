@@ -26,7 +26,7 @@ struct VolumeInfoFile: Decodable, Equatable {
         self = decoded
     }
 
-    /// The offset width of the `.idx` rows, if the file states one.
+    /// The size of the offsets in SeaweedFS's `.idx` entries, if the `.vif` states it.
     var offsetWidth: OffsetWidth? { bytesOffset.flatMap(OffsetWidth.init) }
 
     /// Sets the read-only flags and preserves all other fields, creating the file if necessary.
@@ -67,10 +67,14 @@ struct VolumeInfoFile: Decodable, Equatable {
         try write(fields, paths, on: disk)
     }
 
-    /// Makes the `.vif` safe for a SeaweedFS server with the given offset width (`nil` if unknown).
+    /// Repairs the `.vif` so that a SeaweedFS server can load the volume.
     ///
-    /// Blocks. Removes a `bytesOffset` written by release 0.1 that could make such a server exit.
+    /// SeaweedFS is built with index offsets of four or five bytes, and exits if `bytesOffset`
+    /// names the other width. Release 0.1 always wrote 5, so this removes the field where it may be
+    /// wrong. `width` is the width that the SeaweedFS server uses, or `nil` if unknown.
+    ///
     /// Creates the file if it is missing, because SeaweedFS might otherwise not load the volume.
+    /// Blocks.
     static func correct(
         _ paths: VolumePaths, on disk: any Disk, width: OffsetWidth?
     ) throws(NeedleError) {
@@ -111,8 +115,8 @@ struct VolumeInfoFile: Decodable, Equatable {
 
     /// The content for a new volume.
     ///
-    /// `bytesOffset` is omitted: SeaweedFS exits if it differs from the width of its build, and
-    /// assumes that width if it is absent.
+    /// `bytesOffset` is omitted, so that SeaweedFS assumes the offset width that it was built with.
+    /// Any other value would make SeaweedFS exit.
     static let initial = text(bytesOffset: "")
 
     /// The content that release 0.1 wrote, with a width of five regardless of the SeaweedFS build.

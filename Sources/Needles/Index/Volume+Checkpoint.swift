@@ -46,7 +46,8 @@ extension Volume {
     /// ``checkpoint()`` for a caller that holds `maintenance`.
     func checkpointLocked() throws(NeedleError) {
         let (snapshot, sealed) = state.withLock { state in
-            // Set aside (seal) the entries to write, including any left by a failed checkpoint.
+            // Move the entries to write into `sealed`, including any left by a failed checkpoint.
+            // New writes go to a fresh map meanwhile.
             let sealed = state.unindexed
             state.sealed = sealed
             state.recent = state.recent.successor
@@ -81,7 +82,7 @@ extension Volume {
     /// Runs on the commit thread. The zeros are harmless, so a failure is only logged.
     func trimPreallocation() {
         let (data, end, mayCut) = state.withLock { state in
-            // A SeaweedFS volume stays untouched until its first change.
+            // Do not modify a volume taken over from SeaweedFS until its first write or delete.
             let isForeign = state.preparation.map { !$0.staleFiles.isEmpty } ?? false
             let isFaulty = state.restrictions.isFaulted
             return (state.generation.data, state.end, !isForeign && !isFaulty && !state.isClosed)
@@ -107,8 +108,8 @@ extension Volume {
 
     /// Syncs the data file, and then marks the volume clean unless it has grown beyond `end`.
     ///
-    /// The volume stays dirty during the sync, so that no other thread skips its own sync too
-    /// early.
+    /// Marking it clean any earlier would let another thread skip its own sync before the data is
+    /// durable.
     private func sync(_ generation: Generation, through end: UInt64) throws(NeedleError) {
         defer {
             state.withLock {
@@ -171,7 +172,9 @@ extension Volume {
         }
     }
 
-    /// Marks the volume closed and closes its index, which may block.
+    /// Marks the volume closed and closes its index.
+    ///
+    /// Blocks.
     func release() {
         // Taking the lock waits for a running index rebuild, and `isClosed` prevents a new one.
         maintenance.withLock { _ in

@@ -22,7 +22,8 @@ extension IndexInspector {
                 result.records += 1
                 if record.offset < mark.watermark { compare(record, &result) }
             case .damage(let damage):
-                // The listing has already reported damage above the watermark.
+                // Avoid duplicates: the call to `list` has already reported damage above the
+                // watermark.
                 if !result.problems.contains(damage.text) { result.add(damage.text) }
             }
         }

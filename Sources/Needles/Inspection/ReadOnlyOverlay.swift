@@ -66,7 +66,7 @@ func absolutePath(_ path: String) -> String {
 /// A `Disk` wrapper that rejects all writes, for the volumes of a read-only directory.
 struct ReadOnlyDisk: Disk {
     let base: any Disk
-    /// Open files to present under these paths, which need not exist on disk.
+    /// Files that are already open, by path; `open` returns them even if the path is not on disk.
     var openFiles: [String: any DiskFile] = [:]
 
     private func refusal(_ call: String, _ path: String) -> DiskError {
@@ -95,10 +95,11 @@ struct ReadOnlyDisk: Disk {
 
     func list(_ path: String) throws(DiskError) -> [String] { try base.list(path) }
 
-    /// Hides the files of an interrupted compaction, which recovery would fail to remove.
+    /// Returns whether a file exists, but hides the leftovers of an interrupted compaction.
     ///
-    /// SeaweedFS's marker of a half-committed compaction (`.cpc`) stays visible, so such a volume
-    /// opens only on a writable disk.
+    /// Recovery would otherwise try to remove them, and fail. SeaweedFS's marker of a
+    /// half-committed compaction (`.cpc`) stays visible, so a volume with that marker opens only on
+    /// a writable disk.
     func exists(_ path: String) -> Bool {
         !path.hasSuffix(".cpd") && !path.hasSuffix(".cpx")
             && (openFiles[path] != nil || base.exists(path))

@@ -54,7 +54,9 @@ extension Volume {
         }
     }
 
-    /// The value under a key with its metadata; `nil` when there is none.
+    /// Returns the value of a key with its metadata, or `nil` if there is no value.
+    ///
+    /// With `decompressing`, a value that is stored as gzip is unpacked.
     public func entry(
         at key: NeedleKey, cookie: UInt32 = 0, decompressing: Bool = false
     ) async throws(NeedleError) -> Entry? {
@@ -124,7 +126,10 @@ extension Volume {
         }
     }
 
-    /// Reads a needle and converts it, on the caller's thread if neither takes long.
+    /// Reads a needle and returns the result of `convert`, or `nil` if there is no needle.
+    ///
+    /// This runs on the caller's thread if the needle is small and cached, and `isSlow` returns
+    /// false for it. Otherwise it runs on a worker thread.
     private func reading<Value: Sendable>(
         _ key: NeedleKey, cookie: UInt32, isSlow: (StoredNeedle) -> Bool,
         _ convert: @escaping @Sendable (StoredNeedle) throws(NeedleError) -> Value

@@ -2,10 +2,10 @@ internal import Bytes
 package import Model
 internal import Synchronization
 
-/// A deleted file whose record no compaction has dropped yet.
+/// A deleted file whose data is still in the volume, because compaction has not removed it yet.
 package struct DeletedFile: Sendable, Equatable {
     package let id: FileID
-    /// Bytes of its data as stored.
+    /// The stored size of the file's data, in bytes.
     package let size: UInt64
     package let name: String
     package let isChunkManifest: Bool
@@ -14,9 +14,10 @@ package struct DeletedFile: Sendable, Equatable {
 }
 
 extension Volume {
-    /// Returns the deleted files among `limit` keys from `first`, and the next page's first key.
+    /// Scans up to `limit` index entries, starting at key `first`, and returns the deleted files.
     ///
-    /// Blocks, but reads no data. Leaves out expired files, and those whose header is damaged.
+    /// `next` is the key at which to continue, or `nil` at the end. Expired files and files with a
+    /// damaged header are left out. Blocks, but reads only metadata.
     package func deletedFiles(
         from first: NeedleKey, limit: Int
     ) throws(NeedleError) -> (files: [DeletedFile], next: NeedleKey?) {
@@ -42,9 +43,10 @@ extension Volume {
         return (files, next)
     }
 
-    /// The newest version of a file, even if it was deleted; `nil` if it is unknown, expired or has another cookie.
+    /// Returns the newest version of a file, even if the file was deleted.
     ///
-    /// Blocks. Throws if the record is damaged.
+    /// Returns `nil` if the key is unknown, the file has expired, or `cookie` does not match.
+    /// Throws if the record is damaged. Blocks.
     package func lastVersion(
         _ key: NeedleKey, cookie: UInt32
     ) throws(NeedleError) -> (needle: StoredNeedle, isDeleted: Bool)? {
@@ -67,7 +69,8 @@ extension Volume {
             body = .spool(spool)
         }
         var content = NeedleContent(copying: needle, body: body)
-        // Other replicas receive the fields as text, and all replicas must store the same bytes.
+        // Store the decoded name, content type and custom metadata instead of their raw bytes.
+        // Other replicas receive the decoded text, and all replicas must store the same bytes.
         content.verbatim = nil
         return content
     }

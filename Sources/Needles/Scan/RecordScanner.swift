@@ -10,15 +10,16 @@ struct ScannedRecord {
     let length: UInt64
     /// The stored checksum of the data.
     var checksum: UInt32 = 0
-    /// Append time, unix nanoseconds; 0 before version 3.
+    /// The append time in Unix nanoseconds; 0 in formats before version 3, which do not store it.
     let appendedAt: UInt64
     /// Whether the record has size 0 and its ``RecordSeal`` marks an empty file rather than a
     /// delete.
     let isMarkedEmpty: Bool
-    /// Whether the record must be a torn write, assuming that weed wrote it.
+    /// Whether the record shows signs of a torn write; they are conclusive only if weed wrote it.
     var isTorn = false
     var seal = RecordSeal.foreign
-    /// The details of the mismatch, if a four-byte seal is broken.
+    /// How a broken seal differs from the expected value; known only if all four of its bytes are
+    /// stored.
     var fault: SealFault?
 
     var end: UInt64 { offset + length }
@@ -47,7 +48,9 @@ struct RecordScanner {
 
     /// The earliest plausible append time (2011), in Unix nanoseconds.
     static let earliestTime: UInt64 = 1_300_000_000_000_000_000
-    /// The latest plausible append time: one day after the clock or the newest record, if later.
+    /// The latest plausible append time: one day from now.
+    ///
+    /// If the newest record seen is ahead of the clock, the day counts from that record's time.
     var latestTime: UInt64 {
         max(WallClock.nanoseconds, min(newestTime, Counts.latestTime)) + 86_400_000_000_000
     }
@@ -61,7 +64,8 @@ struct RecordScanner {
     let end: UInt64
     /// Whether to reject records whose seal shows a torn write.
     ///
-    /// This is safe only if weed or SeaweedFS wrote every record.
+    /// This is safe only if weed or SeaweedFS wrote every record, because another program's padding
+    /// would look like a broken seal.
     let rejectsBrokenSeals: Bool
     /// The offsets of the records rejected as torn.
     private var torn: [UInt64] = []
@@ -223,8 +227,8 @@ struct RecordScanner {
         if header.size > 0, let reason = try checkData(start, dataLength, footer.checksum) {
             return .damage(reason: reason)
         }
-        // A record whose size was zeroed looks like a delete, with data in place of time and
-        // padding.
+        // Deletes have size 0, so a write whose size field was zeroed looks like a delete. Its data
+        // then lies where the append time and seal should be, which makes them invalid.
         if header.size == 0, data.version == 3, footer.seal != .own,
             footer.seal == .broken || !isPossible(footer.time),
             try sizeByChecksum(at: offset) != nil
@@ -240,11 +244,11 @@ struct RecordScanner {
                 seal: footer.seal, fault: footer.fault))
     }
 
-    /// Returns whether a record must be skipped as a torn write, and records its offset if so.
+    /// Returns whether a record must be skipped as a torn write, and remembers its offset if so.
     ///
-    /// A torn write can zero the low bytes of the append time and the seal after it, which then
-    /// looks like SeaweedFS's padding. Such a record is recognized by its time: append times
-    /// increase, but the zeroed bytes put this one before `since`.
+    /// A torn write can zero the low bytes of the append time and the seal that follows. A zeroed
+    /// seal looks like SeaweedFS's padding, so the tear is detected from the time instead: the
+    /// zeroed bytes make it earlier than `since`, the earliest time that the record can have.
     private mutating func rejects(
         _ record: ScannedRecord, since: UInt64 = 0
     ) throws(NeedleError) -> Bool {
@@ -276,10 +280,11 @@ struct RecordScanner {
         var isDelete: Bool
         var fault: SealFault?
 
-        /// Returns whether the record must be a torn write, assuming that weed wrote it.
+        /// Returns whether the record shows signs of a torn write; they are conclusive only if weed
+        /// wrote it.
         ///
-        /// A record that lost its last eight bytes has zero padding, just like SeaweedFS's deletes
-        /// and small needles, so the cookie or append time must be zeroed too.
+        /// Zeroed padding alone is not a sign, because SeaweedFS's deletes and small needles have
+        /// zeros there too. The cookie or the end of the append time must also be zeroed.
         func isTorn(_ header: RecordHeader, at offset: UInt64, endsWithinFile: Bool) -> Bool {
             guard header.size == 0 else {
                 return seal == .foreign && header.cookie == 0
@@ -297,7 +302,8 @@ struct RecordScanner {
         guard let headIndex = try load(offset, headLength),
             var head = buffer.getSlice(at: headIndex, length: headLength)
         else { return nil }
-        // The caller may have corrected a damaged size.
+        // Checksum the size in `header`, not the size on disk: the caller may have corrected a
+        // damaged size field.
         let sizeIndex = head.readerIndex + RecordHeader.length - 4
         if head.getInteger(at: sizeIndex, as: UInt32.self) != header.size {
             head.setInteger(header.size, at: sizeIndex)

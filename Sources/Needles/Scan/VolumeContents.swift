@@ -11,9 +11,10 @@ public struct VolumeContents {
         public let key: NeedleKey
         /// The needle's cookie.
         public let cookie: UInt32
-        /// The stored data checksum, in the current or the legacy form.
+        /// The stored CRC-32C of the data; SeaweedFS before 3.09 stored it in a transformed, legacy
+        /// form.
         public let checksum: UInt32
-        /// Size field of the record; 0 for an empty file.
+        /// The record's size field; 0 for a delete, or for an empty file that SeaweedFS wrote.
         public let size: UInt32
         /// Whether the file was deleted.
         public let isDelete: Bool
@@ -81,7 +82,10 @@ public struct VolumeContents {
         Record.isRight(stored: one, for: other) || Record.isRight(stored: other, for: one)
     }
 
-    /// Returns the offsets of empty files from the indexes, as SeaweedFS encodes them like deletes.
+    /// Returns the offsets of the records that the indexes list as empty files.
+    ///
+    /// SeaweedFS writes the same record for an empty file as for a delete, so only an index can
+    /// tell them apart.
     private static func emptyFiles(
         _ paths: VolumePaths, _ data: DataFile, _ disk: PosixDisk
     ) throws(NeedleError) -> Set<UInt64> {

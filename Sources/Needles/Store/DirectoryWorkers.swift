@@ -3,7 +3,7 @@ internal import Platform
 
 /// The thread pools of one directory, kept separate so that a stalled disk blocks no other.
 struct DirectoryWorkers: Sendable {
-    /// `nil` in a store without ``StoreConfiguration/stallTimeout``.
+    /// Detects a stalled disk; `nil` if ``StoreConfiguration/stallTimeout`` is not set.
     let monitor: DiskMonitor?
     let disk: any Disk
     let committers: WorkerPool

@@ -45,7 +45,10 @@ final class ReserveFile: Sendable {
         }
     }
 
-    /// Removes the file if less than `bytes` plus ``workingBytes`` is free; returns whether it did.
+    /// Removes the reserve file if the disk is too full to write `bytes`, and returns whether it
+    /// did.
+    ///
+    /// The disk counts as too full if less than `bytes` plus ``workingBytes`` is free.
     func release(ifShortOf bytes: UInt64) -> Bool {
         guard let space = try? disk.space(at: directory),
             space.available < bytes + ReserveFile.workingBytes,

@@ -145,7 +145,8 @@ extension VolumeStore {
         changed()
     }
 
-    /// Fetches the ``ReplicaFile`` left in another directory when a volume was moved by hand.
+    /// Moves a volume's ``ReplicaFile`` into directory `number`, if an operator moved the volume
+    /// there from another data directory and left that file behind.
     private func fetchReplicaFile(of name: VolumeName, into number: Int) {
         let (disk, paths) = (configuration.disk, configuration.paths(number, name))
         guard configuration.directories.count > 1, !disk.exists(paths.replica) else { return }
@@ -163,11 +164,12 @@ extension VolumeStore {
         }
     }
 
-    /// Returns the directory with the most recently changed duplicate of a volume.
+    /// Returns which of the directories `places` has the most recently changed duplicate of a
+    /// volume.
     ///
-    /// Duplicates arise when a volume is copied to the server again while its directory is
-    /// unusable. Throws if any is unreadable, because choosing a stale one would resurrect deleted
-    /// files.
+    /// Duplicates arise when a data directory is unusable for a while, and the volume is copied to
+    /// another directory of the same server. Throws if any duplicate is unreadable, because
+    /// choosing a stale one would resurrect deleted files.
     private func newest(_ places: [Int], _ name: VolumeName) throws(NeedleError) -> Int {
         let paths = places.map { configuration.paths($0, name).data }
         let all =
@@ -213,8 +215,9 @@ extension VolumeStore.Slot {
 extension Volume {
     /// Opens a volume.
     ///
-    /// Blocks, for a full scan if the index must be rebuilt. `indexes` lists the generations of its
-    /// index files, newest first, if known.
+    /// Blocks, and scans the whole data file if the index must be rebuilt. `indexes` lists the
+    /// generation numbers of the volume's index files, newest first, or is `nil` if they are not
+    /// known.
     static func open(
         paths: VolumePaths, environment: VolumeEnvironment, diskID: UInt32, diskType: String,
         indexes: [UInt64]? = nil

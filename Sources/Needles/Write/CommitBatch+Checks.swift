@@ -3,10 +3,14 @@ internal import Model
 
 /// Checks of a change against the existing needle of its key.
 extension CommitBatch {
-    /// Size of the largest record that is read to find out whether a write would change it.
+    /// The size of the largest record that is read to check for an identical write or an expired
+    /// TTL.
     private static let comparedBytes: UInt32 = 256 << 10
 
-    /// The newest entry of a key, and its cookie if that is known.
+    /// Returns the newest entry of a key, including changes in this batch, and its cookie if known.
+    ///
+    /// With `forWriting`, a miss caches the range of unused keys around `key`, so that writing a
+    /// run of new keys needs only one index search.
     func existing(
         _ key: NeedleKey, forWriting: Bool = false
     ) throws(NeedleError) -> (entry: IndexEntry, cookie: UInt32?)? {
@@ -17,18 +21,18 @@ extension CommitBatch {
             return nil
         }
         if entry.summary == nil, !entry.isDeleted, tally?.includes(key) == true {
-            // Updating the volume's ``Digest`` needs the old record's hash, which is in its
-            // summary. If that cannot be read, the digest is discarded and the change still
-            // succeeds.
+            // The old file's fingerprint must be subtracted from the volume's ``Digest``, so load
+            // the summary that contains it. If the summary cannot be read, the digest is discarded
+            // and the change still succeeds.
             entry.summary = (try? volume.summarizedEntry(key))?.summary
         }
         return (entry, try data.cookie(key, entry))
     }
 
-    /// Returns whether `cookie` permits a change of the needle.
+    /// Returns whether a request with `cookie` may overwrite or delete the existing needle `old`.
     ///
-    /// It does if the stored cookie is equal or unknown, or if damage to the record explains the
-    /// difference.
+    /// The cookies must match, unless the stored cookie is unknown or may have been altered by
+    /// damage to its record.
     func isCookie(
         _ cookie: UInt32, of key: NeedleKey, _ old: (entry: IndexEntry, cookie: UInt32?)
     ) -> Bool {

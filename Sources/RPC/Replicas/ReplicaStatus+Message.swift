@@ -49,7 +49,7 @@ extension ReplicaStatus {
 }
 
 extension MasterPb_Heartbeat {
-    /// The statuses of the volumes that the message lists, in full or as changed.
+    /// The replica statuses from the heartbeat's full volume list and its list of changed volumes.
     package var replicaStatuses: [VolumeID: ReplicaStatus] {
         var statuses: [VolumeID: ReplicaStatus] = [:]
         for volume in [volumes, changedVolumes].joined() where volume.hasReplicaStatus {

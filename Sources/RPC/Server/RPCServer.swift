@@ -37,7 +37,9 @@ public final class RPCServer: Sendable {
 
     /// Starts a server, and returns once it is listening.
     ///
-    /// A `port` of 0 picks a free port. Requests larger than `maxRequestBytes` are rejected.
+    /// A `port` of 0 picks a free port. `maxRequestBytes` limits the size of requests, with the
+    /// exceptions in `RPCSettings.requestLimit`. The handlers in `fast` serve small unary calls
+    /// without creating a task.
     public static func start(
         host: String, port: Int, services: [any RPCService], loops: Loops, tls: TLSEndpoint? = nil,
         maxRequestBytes: Int = RPCSettings.messageBytes, fast: FastPath = FastPath(),

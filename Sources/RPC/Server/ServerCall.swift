@@ -143,7 +143,10 @@ final class ServerCall: HTTP2Stream {
         }
     }
 
-    /// Returns the error for a wrong number of messages, for which gRPC specifies `UNIMPLEMENTED`.
+    /// Returns the error for a call that sent no request message, or several, to a method that
+    /// takes one.
+    ///
+    /// The gRPC specification prescribes `UNIMPLEMENTED` for this case.
     private func wrongCount(_ found: String) -> RPCError {
         RPCError(code: .unimplemented, message: "\(path) takes one message, \(found)")
     }

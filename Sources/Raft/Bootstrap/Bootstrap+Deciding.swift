@@ -59,9 +59,9 @@ extension Bootstrap {
         if met != lastMet.nodes { lastMet = (met, now) }
         if foundClusters.count > 1 { return }
         if let found = foundCluster {
-            // The sole member of a cluster may abandon it for a peer's cluster, but not once this
-            // node has joined. So wait for the peers that are still being dialed; see
-            // `departure(now:)`.
+            // A master that is alone in its cluster may still move to another peer's cluster; see
+            // `departure(now:)`. Joining it would prevent that move, so first wait for the peers
+            // that are still being dialed.
             let isLone = respondingListed.contains {
                 $0.hello.members.count == 1 && !$0.hello.peers.isEmpty
             }
@@ -83,11 +83,11 @@ extension Bootstrap {
         missingPeers.isEmpty && respondingListed.isEmpty && !isUnsureAlone
     }
 
-    /// Returns whether to wait for a third master, because two have met through a DNS name that may
-    /// soon resolve to more.
+    /// Returns whether two masters should wait for a third before they create a cluster.
     ///
-    /// Without the wait, four masters could form two clusters of two. Three masters do not wait,
-    /// since two groups of three would take more masters than a cluster usually has.
+    /// They wait if they found each other through a DNS name that may soon resolve to more masters.
+    /// Otherwise four masters could form two clusters of two. Three masters do not wait, since two
+    /// groups of three would take more masters than a cluster usually has.
     func isPairUnsettled(_ now: Milliseconds) -> Bool {
         lastMet.nodes.count == 2 && now < lastMet.since + settings.pairDelay
             && (names.contains { $0.isGroup } || isUnsureAlone)
@@ -95,8 +95,8 @@ extension Bootstrap {
 
     /// Whether this node may create the cluster.
     ///
-    /// Every master in `-peers` must respond, be blank and have met the same nodes, and this node
-    /// must have the smallest id.
+    /// Every master in `-peers` must respond, belong to no cluster, and report the same set of
+    /// nodes (``met``). This node must have the smallest id in that set.
     private var isUnanimous: Bool {
         let met = met
         guard met.first == me, (2...Membership.limit).contains(met.count), missingPeers.isEmpty,

@@ -80,8 +80,8 @@ extension JoinCoordinator {
             self.pending = nil
         } else if now >= pending.until {
             self.pending = nil
-            // The change may have been lost. Probe again before retrying, since another node may be
-            // at the address by now.
+            // The proposal may have been lost. Before retrying, check again which node responds at
+            // the request's address, since it may be a different node by now.
             for position in jobs.indices where jobs[position].wants == pending.change {
                 jobs[position].probe = .wanted
             }

@@ -7,7 +7,8 @@ struct MembershipHistory: Sendable {
         var membership: Membership
     }
 
-    /// The records in index order; the first always exists, and applies at the start of the log.
+    /// The memberships in log order; never empty, as the first is the one in effect at the start of
+    /// the log.
     private(set) var records: [Record]
 
     init(_ base: Record = Record(index: 0, identity: nil, membership: Membership())) {
@@ -46,7 +47,7 @@ struct MembershipHistory: Sendable {
         while records.count > 1, latest.index >= index { records.removeLast() }
     }
 
-    /// Discards the records that were superseded at or before `index`.
+    /// Discards the memberships that were superseded at or before `index`.
     mutating func compact(to index: LogIndex) {
         guard let keep = records.lastIndex(where: { $0.index <= index }) else { return }
         records.removeFirst(keep)

@@ -53,7 +53,8 @@ enum Hex {
 struct Frame: Sendable, Hashable {
     static let version: UInt8 = 1
     static let headerBytes = 10
-    /// The maximum payload size, enough for `Snapshot.state`; `Snapshot.pages` are sent separately.
+    /// The maximum payload size, enough for a snapshot without its `pages`, which travel in
+    /// separate frames.
     static let limit = 17 << 20
     /// The maximum payload size before the handshake, and for membership requests.
     static let handshakeLimit = 64 << 10
@@ -81,7 +82,7 @@ struct Frame: Sendable, Hashable {
     var kind: Kind
     var payload: [UInt8]
 
-    /// The checksum of version and kind, and the payload.
+    /// Returns the CRC-32C of `header` (the version and kind bytes) followed by `payload`.
     static func checksum(_ header: [UInt8], _ payload: [UInt8]) -> UInt32 {
         unsafe CRC32C.checksum(
             payload.span.bytes, continuing: CRC32C.checksum(header.span.bytes))

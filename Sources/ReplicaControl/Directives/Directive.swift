@@ -11,7 +11,8 @@ package struct Directive: Sendable, Hashable {
         /// `resetsChanges` clears ``ReplicaStatus/hasUnreplicatedChanges``, because the leader is
         /// about to accept the replica's current content.
         case fence(resetsChanges: Bool)
-        /// Persists that the replica has this epoch's content; requires a fence in the same epoch.
+        /// Stores the epoch on disk, to show that the replica is in sync as of that epoch; requires
+        /// a fence in the same epoch.
         case storeEpoch
         /// Starts accepting writes; requires a fence in the same epoch, except in compatibility
         /// mode.
@@ -26,16 +27,16 @@ package struct Directive: Sendable, Hashable {
         ///
         /// With `readsAll`, every record is first read from disk to find damage.
         case heal(from: [ReplicaPeer], readsAll: Bool)
-        /// Counts the files and deletes that none of the peers has; valid in any epoch.
+        /// Counts the replica's files and deletes that none of the peers has; valid in any epoch.
         ///
-        /// `onlyUnhealed` counts only files that are too damaged on every peer to determine their
-        /// version.
+        /// With `onlyUnhealed`, a file is counted only if every peer has it, but so badly damaged
+        /// that its fingerprint is unknown.
         case compare(with: [ReplicaPeer], onlyUnhealed: Bool = false)
         /// Replies with the digest, and counts files that are unexpectedly missing or different on
         /// the peers.
         ///
-        /// If peers are given, all replicas must be active, or fenced witnesses, in the same epoch.
-        /// See ``ReplicaStatus/isWitness``.
+        /// If peers are given, all replicas must be in the same epoch. Each must be either active,
+        /// or fenced and a witness (``ReplicaStatus/isWitness``).
         case audit(with: [ReplicaPeer])
         /// Deletes the replica; requires a fence in the same epoch.
         case remove
@@ -52,7 +53,7 @@ package struct Directive: Sendable, Hashable {
     }
 
     package var volume: VolumeID
-    /// The target replica's open id, as reported before the leader committed the epoch.
+    /// The ``OpenID`` that the target replica reported before the leader committed `epoch`.
     package var openID: OpenID
     package var epoch: Epoch
     package var action: Action
@@ -71,7 +72,8 @@ package enum VolumeMode: UInt8, Sendable, CaseIterable {
     case single = 0
     /// Several replicas under the epoch protocol.
     case epochs = 1
-    /// SeaweedFS's replication, used if a server takes no directives or the replicas may differ.
+    /// SeaweedFS's replication, used if a server does not support directives or the replicas may
+    /// differ.
     case compatibility = 2
 }
 
@@ -130,7 +132,8 @@ package struct ReplicaPeer: Sendable, Hashable {
 /// Specifies how a fenced replica is brought in sync with its sources.
 package struct Reconciliation: Sendable, Hashable {
     package enum Rule: UInt8, Sendable, CaseIterable {
-        /// Matches the first source exactly; the other sources only replace its damaged records.
+        /// Makes the replica equal to the first source; the other sources are read only for records
+        /// that are damaged on the first.
         case mirror = 0
         /// Keeps the newest version or tombstone of each key across the replica and all sources.
         case merge = 1
@@ -138,7 +141,7 @@ package struct Reconciliation: Sendable, Hashable {
 
     package var rule: Rule
     package var sources: [ReplicaPeer]
-    /// Whether to back up displaced records: live records that are replaced or deleted.
+    /// Whether to back up the live records that reconciliation replaces or deletes.
     package var savesDisplaced: Bool
 
     package init(_ rule: Rule, sources: [ReplicaPeer], savesDisplaced: Bool = false) {
@@ -153,11 +156,13 @@ package struct DirectiveReply: Sendable, Hashable {
     package var status: ReplicaStatus
     /// The digest after a fence or an audit, if the replica has fingerprints.
     package var digest: ReplicaDigest?
-    /// The number of files that were reconciled or healed, or that a comparison found on no peer.
+    /// The number of files that `reconcile` or `heal` changed, or that `compare` or `audit`
+    /// counted.
     package var files: UInt64 = 0
     /// The number of live records that were saved before being replaced or deleted.
     package var displaced: UInt64 = 0
-    /// The number of files that remain damaged and that an unresponsive peer may have intact.
+    /// The number of files that `heal` left damaged, but that may be intact on a peer that did not
+    /// respond.
     package var unresolved: UInt64 = 0
 
     package init(status: ReplicaStatus) { self.status = status }

@@ -8,9 +8,10 @@ public protocol MasterPeer: Sendable {
     func disconnected(_ serverID: String) async
     /// Returns the servers that have a replica of the volume; empty if the volume is unknown.
     func places(of volume: VolumeID) async throws(PeerError) -> [VolumePlace]
-    /// Passes the version strings of the cluster's filers, gateways and volume servers to `body`.
+    /// Calls `body` with the version strings of the cluster's filers, gateways and volume servers
+    /// until it returns a value.
     ///
-    /// Returns the first result that is not `nil`, or `nil` if there is none within a short timeout.
+    /// Returns that value, or `nil` if `body` has returned none within a short timeout.
     func firstVersion<Found: Sendable>(
         _ body: @Sendable (String) -> Found?
     ) async -> Found?

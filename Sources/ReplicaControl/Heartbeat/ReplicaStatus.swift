@@ -3,10 +3,10 @@ package import Model
 /// The number of a period in which a volume's members do not change; 0 before the first.
 package typealias Epoch = UInt64
 
-/// An upper bound on epochs.
+/// An upper bound on epochs, used to recognize an epoch that was stored under another catalog.
 ///
-/// If ``ReplicaStatus/storedEpoch`` minus the catalog's id is not below it, the epoch was stored
-/// under a different catalog.
+/// ``ReplicaStatus/storedEpoch`` is an epoch plus the catalog's id. Subtracting the id of a
+/// different catalog gives a number that is almost certainly above this limit.
 package let epochLimit: Epoch = 1 << 40
 
 /// A random, nonzero id that changes whenever a replica is opened or the masters' catalog is
@@ -46,7 +46,8 @@ package struct ReplicaStatus: Sendable, Hashable {
     package var isWitness = false
     /// Whether the replica accepted writes outside an epoch, which other replicas may lack.
     package var hasUnreplicatedChanges = false
-    /// Whether the per-file hashes (fingerprints) by which replicas are compared are computed.
+    /// Whether the replica has computed its fingerprints, the per-file hashes used to compare
+    /// replicas.
     package var hasFingerprints = false
     /// Whether the index was rebuilt from a damaged data file, so that records may be missing.
     package var isIncomplete = false
@@ -56,19 +57,24 @@ package struct ReplicaStatus: Sendable, Hashable {
     package var hints: UInt32 = 0
     /// A replication setting from the `VolumeConfigure` RPC that the leader has not confirmed yet.
     package var configured: ReplicaPlacement?
-    /// The ``Standby/id`` of the standby directive in effect; 0 if there is none.
+    /// The ``Standby/id`` of the directive that told the replica to stop accepting writes; 0 if no
+    /// standby directive is in effect.
     package var standby: UInt64 = 0
     /// The start of the last complete scrub in Unix seconds; 0 before the first.
     package var scrubbedAt: UInt64 = 0
     /// Whether any record has not been verified within the server's scrub period.
     package var isScrubOverdue = false
 
-    // The remaining fields concern the `.replica` file. They are left out of the heartbeat's
-    // checksum (`ReplicaList.digest`), because masters of release 0.2 do not read them.
+    // The remaining fields describe the replica's persistent state, its `.replica` file. They are
+    // left out of the heartbeat's checksum (`ReplicaList.digest`), because a master of release 0.2
+    // does not read them and would compute a different checksum.
 
     /// Whether the replica has ever been allowed to accept client writes.
     package var wasActive = false
-    /// The sum of the catalog's id and the last epoch in which the replica was a member, or 0.
+    /// The last epoch in which the replica was a member, plus the catalog's id; 0 if none is
+    /// stored.
+    ///
+    /// Adding the id keeps the epochs of different catalogs from matching.
     package var storedEpoch: UInt64 = 0
     /// The hashed id of the directory that the replica's files were moved from; 0 if not moved.
     package var movedFrom: UInt64 = 0

@@ -6,8 +6,9 @@ package struct ChainFlaw: Sendable, Equatable {
     package let text: String
     /// The code of OpenSSL's verifier.
     package let code: CInt
-    /// The violated `notBefore` or `notAfter`, or 0; it makes the flaws of two certificates
-    /// unequal.
+    /// The `notBefore` or `notAfter` time that the certificate violates; 0 for other kinds of flaw.
+    ///
+    /// It is stored so that two certificates that expired at different times have unequal flaws.
     fileprivate var date: Int64 = 0
 
     /// Whether no trusted authority has signed the chain.

@@ -40,7 +40,7 @@ public final class TLSEndpoint: Sendable {
 
     private struct State {
         var policy: Policy
-        /// Replaces `policy` before its first use.
+        /// A deferred loader, called once to set `policy` when the policy is first needed.
         var load: (@Sendable () -> Policy)?
         /// The loops that may have connections of this endpoint.
         var loops: [WeakLoop] = []
@@ -58,7 +58,7 @@ public final class TLSEndpoint: Sendable {
     public let side: TLSOptions.Side
     private let state: Mutex<State>
 
-    /// An endpoint without connections.
+    /// Creates an endpoint with an initial policy.
     public init(_ name: String, _ side: TLSOptions.Side, policy: Policy = .plaintext) {
         self.name = name
         self.side = side
@@ -68,7 +68,8 @@ public final class TLSEndpoint: Sendable {
     /// The current policy.
     public var policy: Policy { state.withLock { $0.loadedPolicy() } }
 
-    /// The URL scheme that an HTTP client uses, or that a listener is best reached by.
+    /// The URL scheme: `https` for a listener that offers TLS or a client that dials with TLS,
+    /// otherwise `http`.
     public var scheme: String {
         let policy = policy
         return (side == .server ? policy.context == nil : policy.allowsPlaintext) ? "http" : "https"

@@ -85,7 +85,10 @@ extension TLSSession {
         return hasOutput ? -Int(EAGAIN) : 0
     }
 
-    /// Sends what is left of the previous batch; `nil` when there is none and the next may begin.
+    /// Sends the remaining ciphertext of the previous batch.
+    ///
+    /// Returns that batch's plaintext length once it is fully sent, or a negative `errno`. Returns
+    /// `nil` if no batch was pending, so that the caller may start the next one.
     private func finishBatch() -> Int? {
         let result = flush()
         guard result == 0 else { return result }

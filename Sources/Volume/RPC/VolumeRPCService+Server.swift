@@ -16,8 +16,9 @@ struct VolumeMark: Sendable, Hashable {
 }
 
 extension VolumeRPCService {
-    /// Marks a volume read-only, notifying the master first so that it stops assigning file ids to
-    /// it.
+    /// Marks a volume read-only; with `persist`, the mark survives a restart.
+    ///
+    /// The master is notified first, so that it stops assigning file ids in the volume.
     func volumeMarkReadonly(
         request: VolumeServerPb_VolumeMarkReadonlyRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeMarkReadonlyResponse {

@@ -12,6 +12,9 @@ extension VolumeRPCService {
     ///
     /// The stream ends after the idle timeout, or once a read-only volume is fully sent. With a
     /// timeout of 0, it continues until the caller disconnects.
+    ///
+    /// If the request has a `startOffset`, the stream instead runs from that offset to the end of
+    /// the volume.
     func volumeTailSender(
         request: VolumeServerPb_VolumeTailSenderRequest,
         response: RPCWriter<VolumeServerPb_VolumeTailSenderResponse>, context: ServerContext
@@ -78,7 +81,8 @@ extension VolumeRPCService {
         }
     }
 
-    /// Sends records in offset order, using one disk read for neighbours within ``pieceBytes``.
+    /// Sends records in offset order, reading nearby records from disk together, up to
+    /// ``pieceBytes`` at a time.
     private func send(
         _ records: [Range<UInt64>], of data: DataSnapshot, in volume: Volume, version: UInt32,
         _ response: RPCWriter<VolumeServerPb_VolumeTailSenderResponse>

@@ -23,7 +23,8 @@ extension VolumeRPCService {
         let id = request.volumeID
         let size = service.store.volume(id)?.info.size ?? 0
         let peer = peer
-        // The compaction keeps running if the caller disconnects.
+        // If the caller disconnects, the task is cancelled, but a compaction that has started keeps
+        // running.
         try await VolumeRPCService.withKeepalive(response) {
             .init()
         } while: {

@@ -29,8 +29,9 @@ extension VolumeService {
         var undelete = Undelete(
             service: self, id: id, isDryRun: query["dryRun"] == "true",
             isLocal: query["local"] == "true", restoresChunks: query["chunks"] != "false")
-        // A peer that only searches for the newest version sends `check=false`. Release 0.2 does
-        // not, so recognize its search by `local=true&chunks=false`.
+        // A dry run normally checks that the volume is writable. A peer that only searches for the
+        // file's newest version turns that off with `check=false`. Release 0.2 lacks the parameter,
+        // so its search is recognized by `local=true&chunks=false`.
         undelete.checksWrites =
             query["check"].map { $0 == "true" } ?? (!undelete.isLocal || undelete.restoresChunks)
         respondLater(request, exchange) { [undelete] json throws(Undelete.Failure) in

@@ -16,7 +16,10 @@ enum MemberMessage {
     /// The header with the change's epoch; a response echoes it to show that the receiver supports
     /// epochs.
     static let epochHeader: StaticString = "x-change-epoch"
-    /// The header with the length of the fields; a POST without it is a ``Mutation/Kind/check``.
+    /// The header with the length of the metadata at the start of the body.
+    ///
+    /// A POST without this header writes nothing, and only asks whether a delete would be accepted;
+    /// see ``Mutation/Kind/check``.
     static let fieldsHeader: StaticString = "x-change-fields"
     /// The response header with the deleted size, if a delete found the file.
     static let sizeHeader: StaticString = "x-change-size"

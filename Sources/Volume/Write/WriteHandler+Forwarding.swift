@@ -150,7 +150,8 @@ extension WriteHandler {
         )
     }
 
-    /// Relays the error response to a change that the write path forwarded.
+    /// Relays the error response that ``WritePath`` received when it forwarded a change to another
+    /// server.
     func relay(_ response: ChangeError.Response, _ exchange: Exchange, _ request: HTTPRequest) {
         relay(
             response.status, response.headers, ByteBuffer(bytes: response.body), exchange, request)

@@ -43,10 +43,11 @@ final class WriteHandler: Responder, Sendable {
             """.utf8)
     }
 
-    /// Returns `true` if a move has paused the volume's writes, and calls `again` when they resume.
+    /// Defers a request if a move has paused the volume's writes, and returns whether it did.
     ///
-    /// Must be called before the body is read. Changes replicated by another server are never
-    /// deferred.
+    /// `again` is called when writes resume. If they do not resume in time, the request fails with
+    /// 503. A change replicated by another server (`isReplicate`) is never deferred. Call this
+    /// before reading the body.
     func deferIfPaused(
         _ request: HTTPRequest, _ exchange: Exchange, for volume: Volume, isReplicate: Bool,
         _ again: @escaping () -> Void
@@ -79,10 +80,12 @@ final class WriteHandler: Responder, Sendable {
         }
     }
 
-    /// Calls `receive` unless a volume in compatibility mode is known to lack replicas.
+    /// Checks that a volume in compatibility mode has enough replicas, and then calls `receive` to
+    /// read the upload.
     ///
-    /// Failing early avoids receiving the body. In other modes the replica knows its peers, so the
-    /// master is not asked.
+    /// If replicas are missing, the request fails without its body being read. If the master's
+    /// lookup omits this server, the request is forwarded. In other modes the replica knows its
+    /// peers without a lookup, so `receive` is called at once.
     func checkReplicas(
         _ request: HTTPRequest, _ exchange: Exchange, of volume: Volume,
         then receive: @escaping () -> Void

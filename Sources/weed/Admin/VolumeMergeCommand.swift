@@ -107,7 +107,10 @@ extension VolumeAdmin {
             return volumes
         }
 
-        /// Compares the first in-sync replica with the others, and prints the files that differ.
+        /// Compares the volume's first member with the other members and with the replica on
+        /// `-node`.
+        ///
+        /// Prints the files that differ, and returns whether there are any.
         private func differs(_ volume: CatalogVolume, _ channels: PeerChannels)
             throws(CommandFailure) -> Bool
         {

@@ -81,7 +81,8 @@ extension VolumeAdmin {
             _ before: [ListedVolume], _ after: [ListedVolume], _ failed: [ListedJob],
             _ garbage: Double, _ outcomes: Outcomes
         ) {
-            // Both listings may lag behind the latest writes and deletes.
+            // The sizes in both listings may lag behind the latest writes and deletes, so a higher
+            // compaction revision counts as success even if the volume has not shrunk.
             let infos = Dictionary(before.map { ($0.id, $0.info) }) { first, _ in first }
             for volume in after {
                 let size = volume.info.size

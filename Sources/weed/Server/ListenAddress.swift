@@ -66,7 +66,8 @@ struct ListenAddress: Sendable, Equatable {
         return prefix + "peers and clients cannot reach it there. Make -ip and -ip.bind agree"
     }
 
-    /// Sets the source address of outgoing connections; also checks the advertised host.
+    /// Sets the source address of outgoing connections, and logs a warning if the server is
+    /// unreachable at its advertised host.
     func adopt(_ settings: ProcessSettings, logger: Logger) {
         let advertised = settings.address.host
         if !HostPort.isUnspecified(host) {

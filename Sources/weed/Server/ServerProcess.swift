@@ -15,7 +15,8 @@ struct ServerProcess: Sendable {
         let logger: Logger
         let listening: ListenAddress
         let metrics: MetricsSources
-        /// The cluster that the master will join, if the master requested this restart.
+        /// The cluster to join, if the components were restarted so that the master can switch
+        /// clusters; otherwise `nil`.
         let departure: Departure?
         /// Restarts all components gracefully, so that the master can join another cluster.
         let restart: @Sendable (Departure) -> Void

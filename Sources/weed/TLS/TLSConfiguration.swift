@@ -149,7 +149,8 @@ struct TLSConfiguration {
             side: .server, identity: identity,
             trust: authorities.map { .authorities($0) } ?? .unverified)
         options.applicationProtocol = "http/1.1"
-        // A client certificate with full gRPC access is also accepted on the HTTPS port.
+        // If HTTPS has no CA of its own, verify optional client certificates against the gRPC CA,
+        // so that a client that is trusted over gRPC is trusted over HTTPS too.
         if authorities == nil, let mutual = try grpc(role, .server, "h2"),
             case .authorities(let file) = mutual.trust
         {
