@@ -78,7 +78,8 @@ extension ByteBufferView: RandomAccessCollection {
         return ByteBufferView(buffer, range.lowerBound, range.upperBound)
     }
 
-    /// Calls `body` with a pointer to the bytes.
+    /// Calls `body` with a typed pointer to the bytes; never returns `nil`, because they are always
+    /// contiguous.
     @inlinable
     public func withContiguousStorageIfAvailable<R>(
         _ body: (UnsafeBufferPointer<UInt8>) throws -> R

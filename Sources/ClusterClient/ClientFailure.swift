@@ -32,7 +32,7 @@ package struct ClientFailure: Error, CustomStringConvertible {
         }
     }
 
-    /// Runs `body`, and converts whatever it throws.
+    /// Runs `body`, and converts any error to a `ClientFailure`.
     package static func catching<Value>(
         _ body: () async throws -> Value
     ) async throws(ClientFailure) -> Value {

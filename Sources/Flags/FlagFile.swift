@@ -27,8 +27,8 @@ struct FlagFile {
 
     /// Parses `text`, the content of the file at `path`.
     ///
-    /// The format is TOML if the name has a `.toml` extension. Because a pipe has no extension,
-    /// valid TOML that contains a table or list is also recognized by its content.
+    /// The format is TOML if the name has a `.toml` extension. Text that is valid TOML and contains
+    /// a table or list is also read as TOML, because `path` may be a pipe such as `/dev/stdin`.
     init(_ text: String, path: String) throws(UsageError) {
         self.path = path
         guard !text.utf8.contains(0) else {
@@ -81,7 +81,8 @@ struct FlagFile {
                 warn(value, "--\(name) is a comment here; to set it, write \(name)=<value>")
             }
         }
-        // SeaweedFS treats `--` lines as comments, so they must not override a regular line.
+        // Add the `--name=value` lines last, so that they cannot override a regular line. SeaweedFS
+        // treats them as comments.
         for value in dashed where !value.name.isEmpty {
             if values[value.name.lowercased()] == nil {
                 warn(value, "--\(value.name) is read as a setting; start a comment with #")

@@ -100,7 +100,8 @@ func decodingPercents(
     return String(decoding: percentDecoded(bytes, range, plusIsBlank: plusIsBlank), as: UTF8.self)
 }
 
-/// Returns the percent-decoded bytes of `range`.
+/// Percent-decodes the bytes in `range` like `decodingPercents`, but returns raw bytes instead of a
+/// string.
 func percentDecoded(
     _ bytes: borrowing Span<UInt8>, _ range: Range<Int>, plusIsBlank: Bool
 ) -> [UInt8] {
@@ -138,7 +139,7 @@ func hasControlByte(_ eight: UInt64) -> Bool {
         || (deleted &- eachByte) & ~deleted & (eachByte &* 0x80) != 0
 }
 
-/// Returns whether any of the eight bytes is below 0x20, the blank.
+/// Returns whether any of the eight bytes is below 0x20 (space).
 @inline(__always)
 func hasByteBelowBlank(_ eight: UInt64) -> Bool {
     (eight &- eachByte &* 0x20) & ~eight & (eachByte &* 0x80) != 0

@@ -35,7 +35,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     var isBorrowed = false
     /// The parser state of a partially received head.
     var parser: HTTPHeadParser?
-    /// The time at which the first part of that head arrived.
+    /// The time at which the first bytes of a partially received head arrived.
     var headStart = Duration.zero
     /// The time of the last progress, for the idle and stall timeouts.
     var lastProgress = Duration.zero
@@ -83,7 +83,10 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     var awaitsWritability = false
     private var address: String?
 
-    /// Starts serving `connection`; `released` is called when it closes or goes to a ``Takeover``.
+    /// Starts serving `connection`.
+    ///
+    /// `released` is called when the connection closes or is handed over to another protocol (see
+    /// ``Takeover``).
     init(_ connection: Connection, shared: LoopContext, released: @escaping () -> Void) {
         self.connection = connection
         self.shared = shared

@@ -8,12 +8,12 @@ import Synchronization
 /// the writable handle uses LMDB's locks. A write waits for all readers of the resting handle: they
 /// are not in the lock file, so LMDB could overwrite the pages that they read.
 extension Environment {
-    /// The headroom of a writable map, in addition to twice the file size.
+    /// The number of bytes added to twice the file size to get the size of a writable memory map.
     private static let roomToWrite = 4 << 20
 
     /// Reopens the file read-only until the next write, if `restsBetweenWrites` is set.
     ///
-    /// Does nothing during a write. Blocks while the file is opened.
+    /// Does nothing during a write. Opening the file may block on the disk.
     public func rest() {
         guard options.restsBetweenWrites else { return }
         writers.withLock { count in
@@ -62,7 +62,10 @@ extension Environment {
         }
     }
 
-    /// Switches to the handle that `open` returns, and closes the old one after its last reader.
+    /// Switches to the handle that `open` returns, and closes the old handle once its readers have
+    /// finished.
+    ///
+    /// If `open` returns `nil`, the current handle stays in use.
     func reopen(
         _ open: () throws(LMDBError) -> OpenedEnvironment?
     ) throws(LMDBError) {

@@ -19,12 +19,17 @@ extension Environment {
         case guest
     }
 
-    /// A snapshot that a reader holds, and the file's used bytes when a write first noticed it.
+    /// The oldest snapshot that a reader holds open, which prevents page reuse.
+    ///
+    /// `usedBytes` is the file's used size when a write first noticed the snapshot.
     struct PinnedSnapshot: Sendable {
         let snapshot: Int
         let usedBytes: Int
 
-        /// How far the file may grow before a detach; scales with the file to keep copies rare.
+        /// The number of bytes that the file may grow while the snapshot is held, before the owner
+        /// detaches.
+        ///
+        /// A detach copies the whole file, so a larger file gets a larger allowance.
         var allowance: Int { max(512 << 10, usedBytes / 4) }
     }
 
@@ -42,7 +47,8 @@ extension Environment {
                     if isWriteLockBlocked {
                         try detach()
                     } else if try isHeldBackByReaders(&pinned) {
-                        // Ignore a failure: the write may succeed even without space for a copy.
+                        // Ignore a failed detach: the disk may have room for the write even if it
+                        // has none for a copy of the file.
                         try? detach()
                     }
                     guard let result = try attempt() else { continue }
@@ -92,8 +98,8 @@ extension Environment {
                 try OpenedEnvironment.detached(path, options, isRenamed: &isRenamed)
             }
         } catch {
-            // Refuse later writes: they would go to an unlinked file, or one whose rename is not
-            // durable.
+            // If the detach failed after the rename, refuse later writes. They would go to an
+            // unlinked file, or to a file whose rename is not durable.
             if isRenamed { writeFault.withLock { $0 = $0 ?? error.description } }
             throw error
         }

@@ -1,13 +1,15 @@
 import Glibc
 
-/// Validates a data file before LMDB maps it.
+/// Validates an LMDB file before LMDB maps it.
 ///
 /// LMDB would open a truncated file, and the process would get SIGBUS at the first missing page.
 ///
-/// Layout of 0.9.24 on 64-bit machines, native-endian: a page starts with its number (8 bytes), pad
-/// (2), flags (2), then lower and upper bound (2 + 2) or the count of overflow pages (4). Pages 0
-/// and 1 are meta pages; after that header they hold magic (4), version (4), address (8), map size
-/// (8), the free and the main tree (48 each), last page (8), transaction (8).
+/// The layout is that of LMDB 0.9.24 on 64-bit machines, in native byte order, with sizes in bytes:
+///
+/// - Every page starts with its number (8), pad (2), flags (2), and the lower and upper bound of
+///   its free space (2 each). An overflow page has a page count (4) in place of the bounds.
+/// - Pages 0 and 1 are meta pages. They continue with magic (4), version (4), address (8), map size
+///   (8), free-page tree (48), main tree (48), last page (8) and transaction number (8).
 struct FileCheck: ~Copyable {
     static let headerBytes = 16
     private static let metaBytes = 136
@@ -91,9 +93,9 @@ struct FileCheck: ~Copyable {
 
     /// Reads the meta pages of the last two transactions.
     ///
-    /// Page 0 holds even transactions and page 1 odd ones, and both are 0 in a new file. If the
-    /// numbers are not consecutive, one is corrupt and LMDB might choose the older page, so this
-    /// throws.
+    /// Page 0 holds the even transaction number and page 1 the odd one; in a new file, both numbers
+    /// are 0. Throws if the numbers are not consecutive, because one of them is then corrupt and
+    /// LMDB might choose the older page.
     private mutating func metas() throws(LMDBError) -> (newest: Meta, other: Meta) {
         var last: (first: Meta, second: Meta)?
         for _ in 0..<Self.metaTries {

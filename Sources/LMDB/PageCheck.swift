@@ -1,9 +1,12 @@
 /// Checks the structure of every page, because LMDB trusts pages and can crash on one flipped bit.
 ///
-/// A tree record holds, in bytes: pad (4), flags (2), depth (2), the counts of branch, leaf and
-/// overflow pages and of entries (8 each), and the root (8). A node holds: data size (4), flags
-/// (2), key size (2), key and data. In a branch node, the first six bytes are the child's page
-/// number. Nodes have even lengths and fill a page from its end without gaps.
+/// A tree record (`MDB_db`) describes one B-tree. Its fields, with sizes in bytes, are: pad (4),
+/// flags (2), depth (2), branch page count (8), leaf page count (8), overflow page count (8), entry
+/// count (8) and root page (8).
+///
+/// A node is one entry of a page: data size (4), flags (2), key size (2), key and data. In a branch
+/// node, the first six bytes are the child's page number. Nodes have even lengths and fill a page
+/// from its end without gaps.
 extension FileCheck {
     private enum Kind {
         /// The lists of free pages, keyed by transaction.
@@ -177,7 +180,7 @@ extension FileCheck {
         }
     }
 
-    /// Checks a list of free pages: their count, then their numbers.
+    /// Checks a list of free pages, which is stored as a count followed by the page numbers.
     private mutating func checkFree(_ list: [UInt8], _ number: UInt64) throws(LMDBError) {
         guard list.count >= 8, list.load64(0) <= UInt64(list.count / 8 - 1) else {
             throw damage(number, "a truncated free list")

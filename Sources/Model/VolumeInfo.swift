@@ -14,7 +14,8 @@ public struct VolumeInfo: Sendable, Hashable {
     public var diskID: UInt32
     /// The size of the data file in bytes.
     public var size: UInt64
-    /// Needles ever written and not yet compacted away, deleted ones included.
+    /// The number of needles in the data file, including deleted and overwritten ones that await
+    /// compaction.
     public var fileCount: UInt64
     /// Needles replaced or deleted since the last compaction.
     public var deleteCount: UInt64

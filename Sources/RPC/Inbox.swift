@@ -5,7 +5,8 @@ final class Inbox: Sendable {
     /// The number of unread bytes above which HTTP/2 window updates are withheld to stop the
     /// sender.
     static let unreadBytes = 4 << 20
-    /// The overhead charged per message, which bounds the number of empty messages.
+    /// The number of bytes added to each message's size, so that empty messages also count toward
+    /// ``unreadBytes``.
     private static let messageBytes = 32
 
     private struct State {
@@ -32,8 +33,10 @@ final class Inbox: Sendable {
 
     func finish(_ error: (any Error)? = nil) { input.finish(throwing: error) }
 
-    /// Returns whether the window may reopen by `count` bytes now; otherwise `release` does so
-    /// later.
+    /// Returns whether the caller may send a window update for `count` received bytes now.
+    ///
+    /// If too many bytes are unread, the inbox withholds the update, and calls `release` once
+    /// enough messages have been read.
     func mayReopenWindow(_ count: Int) -> Bool {
         state.withLock { state in
             guard state.unread > Inbox.unreadBytes else { return true }

@@ -9,8 +9,9 @@ public import WireMessages
 /// Calls share one connection per address, while each bulk stream gets its own. The next call
 /// reopens a lost connection, without backoff.
 public final class PeerChannels: Sendable {
-    /// The default limit of shared connections, above which the least recently used idle one is
-    /// closed.
+    /// The default maximum number of shared connections.
+    ///
+    /// At the limit, the least recently used idle connection is closed to make room.
     public static let defaultConnectionLimit = 512
     /// The maximum number of concurrent bulk streams.
     public static let streamLimit = 1024
@@ -63,7 +64,7 @@ public final class PeerChannels: Sendable {
 
     /// Runs `body` with a client on the shared connection; `timeout`, if any, applies to each call.
     ///
-    /// A server that cannot be reached is an error at once. Any error `body` throws is thrown as a
+    /// A call to an unreachable server fails without a retry. Errors from `body` are converted to a
     /// ``ReplicaControl/PeerError`` that names the address.
     public func call<R: Sendable>(
         _ address: PeerAddress, timeout: Duration?,
@@ -145,8 +146,9 @@ public final class PeerChannels: Sendable {
         return channel
     }
 
-    /// Acquires the shared channel to `address`; also returns any evicted channel for the caller to
-    /// close.
+    /// Acquires the shared channel to `address`, adding `made` to the pool if there is none yet.
+    ///
+    /// Also returns the channel that was evicted to make room, if any, for the caller to close.
     private func use(
         _ address: PeerAddress, _ made: OnLoop<ClientChannel>?, _ state: inout State
     ) -> (OnLoop<ClientChannel>?, evictedChannel: OnLoop<ClientChannel>?) {

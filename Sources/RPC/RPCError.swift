@@ -26,7 +26,9 @@ public struct RPCError: Error, Sendable, Hashable, CustomStringConvertible {
         case outOfRange = 11
         /// The server does not have this method.
         case unimplemented = 12
-        /// An internal error, on which a SeaweedFS client drops its connection.
+        /// An internal error.
+        ///
+        /// A SeaweedFS client drops its connection when it receives this code.
         case internalError = 13
         /// The service is unavailable; a retry may succeed.
         case unavailable = 14

@@ -5,7 +5,7 @@ internal import WireMessages
 
 /// The gRPC client through which a volume server calls the masters.
 public struct RemoteMaster: MasterPeer {
-    /// How long a report waits for a leader before it fails.
+    /// How long a call waits for a leader to accept this server's heartbeats before it fails.
     static let joinTime = Duration.seconds(3)
     /// The timeout of the final heartbeat at shutdown.
     static let finalHeartbeatTimeout = Duration.seconds(2)
@@ -43,8 +43,8 @@ public struct RemoteMaster: MasterPeer {
             closedDirectories: membership.closedDirectories)
     }
 
-    /// Passes the id of the leader's catalog (its authority) to `observer`, for each heartbeat
-    /// response.
+    /// Registers `observer` to receive the id of the leader's catalog (the authority) from each
+    /// heartbeat response.
     public func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) {
         heartbeat.observeCatalogAuthority(observer)
     }
@@ -90,8 +90,8 @@ public struct RemoteMaster: MasterPeer {
                     master, timeout: limit, MasterPb_Seaweed.lookupVolume,
                     .with { $0.volumeOrFileIds = ["\(volume)"] })
                 let found = response.volumeIDLocations.first { $0.volumeOrFileID == "\(volume)" }
-                // A new leader, or one that cannot reach the replicas, returns no locations
-                // although the volume may exist.
+                // A leader that is newly elected or cannot reach the replicas returns no locations
+                // although the volume may exist. Treat that as a failure, not as an unknown volume.
                 if let found, found.locations.isEmpty,
                     LegacyError.isTemporaryLookupFailure(found.error)
                 {

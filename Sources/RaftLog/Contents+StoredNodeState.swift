@@ -1,7 +1,7 @@
 import Raft
 import LMDB
 
-// Stores the node's cluster and its `Phase`, its progress towards Raft membership.
+// Reads and writes the node's cluster identity and its bootstrap phase.
 extension Contents {
     func nodeState(
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
@@ -61,7 +61,7 @@ extension StoredNodeState {
 
 // Phase transitions, none of which can be undone.
 extension Contents {
-    /// Commits the node to founding a cluster by writing its first entry; see
+    /// Binds the node to a new cluster by writing the cluster's first log entry; see
     /// ``RaftLog/pledge(_:)``.
     func pledge(
         _ genesis: Genesis, of node: NodeID, _ txn: borrowing WriteTransaction,
@@ -91,7 +91,7 @@ extension Contents {
         return pledged
     }
 
-    /// See ``RaftLog/markJoining(_:)``.
+    /// Records that the node is joining an existing cluster; see ``RaftLog/markJoining(_:)``.
     func join(
         _ identity: ClusterIdentity, _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> StoredNodeState {
@@ -117,7 +117,8 @@ extension Contents {
         return joining
     }
 
-    /// See ``RaftLog/markRemoved(at:)``.
+    /// Records that the log entry at `index` removed the node from its cluster; see
+    /// ``RaftLog/markRemoved(at:)``.
     func remove(
         at index: LogIndex, _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> StoredNodeState {

@@ -49,8 +49,9 @@ extension Contents {
         return image
     }
 
-    /// Rejects unknown keys, because a record with a corrupt key would otherwise just appear
-    /// absent.
+    /// Throws if the meta or state table has an unknown key.
+    ///
+    /// Without this check, a value whose key is corrupt would just appear to be absent.
     private func checkNames(
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
@@ -111,7 +112,8 @@ extension Contents {
         return entries
     }
 
-    /// Checks the invariants that span several records.
+    /// Checks that the hard state, the bootstrap phase, the snapshot and the log entries are
+    /// consistent with each other.
     private func check(
         _ image: LogImage, _ start: Schema.Start, _ last: Schema.Link, _ nodeState: StoredNodeState,
         _ refuse: inout ErrorCarrier
@@ -177,7 +179,10 @@ extension Contents {
         return nil
     }
 
-    /// Returns why data with this cluster id and recovery epoch cannot be in the log, or `nil`.
+    /// Returns why a snapshot or entry with `identity` does not belong in this node's log, or `nil`
+    /// if it does.
+    ///
+    /// It must have the node's cluster id, and no higher recovery epoch than the node.
     static func rejectionReason(to identity: ClusterIdentity, in nodeState: StoredNodeState)
         -> String?
     {

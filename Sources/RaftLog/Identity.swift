@@ -2,7 +2,8 @@ import Raft
 import Glibc
 import Platform
 
-/// The text file `IDENTITY`, which names a directory's master even if its Raft log is lost.
+/// The text file `IDENTITY`, which preserves a master's node id and cluster id even if its Raft log
+/// is lost.
 ///
 /// ```
 /// node 0123456789abcdef

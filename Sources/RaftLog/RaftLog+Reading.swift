@@ -50,7 +50,9 @@ extension RaftLog {
         }
     }
 
-    /// Returns the term of a stored entry or of the last compacted one, otherwise `nil`.
+    /// Returns the term of the entry at `index`, or `nil` if the log does not have that entry.
+    ///
+    /// Of the compacted entries, only the last one's term is still known.
     public func term(at index: LogIndex) throws(RaftLogError) -> Term? {
         let contents = contents
         return try contents.inspect { (txn, refuse) throws(LMDBError) in
@@ -75,10 +77,11 @@ extension RaftLog {
         }
     }
 
-    /// Returns verified entries starting at `from`, within both limits; the first may exceed
-    /// `maxBytes`.
+    /// Returns up to `maxCount` verified entries from index `from` on, with up to `maxBytes` of
+    /// payload.
     ///
-    /// The result is empty beyond the last entry. Throws `.refused` if `from` was compacted.
+    /// The first entry is returned even if it exceeds `maxBytes`. The result is empty if `from` is
+    /// beyond the last entry. Throws `.refused` if `from` was compacted.
     public func entries(
         from: UInt64, maxCount: Int = 128, maxBytes: Int = 1 << 20
     ) throws(RaftLogError) -> [Entry] {

@@ -8,16 +8,17 @@ public protocol ReplicatedState: Sendable {
 
     /// The state before the first command.
     init()
-    /// Reads ``encoded`` and ``pages``.
+    /// Restores a state from the stored values of ``encoded`` and ``pages``.
     ///
-    /// Throws for bytes of another version; the node then does not start.
+    /// Throws if their format version is not supported; the node then does not start.
     init(decoding bytes: [UInt8], pages: [UInt64: [UInt8]]) throws
     /// The encoded state, excluding ``pages``.
     var encoded: [UInt8] { get }
-    /// The bulk of a large state as numbered pieces, of which only the changed ones are rewritten.
+    /// The bulk of a large state, split into numbered pages so that saving a snapshot rewrites only
+    /// the changed pages.
     ///
-    /// The limits of `Snapshot` apply. The getter runs on the thread that sends Raft heartbeats, so
-    /// the pages should be kept encoded.
+    /// The size limits of `Snapshot` apply. The getter must be fast, because it runs on the thread
+    /// that sends Raft heartbeats, so keep the pages in encoded form.
     var pages: [UInt64: [UInt8]] { get }
     /// Applies one committed command.
     ///

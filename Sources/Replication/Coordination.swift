@@ -36,10 +36,14 @@ final class Coordination<C: Change>: Sendable {
         var replies: [(peer: String, reply: ChangeOutcome<Void>)] = []
     }
 
-    /// How long after a refusal a member is sent each change first; see `replicate`.
+    /// The period after a member's refusal during which that member gets each change before the
+    /// other members do; see `replicate`.
     private static var refusalTime: Duration { .seconds(600) }
 
-    /// The idle time, in nanoseconds, after which a probe must confirm that members accept changes.
+    /// How long, in nanoseconds, a successful change or probe counts as proof that all members
+    /// accept changes.
+    ///
+    /// After that time, the members are probed before the next change.
     private static var confirmationTime: UInt64 { 1_000_000_000 }
 
     private let host: ReplicaHost
@@ -85,7 +89,8 @@ final class Coordination<C: Change>: Sendable {
             }
             if !isQueued { finish(.failure(.local(.overloaded(ref.volume)))) }
         case .wait(let generation):
-            // Unlock the key first, or the changes queued for it would time out one after another.
+            // Unlock the key before waiting. Otherwise the other changes of this key would start
+            // their own waits only afterwards, and time out one after another.
             unlockKey()
             let waits = host.wait(for: replica, since: generation, until: deadline()) { [self] in
                 start()
@@ -156,7 +161,9 @@ final class Coordination<C: Change>: Sendable {
         }
     }
 
-    /// Checks that idle members accept changes, to avoid starting a change that is certain to fail.
+    /// Asks the other members whether they accept changes, and starts the attempt again if all do.
+    ///
+    /// This avoids applying a change locally that is certain to fail on another member.
     private func probe(_ peers: [String], _ stamp: ChangeStamp) {
         for peer in peers {
             change.probe(peer, stamp) { [self] reply in
@@ -234,7 +241,8 @@ final class Coordination<C: Change>: Sendable {
         if let newest = tally.newest { host.versions.withLock { $0.learn(newest) } }
         if let error = tally.localError {
             // If a retry fails its precondition, a newer change has overwritten the first attempt.
-            // That change reaches all members or suspends the epoch, so this one need not suspend.
+            // The newer change either reaches all members or suspends the epoch itself, so the
+            // partly applied first attempt is no longer a reason to suspend the epoch.
             if case .local(.conditionFailed) = error { progress.withLock { $0.partialEpoch = nil } }
             return finish(.failure(error))
         }
@@ -297,7 +305,7 @@ final class Coordination<C: Change>: Sendable {
     }
 }
 
-/// A summary of the members' responses to one attempt.
+/// The combined outcome of one attempt on all members; unrelated to a volume's digest tally.
 private struct Tally {
     /// Whether some member has applied the change, or still may.
     var mayHaveEffect = false
@@ -328,7 +336,8 @@ private struct Tally {
         for (peer, reply) in replies {
             switch reply {
             case .success: mayHaveEffect = true
-            // A request that was sent twice can get either of these replies after it took effect.
+            // A request that was sent twice can get `overloaded` or `superseded` although the peer
+            // applied it the first time.
             case .failure(.overloaded): mayHaveEffect = true
             case .failure(.superseded(let version)):
                 (newest, mayHaveEffect) = (max(newest ?? 0, version), true)

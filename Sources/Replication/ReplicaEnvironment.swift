@@ -10,7 +10,9 @@ package protocol ReplicaEnvironment: Sendable {
     func volume(_ id: VolumeID) -> Volume?
     /// Returns the persistent id of the directory that contains a volume.
     func directoryID(of volume: Volume) -> String
-    /// Deletes the open replica of a volume, but no duplicate in another directory; may block.
+    /// Deletes the open replica of a volume; may block.
+    ///
+    /// A duplicate of the volume in another directory is kept.
     func delete(_ id: VolumeID) throws
     /// Returns the number of pending hints for a volume.
     func hints(of id: VolumeID) -> Int
@@ -19,7 +21,9 @@ package protocol ReplicaEnvironment: Sendable {
     /// Requests a heartbeat, without blocking, because the status of a replica has changed.
     func statusChanged()
 
-    /// Runs `work` on a thread that may block on the disk; long work must not delay short work.
+    /// Runs `work` on a thread that may block on the volume's disk.
+    ///
+    /// `isLong` marks long-running work, which the implementation must not let delay short work.
     func run<R: Sendable>(
         for id: VolumeID, isLong: Bool, _ work: @escaping @Sendable () throws -> R
     ) async throws(StepError) -> R

@@ -51,7 +51,7 @@ extension ReplicaHost {
         return reply
     }
 
-    /// Serves a read from another replica.
+    /// Responds to another replica's query about the local replica.
     package func read(_ read: PeerRead) async throws(StepError) -> PeerReadReply {
         func source() throws(StepError) -> Volume {
             let replica = try addressed(read.volume, read.openID)
@@ -95,8 +95,8 @@ extension ReplicaHost {
             if state.isFenced(directive.openID, in: directive.epoch) { return }
             guard state.status.openID == directive.openID, directive.epoch > state.status.epoch
             else { throw state.refusal(directive) }
-            // The leader accepts this replica's content as current, so the replica keeps serving
-            // reads.
+            // With `resetsChanges`, the leader is about to accept this replica's content as
+            // current. Make the replica a witness, so that it keeps serving reads while fenced.
             if resetsChanges, state.status.phase.isServing { state.status.isWitness = true }
             (state.status.epoch, state.status.phase) = (directive.epoch, .fenced)
             if resetsChanges { state.status.hasUnreplicatedChanges = false }
@@ -135,7 +135,8 @@ extension ReplicaHost {
         let (volume, recorder) = (replica.volume, recorder(replica))
         let epoch = storedEpoch(of: directive, replica)
         try await whileFenced(replica, directive) {
-            // A directory that is full or cannot be written must not keep its replicas from serving.
+            // Ignore a failure to store the activation, so that a replica in a full or unwritable
+            // directory can still serve.
             try? recorder.activate(epoch: epoch, peers: activation.peers)
             if let wanted = activation.replication, wanted != volume.replication {
                 if wanted.copies == 1, activation.mode == .epochs { try volume.mark() }
@@ -175,8 +176,9 @@ extension ReplicaHost {
             else { throw state.refusal(directive) }
             if state.status.phase.isServing {
                 let isNewer = directive.epoch > state.status.epoch || state.status.epoch == 0
-                // A serving member accepts standby only if it considers itself the only replica, as
-                // when its disk was restored from before the volume was replicated.
+                // A serving replica refuses to stand by as a member, unless it believes that it is
+                // the volume's only replica. That happens if its disk was restored to a state from
+                // before the volume was replicated.
                 guard !standby.isMember || state.status.phase == .single, isNewer else {
                     throw state.refusal(directive)
                 }
@@ -185,8 +187,8 @@ extension ReplicaHost {
             state.standby = standby
             guard !standby.isMember else { return }
             state.status.isWitness = false
-            // Count the disk write below as an in-flight change. A newer fence then waits for it,
-            // so it cannot overwrite the record of a later activation.
+            // Count the disk write below as an in-flight change, so that a newer fence waits for
+            // it. Otherwise the write could overwrite the state that a later activation stores.
             state.admitted += 1
         }
         guard !standby.isMember else { return }

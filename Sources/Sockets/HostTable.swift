@@ -15,7 +15,7 @@ public struct HostTable: Sendable {
 
     /// Returns whether `address` is a cached address of one of `hosts`, without waiting.
     ///
-    /// A miss starts lookups, so that the caller's next attempt can succeed.
+    /// A miss starts DNS lookups in the background, so that a later call can succeed.
     public func isKnown(_ address: String, in hosts: Set<String>) -> Bool {
         guard let address = IPAddress(address) else { return false }
         if address.isLoopback, hosts.contains("localhost"),

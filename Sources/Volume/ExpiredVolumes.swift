@@ -18,7 +18,8 @@ final class ExpiredVolumes: Sendable {
         self.logger = logger
     }
 
-    /// Returns the deleted volumes that heartbeats still report as expired.
+    /// Returns the volumes deleted within the last ``Expiry/reportedSeconds``, for heartbeats to
+    /// report as expired.
     func recentlyDeleted(now: UInt64) -> [VolumeID] {
         deletedAt.withLock { times in
             times = times.filter { now < $0.value + Expiry.reportedSeconds }
@@ -46,7 +47,8 @@ final class ExpiredVolumes: Sendable {
         do {
             let store = store
             try await pool.run {
-                // A write that was acknowledged in the meantime restarts the TTL.
+                // Keep the volume if it was written to since the expiry check, because a write
+                // restarts the TTL.
                 let isStopped = try store.volume(volume.id)?.stop(unlessWrittenSince: volume)
                 guard isStopped == true else { return }
                 // Record the deletion first, so that no heartbeat shows the volume as lost.

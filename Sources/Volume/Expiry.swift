@@ -17,8 +17,9 @@ enum Expiry {
         return now > end
     }
 
-    /// Whether the grace period after expiry has passed: a tenth of the TTL, at most
-    /// ``longestDelay``.
+    /// Returns whether the volume has expired and its grace period has also passed.
+    ///
+    /// The grace period is a tenth of the TTL, but at most ``longestDelay``.
     static func isDeletable(_ volume: VolumeInfo, now: UInt64) -> Bool {
         guard let end = end(of: volume) else { return false }
         return now > end + min(volume.ttl.seconds / 10, longestDelay)

@@ -90,7 +90,10 @@ enum Weed {
                 shared: [ServerCommand.command, MasterCommand.command, VolumeCommand.command]))
     }
 
-    /// The names of the `WEED_*` variables, except security settings and those set by Kubernetes.
+    /// The names of the `WEED_*` environment variables that are expected to set a flag.
+    ///
+    /// This excludes security settings, and the variables that Kubernetes defines for a service
+    /// named `weed`.
     private static var settings: [String] {
         ProcessInfo.processInfo.environment.keys.filter { name in
             name.hasPrefix("WEED_") && !name.contains("_SERVICE_") && !name.contains("_PORT_")

@@ -40,7 +40,8 @@ struct VolumeCopier {
         {
             onSource(source)
             guard source.status.datFileSize > base.source.length else {
-                // A server that opened the backup directory may have appended to the file.
+                // Truncate the backup's data file to its recorded length, because a volume server
+                // that was started on the backup directory may have appended to it.
                 let file = try history.disk.open(history.path(of: base.file), .readWrite)
                 if try file.length() > base.length { try file.truncate(to: base.length) }
                 var content = base
@@ -58,9 +59,11 @@ struct VolumeCopier {
         return (content, "full")
     }
 
-    /// Throws if the only reachable replica was rolled back since the last backup.
+    /// Throws if the only reachable replica was rolled back since the last backup, unless `-full`
+    /// was given.
     ///
-    /// New backups would otherwise displace the old ones that still have the lost files.
+    /// Backups of the rolled-back replica would eventually displace the older generations that
+    /// still have the lost files.
     private func refuseRollback() async throws {
         guard !options.isFull, sources.count == 1, let last = try history.newest()?.content?.source,
             let sign = try await sources[0].rollback(since: last)
@@ -84,7 +87,8 @@ struct VolumeCopier {
         guard !options.isFull, let newest = try history.newest(), let content = newest.content,
             newest.name == name, history.hasAll(of: content),
             (try? VolumeImage.ttl(of: history.path(of: content.file))) == info.ttl,
-            // With several replicas, a full copy may recover the files that were damaged.
+            // Do not extend a backup with damaged files if there are several replicas, because a
+            // full copy may find those files intact.
             content.damaged.isEmpty || sources.count == 1
         else { return nil }
         return content
@@ -102,9 +106,11 @@ struct VolumeCopier {
         return (partial.copy, transfer)
     }
 
-    /// Appends the source's new records to `base`.
+    /// Appends the source's new records to `base`, resuming the interrupted transfer `partial` if
+    /// possible.
     ///
-    /// Returns `nil` if the records are damaged, which requires a full copy with the index.
+    /// Returns `nil` if the new records are damaged. The caller must then make a full copy, which
+    /// can use the source's index to identify the damaged files.
     private func extend(
         _ base: VolumeBackup.Content, from source: SourceReplica, _ partial: PartialCopy.State?
     ) async throws -> VolumeBackup.Content? {

@@ -36,12 +36,12 @@ package struct ExportContent {
         }
     }
 
-    /// The data as it is stored.
+    /// Returns up to `limit` bytes of a needle's data as stored, without decompression.
     static func stored(_ body: StoredNeedle.Body, limit: UInt64 = .max) -> ExportContent {
         ExportContent(length: min(body.length, limit), read: { try body.read(at: $0, count: $1) })
     }
 
-    /// Returns the decompressed content of gzip data.
+    /// Returns up to `limit` bytes of the decompressed content of gzip data.
     static func decompressed(_ body: StoredNeedle.Body, limit: UInt64 = .max) throws -> Self {
         switch try Inflater.measure(body, keep: pieceBytes) {
         case .bytes(let bytes): return stored(.bytes(bytes), limit: limit)

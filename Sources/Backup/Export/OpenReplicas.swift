@@ -5,7 +5,10 @@ internal import Needles
 /// The replica being exported (`primary`), and others opened on demand to replace damaged files.
 struct OpenReplicas {
     let primary: ReadOnlyVolume
-    /// Whether all damaged files of the primary can be identified, and another replica exists.
+    /// Whether the damaged files of `primary` can be looked for on other replicas.
+    ///
+    /// This requires another replica, and that `primary` has no gaps, since a gap hides which files
+    /// are affected.
     let canHeal: Bool
     private var others: [ReadOnlyVolume] = []
     private var unopened: ArraySlice<ExportReplica>

@@ -13,7 +13,8 @@ struct VolumeInstaller {
         case file(VolumeImage.File)
     }
 
-    /// The maximum number of attempts for a step, such as the servers to try for one volume.
+    /// The maximum number of attempts for each step, and the maximum number of servers to try for
+    /// one volume.
     private static let attempts = 8
     /// How long to wait for a server that is still indexing the data of an interrupted restore.
     private static let mountTimeout = Duration.seconds(900)
@@ -67,8 +68,9 @@ struct VolumeInstaller {
                 }
                 unfinished = row.replicas.first { $0.state == .opening }?.address
             }
-            // A server accepts an interrupted transfer again, unless it is already mounting the
-            // volume. So after a refusal, wait for the mount.
+            // An interrupted restore left an unfinished replica on this server. The server refuses
+            // a new transfer if it is already mounting that replica, so after a refusal, wait for
+            // the mount.
             if let unfinished, failed.contains(where: { $0.node == unfinished }) {
                 guard ContinuousClock.now - began < VolumeInstaller.mountTimeout else {
                     throw ClientFailure(
@@ -119,7 +121,8 @@ struct VolumeInstaller {
     private func ranges(of content: Content) -> [Range<UInt64>] {
         if case .file(let file) = content { return [volume.image.superBlock, file.range] }
         var (ranges, start) = ([Range<UInt64>](), UInt64(0))
-        // Omit unreadable regions that hide no lost data, or the server would report a loss.
+        // Omit the data file's gaps (damaged ranges) if they are known to hide no data. Otherwise
+        // the server would report data loss.
         for gap in volume.hasHarmlessGaps ? volume.image.gaps : [] {
             ranges.append(start..<gap.lowerBound)
             start = gap.upperBound
@@ -154,7 +157,9 @@ struct VolumeInstaller {
         )
     }
 
-    /// Chooses a server for the first replica, such that the leader can place the others.
+    /// Asks the leader for a server for the first replica, excluding the servers in `failed`.
+    ///
+    /// The choice leaves room for the other replicas that the replication setting requires.
     private func chooseServer(
         for info: VolumeInfo, after failed: [(node: PeerAddress, error: String)]
     ) async throws -> PeerAddress {
@@ -183,7 +188,8 @@ struct VolumeInstaller {
     ) async throws -> CatalogVolume {
         let meter = console.meter("restoring volume \(id)", total: info.size)
         defer { meter.finish() }
-        // Rewrite the superblock, whose settings the flags of `weed backup` may have overridden.
+        // Send a new superblock. The one in the backup may have the `-replication` and `-ttl` of
+        // `weed backup` instead of the settings to restore.
         let head = volume.image.head(replication: info.replication, ttl: info.ttl)
         let rest = [UInt64(head.count)..<ranges[0].upperBound] + ranges.dropFirst()
         try await target.send(info, to: node) { [image = volume.image] write in
@@ -211,7 +217,8 @@ struct VolumeInstaller {
 extension CatalogVolume {
     /// Whether the volume is not deleted and has a connected member.
     var hasMembers: Bool { !isDeleted && !members.isEmpty }
-    /// Whether replicas are still to be created, as after an interrupted restore.
+    /// Whether the volume has too few members although no replica is missing, as after an
+    /// interrupted restore.
     var awaitsReplicas: Bool { absence != nil && missing.isEmpty }
 }
 

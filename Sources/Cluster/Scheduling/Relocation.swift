@@ -1,18 +1,20 @@
 internal import Model
 
-/// The rack that a volume moves to when its current racks have too few servers for its replication.
+/// The rack that a volume moves to when its current racks have too few servers for its replication
+/// setting.
 ///
-/// The choice is not stored. The rack that needs the fewest new replicas wins, and each repair or
-/// move toward that rack lowers its count, so the next job chooses the same rack.
+/// The rack that needs the fewest new replicas is chosen. The choice need not be stored: after each
+/// repair or move, the chosen rack needs even fewer new replicas, so the next job chooses it again.
 struct Relocation {
     let replication: ReplicaPlacement
-    /// The chosen rack, to which the digits of the replication setting are relative.
+    /// The chosen rack, which serves as the "same rack" of the replication setting.
     let main: Location
 
     /// Chooses a rack, or returns `nil` if the volume need not move or no rack would work.
     ///
     /// `pool` has the locations of the servers that can receive a replica. The rack must be in a
-    /// member's data center, unless `isDrained` says that all members are being drained.
+    /// data center that already has a member. If no rack there works and all members are being
+    /// drained (`isDrained`), any data center is allowed.
     init?(_ replication: ReplicaPlacement, members: [Location], pool: [Location], isDrained: Bool) {
         guard !replication.canComplete(members, from: pool) else { return nil }
         let possible = (members + pool).filter {
@@ -26,10 +28,12 @@ struct Relocation {
         (self.replication, main) = (replication, nearest)
     }
 
-    /// Returns how many of the replicas that the new placement requires these servers provide.
+    /// Returns how many replicas on `servers` would count toward the placement around the chosen
+    /// rack.
     func fit(_ servers: [Location]) -> Int { replication.fit(servers, main: main) }
 
-    /// Returns whether the new placement needs a replica in `place`, in addition to `staying`.
+    /// Returns whether the new placement needs a replica at `place`, given that the replicas at
+    /// `staying` remain.
     func wants(_ place: Location, beside staying: [Location]) -> Bool {
         fit(staying + [place]) > fit(staying)
     }

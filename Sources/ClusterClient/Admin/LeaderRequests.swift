@@ -45,7 +45,9 @@ extension ClusterClient {
                 + "shell has volume.move and volumeServer.evacuate")
     }
 
-    /// Fetches a route that older masters lack, or returns `nil` if the leader lacks it.
+    /// Sends a GET request to the leader and decodes the JSON response.
+    ///
+    /// Returns `nil` if the leader does not serve `path`, as with SeaweedFS or an earlier release.
     package func find<Found: Decodable & Sendable>(
         _ type: Found.Type, at path: String, _ parameters: [(String, String)] = []
     ) async throws(ClientFailure) -> Found? {

@@ -3,13 +3,16 @@ package import Model
 internal import ReplicaControl
 
 extension AdminSession {
-    /// How long `awaitPlacement` waits for a job that cannot start, and for a stalled copy.
+    /// How long `awaitPlacement` waits without progress while the replicas cannot be placed.
+    ///
+    /// `stallTimeout` is the corresponding limit while a replica is being copied.
     private static let blockedTimeout = Duration.seconds(4)
     private static let stallTimeout = Duration.seconds(8)
 
-    /// Has the leader continue a volume without its missing replicas.
+    /// Asks the leader to stop waiting for a volume's missing replicas, and to use the volume
+    /// without them.
     ///
-    /// If no in-sync replica is connected, the stale replica on `node` becomes current.
+    /// If no member is connected, the leader accepts the stale replica on `node` as current.
     @discardableResult
     package func accept(_ id: VolumeID, on node: PeerAddress? = nil) async throws(ClientFailure)
         -> ListedJob?
@@ -25,7 +28,8 @@ extension AdminSession {
 
     /// Waits until the volume's replicas are placed as its replication setting requires.
     ///
-    /// Returns early if a copy stalls, although the leader keeps the job running.
+    /// Returns early if no job starts in time, or if copying a replica stalls; the leader keeps a
+    /// stalled job running. Throws if the replicas cannot be placed.
     package func awaitPlacement(
         of id: VolumeID
     ) async throws(ClientFailure) -> CatalogVolume {

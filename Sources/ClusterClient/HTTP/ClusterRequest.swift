@@ -2,7 +2,7 @@ internal import Bytes
 internal import HTTPClient
 internal import Sockets
 
-/// A request of a command to a master or volume server.
+/// An HTTP request that a `weed` command sends to a master or volume server.
 package struct ClusterRequest: Sendable {
     /// `host:port` of the server.
     package let address: String
@@ -14,7 +14,9 @@ package struct ClusterRequest: Sendable {
     package var timeout = Duration.seconds(ClusterClient.idleTimeoutSeconds)
     private var token: String?
 
-    /// The maximum number of redirects; SeaweedFS redirects reads of volumes on other servers.
+    /// The maximum number of redirects to follow.
+    ///
+    /// A SeaweedFS volume server redirects a read if the volume is on another server.
     private static let redirects = 5
 
     package init(_ address: String, _ path: String, method: String = "GET") {

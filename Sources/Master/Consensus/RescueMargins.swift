@@ -6,17 +6,20 @@ import Model
 /// A recovered Raft log may lack the latest allocations, and an offline volume server may be using
 /// those ids and keys. Skipping ahead keeps them from being allocated twice.
 public enum RescueMargins {
-    /// The number of volume ids to skip if the log lacks at most its last entries.
+    /// The number of volume ids to skip when a Raft log survived, and may lack only its latest
+    /// entries.
     static let lastVolumeIDs: VolumeID = 1 << 10
 
-    /// The range for the number of volume ids to skip if only heartbeats show which ids are in use.
+    /// The range from which the number of volume ids to skip is drawn when no Raft log survived.
     ///
-    /// The number is random: if the replacement master is lost too, the next one may see the same
-    /// heartbeats, and a fixed margin would give it the same ids. The range stays below
-    /// ``MasterState/volumeIDJump``, the largest increase accepted from a heartbeat.
+    /// The new master then knows only the ids that heartbeats report. If that master is lost too,
+    /// its successor may see the same heartbeats, and with a fixed margin would allocate the same
+    /// ids again. So the number is random. The range stays below ``MasterState/volumeIDJump``, the
+    /// largest increase accepted from a heartbeat.
     static let unknownVolumeIDs: ClosedRange<VolumeID> = 1 << 16...1 << 18
 
-    /// The commands for a log that may lack the latest allocations and changes of replica sets.
+    /// The commands that `weed raft recover` appends to the surviving log, because the log may lack
+    /// the latest allocations and changes of volumes' members.
     public static var recovery: [[UInt8]] {
         [
             volumeIDs(lastVolumeIDs),
@@ -25,10 +28,12 @@ public enum RescueMargins {
         ]
     }
 
-    /// Returns the commands with which a new, empty master adopts a cluster without masters.
+    /// Returns the commands with which `weed raft adopt` initializes a new master after all masters
+    /// were lost.
     ///
-    /// The margins grow with the cluster's recovery `epoch`, so that each adoption starts above the
-    /// ids and keys that were allocated after the previous one.
+    /// `epoch` is the cluster's recovery epoch, which each recovery or adoption raises. The margins
+    /// grow with it, so that the new master starts above the ids and keys allocated since the
+    /// previous adoption.
     public static func adoption(epoch: UInt64) -> [[UInt8]] {
         let steps = min(max(epoch >> 32, 2) - 1, 4000)
         return (0..<steps).map { _ in volumeIDs(MasterState.volumeIDBatch) }

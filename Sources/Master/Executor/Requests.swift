@@ -41,7 +41,9 @@ extension MasterCore {
             + "servers are running another vacuum or job; try again when it ends"
     }
 
-    /// Switches the periodic vacuum off or on, also for this master's later terms.
+    /// Disables or enables the periodic vacuum.
+    ///
+    /// The setting also applies if this master is elected leader again.
     func setVacuumDisabled(_ isDisabled: Bool) {
         shared.withLock { shared in
             shared.isVacuumDisabled = isDisabled
@@ -90,10 +92,11 @@ extension MasterCore {
         return true
     }
 
-    /// Returns a collection's volumes, and the servers with data of it that jobs cannot delete.
+    /// Returns the ids of a collection's volumes, and the servers that must be asked directly to
+    /// delete the collection.
     ///
-    /// Such data is not in the catalog: erasure-coded shards and volumes with implausibly large
-    /// ids.
+    /// Jobs delete only volumes that are in the catalog. The returned servers have data that is
+    /// not: erasure-coded shards, or volumes whose ids the leader rejected as implausibly large.
     private func contents(ofCollection name: String) -> (
         ids: [VolumeID], servers: [(url: String, peer: any VolumeServerPeer)]
     ) {

@@ -15,7 +15,9 @@ enum LookupOutcome {
     case missing
     /// The volume exists, but no replica is being served; carries the error message for clients.
     case unavailable(String)
-    /// The volume's servers may not have sent a heartbeat yet, or there is no leader.
+    /// The location is not known yet, and the client should retry after `seconds`.
+    ///
+    /// Either there is no leader, or a new leader is still waiting for heartbeats.
     case warmingUp(seconds: Int)
 }
 
@@ -53,7 +55,8 @@ extension MasterCore {
         }
     }
 
-    /// The fast path: returns a volume's servers with pre-encoded JSON, or `nil` if none.
+    /// Returns a volume's servers with their pre-encoded JSON, for the fast path of a lookup; `nil`
+    /// if there are none.
     fileprivate func listedLocations(of volume: VolumeID) -> [AssignTarget]? {
         shared.withLock { shared in
             guard let keys = shared.topology.volumes[volume]?.lookup,

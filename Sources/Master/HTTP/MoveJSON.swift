@@ -31,7 +31,7 @@ extension Reply {
 struct MoveReport: JSONFields {
     let job: Job
 
-    /// Returns `nil` unless the job is a manual move, or part of a drain or of balancing.
+    /// Creates a report for a move, drain or balance job; returns `nil` for other kinds of job.
     init?(_ job: Job) {
         guard [.move, .drain, .balance].contains(job.kind) else { return nil }
         self.job = job

@@ -21,12 +21,12 @@ struct ServerIdentity: Sendable, Hashable {
     var id: String
     /// `host:port` as peers reach it.
     var url: String
-    /// `host:port` as clients reach it; empty for `url`.
+    /// The `host:port` at which clients reach the server; empty if it is the same as `url`.
     var publicURL = ""
     var grpcPort = 0
-    /// Empty for the default.
+    /// The server's data center; empty for the default data center.
     var dataCenter = ""
-    /// Empty for the default.
+    /// The server's rack; empty for the default rack.
     var rack = ""
     /// The persistent ids of the usable data directories; empty if not reported.
     var directories: Set<String> = []
@@ -50,9 +50,9 @@ struct Heartbeat: Sendable {
     var largestKey: NeedleKey = 0
     /// The full list of volumes; `nil` in a delta.
     var volumes: [VolumeInfo]?
-    /// Volumes that appeared or changed; sizes are not known.
+    /// Volumes that appeared or changed, reported in a short form that has no sizes.
     var added: [VolumeInfo] = []
-    /// Volumes that appeared or changed, with their sizes.
+    /// Volumes that appeared or changed, reported in full, including their sizes.
     var changed: [VolumeInfo] = []
     var removed: [VolumeID] = []
     /// The full list of erasure-coded shards; `nil` in a delta.
@@ -65,9 +65,12 @@ struct Heartbeat: Sendable {
     var statuses: [VolumeID: ReplicaStatus] = [:]
     /// The volumes that are read-only solely because an operator or a tool marked them so.
     var markedReadOnly: Set<VolumeID> = []
-    /// Why the server does not serve certain volumes; a delta has only the new entries.
+    /// For each volume that the server knows but does not serve, the reason.
+    ///
+    /// A delta has only the new entries.
     var absences: [VolumeID: Absence] = [:]
-    /// Whether the server is shutting down, in which case an empty list does not mean lost volumes.
+    /// Whether the server is shutting down, in which case an empty volume list does not mean that
+    /// its volumes are lost.
     var isStopping = false
     /// The volumes whose writes are paused until a move ends.
     var held: Set<VolumeID>?
@@ -77,7 +80,8 @@ struct Heartbeat: Sendable {
     var paths: [String] = []
     /// Whether an operator has closed the server to new volumes.
     var isInMaintenance: Bool?
-    /// The reasons why directories accept no new volumes.
+    /// Descriptions of the server's storage problems, such as a full disk or missing volumes, by
+    /// directory.
     var problems: [String: String]?
     /// The errors in replicating to other servers, by peer address.
     var peerFailures: [String: String]?
@@ -89,7 +93,9 @@ struct Heartbeat: Sendable {
     var topologyID = ""
     /// Whether the server believes that its cluster has no masters left.
     var isOrphaned = false
-    /// The server's checksum of all its replicas and absences, to verify the result of a delta.
+    /// The server's checksum of all its replicas and ``absences``.
+    ///
+    /// The leader uses it to verify its own state after applying a delta.
     var digest: UInt64?
     var part = Part.whole
     /// The index of ``volumes``, if ``parts(of:after:)`` has already built it outside the lock.
@@ -113,7 +119,9 @@ enum HeartbeatRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     case tooLong(field: String, server: String, bytes: Int)
     case unprintable(field: String, server: String)
     case tooMany(what: String, server: String, found: Int, limit: Int)
-    /// The server belongs to another cluster; `adoption` tells how to create that cluster's master.
+    /// The server belongs to another cluster.
+    ///
+    /// `adoption` is the command line that creates a new master for the server's cluster.
     case foreignTopology(server: String, theirs: String, ours: String, adoption: String)
     case duplicateServer(id: String, url: String, other: String)
     case duplicateDirectories(ids: [String], url: String, other: String)
@@ -238,13 +246,16 @@ extension Topology {
         }
     }
 
-    /// Rejects a server that conflicts with a connected one, and otherwise returns the servers that
-    /// it replaces.
+    /// Throws if `server` conflicts with a connected server, and otherwise returns the connected
+    /// servers that it replaces.
     ///
     /// A server's newer stream replaces its older one, whose end may not have been detected yet.
-    /// The same id with other directories is a conflict. So are the same directories at another
-    /// address, because a copied directory keeps its id. A server whose address changed must
-    /// therefore wait for its old stream to end.
+    /// There are two kinds of conflict:
+    ///
+    /// - A connected server has the same server id but different directories.
+    /// - A connected server at another address has one of the same directory ids, as happens when a
+    ///   directory is copied. A server whose address changed must therefore wait for its old stream
+    ///   to end.
     func checkIdentity(
         _ server: ServerIdentity, on connection: ConnectionID
     ) throws(HeartbeatRefusal) -> [ServerKey] {
@@ -278,7 +289,8 @@ extension Topology {
         }
         for (owner, directories) in clashes {
             guard let known = servers[owner] else { continue }
-            // Only one process can listen on an address, so this is the same server with a new id.
+            // Only one process can listen on an address, so equal addresses mean that the same
+            // server has returned with a new id.
             guard known.url == server.url else {
                 throw .duplicateDirectories(
                     ids: directories.sorted(), url: server.url, other: known.url)

@@ -3,7 +3,7 @@ import Model
 /// A heartbeat's full volume list, indexed and deduplicated outside the master's lock.
 struct VolumeListIndex: Sendable {
     private(set) var ids: Set<VolumeID> = []
-    /// The first entry of each volume.
+    /// The list without duplicates: a volume that is listed more than once keeps its first entry.
     private(set) var distinct: [VolumeInfo]
     /// The volumes listed more than once, with the indexes of their directories.
     private(set) var duplicateVolumes: [VolumeID: [UInt32]] = [:]
@@ -21,15 +21,22 @@ struct VolumeListIndex: Sendable {
     }
 }
 
-/// A long heartbeat is applied in parts, so that it does not hold the master's lock for long.
+/// Splits a long heartbeat into parts, so that the master can release its lock between them.
 extension Heartbeat {
     enum Part: Sendable {
         case whole
-        /// Everything except the volumes; `listed` is the length of the full list, if one follows.
+        /// The first part, with the server-wide fields but no volumes, erasure-coded shards or
+        /// ``Heartbeat/absences``.
+        ///
+        /// `listed` is the length of the original heartbeat's full volume list, or `nil` for a
+        /// delta.
         case first(listed: Int?)
         /// One batch of added, changed or removed volumes.
         case middle
-        /// The final part, which follows once all entries of ``Heartbeat/volumes`` are applied.
+        /// The final part, with the full volume list, the erasure-coded shards and
+        /// ``Heartbeat/absences``.
+        ///
+        /// The middle parts have already applied the individual volumes.
         case last
     }
 
@@ -42,12 +49,17 @@ extension Heartbeat {
     /// The maximum number of volumes per part; applying them takes under a millisecond.
     static let partLimit = 64
 
-    /// The length of the full list that this heartbeat contains or begins; `nil` otherwise.
+    /// The number of volumes in the server's full volume list, or `nil` for a delta or a middle
+    /// part.
+    ///
+    /// The first part of a split heartbeat has this count although it does not carry the list.
     var listedCount: Int? { if case .first(let count) = part { count } else { volumes?.count } }
 
-    /// Splits the heartbeat into an equivalent sequence of parts.
+    /// Splits the heartbeat into an equivalent sequence of parts that each apply up to `most`
+    /// volumes.
     ///
-    /// `known` is the server's current record, which is needed only for a full list.
+    /// `known` is the master's current state of the server. A full volume list is compared with
+    /// `known` to find the volumes that have disappeared. A delta does not need it.
     func parts(of most: Int = partLimit, after known: ServerNode?) -> some Sequence<Heartbeat> {
         let index = volumes.map { VolumeListIndex($0) }
         let unlisted = unlistedVolumes(index, known)
@@ -78,7 +90,9 @@ extension Heartbeat {
             case .added(let list): part.added = Array(list)
             case .changed(let list): part.changed = Array(list)
             case .unlisted(let ids):
-                // Keep a removal and its reason in one part, or the replica would count as lost.
+                // Put a removed volume in the same part as its entry in `absences`, which says why
+                // the server stopped serving it. Without that entry, the master would count the
+                // replica as lost.
                 part.removed = ids.filter { index != nil || gone.contains($0) }
                 for id in ids { part.absences[id] = absences[id] }
             case nil: break
@@ -87,7 +101,12 @@ extension Heartbeat {
         }
     }
 
-    /// Returns the volumes that were removed, or whose reason for not being served has changed.
+    /// Returns the ids of the volumes that the server does not serve and whose state the master
+    /// must update.
+    ///
+    /// A volume is included if the server stopped serving it, or if its entry in ``absences`` was
+    /// added, changed or removed. This is unrelated to unlisted replicas, which the catalog does
+    /// not know.
     private func unlistedVolumes(_ index: VolumeListIndex?, _ known: ServerNode?) -> [VolumeID] {
         var ids = Set(removed)
         guard let index else { return ids.union(absences.keys).sorted() }

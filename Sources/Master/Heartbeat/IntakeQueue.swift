@@ -6,25 +6,29 @@ import Synchronization
 /// concurrently would take gigabytes, occupy every thread, and make every server time out. Each
 /// heartbeat stream has at most one message in the queue.
 final class IntakeQueue: Sendable {
-    /// Messages up to this size do not queue.
+    /// The maximum size in bytes of a heartbeat that bypasses the queue.
     static let shortBytes = 4096
-    /// The queue length at which the scheduler slows down.
+    /// The queue length at which the job scheduler slows its volume checks, to give heartbeats
+    /// priority.
     static let backlogLength = 16
 
     private struct State {
         var isTaken = false
         var lastTicket: UInt64 = 0
         var waiters: [UInt64: CheckedContinuation<Void, any Error>] = [:]
-        /// The tickets of connected and of new servers, oldest first; some may have been cancelled.
+        /// The keys of `waiters`, oldest first: `connected` for servers that are already connected,
+        /// and `new` for servers that are connecting.
+        ///
+        /// A cancelled waiter's key stays in its list.
         var connected: ArraySlice<UInt64> = []
         var new: [UInt64] = []
         var prefersNew = true
 
         /// Dequeues the next waiter, alternating between connected and new servers.
         ///
-        /// Otherwise, servers that send a full list every 5 s could starve new servers. A new
-        /// server gives up after 2 s, so the latest arrival, which has the most time left, is
-        /// served first.
+        /// Without alternation, connected servers that send a full list every 5 s could starve new
+        /// servers. Among new servers the latest arrival goes first: each gives up after 2 s, and
+        /// the latest has the most time left.
         mutating func next() -> CheckedContinuation<Void, any Error>? {
             prefersNew.toggle()
             while let ticket = (prefersNew ? new.popLast() : nil) ?? connected.popFirst()

@@ -6,8 +6,9 @@ import Raft
 
 /// Applies the access policy to gRPC calls.
 ///
-/// An unlisted caller is one that the policy does not admit. Earlier releases let such callers
-/// join, assign and lock, so by default only newly created clusters refuse those calls.
+/// Earlier releases let any caller join the cluster, assign file ids and take the admin lock. So
+/// that an upgrade locks no caller out, by default only newly created clusters *enforce* the policy
+/// for these calls. Other clusters allow the calls and report the unauthorized callers.
 extension MasterCore {
     /// The policy in effect.
     var policy: AccessPolicy { configuration.access.policy }
@@ -23,18 +24,21 @@ extension MasterCore {
             RPCError(code: code, message: policy.refusal(of: caller, on: "master"))
         }
         guard permission.needsEnforcement else { return refused(.permissionDenied) }
-        // The default depends on the cluster id, which is unknown until this master has joined.
+        // Whether the policy is enforced by default depends on the cluster id, which is unknown
+        // until this master has joined a cluster.
         guard let isEnforced = isEnforced(policy) else { return refused(.unavailable) }
         unlistedCallers.record(caller, policy, isRefused: isEnforced, logger: logger)
         return isEnforced ? refused(.permissionDenied) : nil
     }
 
-    /// Returns whether unlisted callers are refused, or `nil` if that depends on an unknown cluster
-    /// id.
+    /// Returns whether unauthorized calls to join, assign or lock are refused.
     ///
-    /// A cluster counts as new if a flag is set in its id. If it took over the volume servers of a
-    /// lost cluster, the id recorded for that predecessor needs the flag too. Only release 0.2
-    /// recorded it without the flag, and such a cluster may rely on unlisted callers.
+    /// Unless the policy decides this itself, they are refused if the cluster id has the
+    /// enforcement flag. The result is then `nil` until the cluster id is known.
+    ///
+    /// A cluster that took over the volume servers of a lost cluster also stores the lost cluster's
+    /// id, and both ids must have the flag. A stored id without the flag means that release 0.2 did
+    /// the takeover, so unauthorized callers may still be in use.
     private func isEnforced(_ policy: AccessPolicy) -> Bool? {
         let ifNew = policy.isEnforced(inNewCluster: true)
         guard ifNew != policy.isEnforced(inNewCluster: false) else { return ifNew }
@@ -42,10 +46,11 @@ extension MasterCore {
         return id.isEmpty ? nil : Self.isNew(id) && Self.isNew(consensus.state.predecessor ?? id)
     }
 
-    /// Returns whether a cluster id has the flag that refuses unlisted callers by default.
+    /// Returns whether a cluster id has the enforcement flag, which is set when a new cluster is
+    /// created.
     private static func isNew(_ id: String) -> Bool { ClusterID(id)?.isMarked == true }
 
-    /// The health issue that lists recent unlisted callers, if there were any.
+    /// The health issue that lists recent unauthorized callers, if there were any.
     var accessIssues: [HealthIssue] {
         let policy = policy
         return unlistedCallers.healthIssues(policy, areRefused: isEnforced(policy) != false)

@@ -30,7 +30,9 @@ final class MasterCore: Sendable {
     let intake = IntakeQueue()
     /// The thread for blocking file reads.
     let lane: WorkerPool?
-    /// Callers that lacked a permission which earlier releases did not require.
+    /// The recent gRPC callers that tried to join, assign or lock without permission.
+    ///
+    /// They are reported as a health issue.
     let unlistedCallers = UnlistedCallers()
     let followerReloads = FollowerReloads()
 
@@ -84,7 +86,7 @@ final class MasterCore: Sendable {
 
     // MARK: Needle keys
 
-    /// Reserves another range of needle keys in the background.
+    /// Starts `refillKeys(_:)` for the current leader term; does nothing on a follower.
     func refillKeys() {
         if let term = shared.withLock({ $0.leader?.term }) { refillKeys(term) }
     }

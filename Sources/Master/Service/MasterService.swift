@@ -108,8 +108,9 @@ public final class MasterService: Sendable {
             advertiseIsExplicit: configuration.isAdvertisedExplicitly, peers: configuration.peers
         ) { peers.admits($0) }
         settings.settings = configuration.raft
-        // A mark in a new cluster's id makes it enforce the access policy by default. A cluster
-        // taken over from SeaweedFS may have callers that the policy omits, so it gets no mark.
+        // A flag in the id of a new cluster makes its masters enforce the access policy by default.
+        // Do not set the flag when taking over from SeaweedFS, because existing callers may be
+        // missing from the allow list and would be locked out.
         settings.marksCluster = !SeaweedFSMasterState.isThere(in: configuration.directory)
         settings.isUntouched = { $0.maxVolumeID == 0 }
         do {
@@ -162,9 +163,10 @@ public final class MasterService: Sendable {
         return lines
     }
 
-    /// Transfers leadership if this master is the leader, and then stops its Raft node.
+    /// Transfers leadership if this master is the leader, and then stops this master's Raft node.
     ///
-    /// Leader-only requests are forwarded from then on, until shutdown. This method is idempotent.
+    /// From then until shutdown, this master forwards requests that need the leader. This method is
+    /// idempotent.
     public func handOver() async {
         await core.consensus.shutdown(
             grace: MasterService.handOverTime + min(core.extraWait, MasterService.slowHandOverTime))
@@ -203,9 +205,11 @@ extension MasterCore {
     /// The polling interval of ``watchOwnAddress()``.
     private static let addressSeconds = 2
 
-    /// Starts a task that polls for a non-loopback address to advertise; `nil` if none is needed.
+    /// Starts a task that polls until the machine has a non-loopback address to advertise.
     ///
-    /// Address detection yields loopback if the master starts before the network is up.
+    /// Address detection yields loopback if the master starts before the network is up. Returns
+    /// `nil` if the address was configured, or if detection has already found a non-loopback
+    /// address.
     fileprivate func watchOwnAddress() -> Task<Void, Never>? {
         guard !configuration.isAdvertisedExplicitly, HostPort.isUnspecified(configuration.host),
             HostPort.isLoopback(configuration.advertisedHost)

@@ -86,11 +86,19 @@ struct Layout {
     private var averageFile = Layout.assumedFileBytes
     /// The number of writable volumes that are nearly full.
     private(set) var crowded = 0
-    /// Whether files were assigned since the leader's periodic check last grew this layout.
+    /// Whether files were assigned since the leader's periodic check last requested new volumes for
+    /// this layout.
     var isUsed = false
-    /// The peak of ``roomy``, which a growth restores; at most the default size of a growth.
+    /// The highest value that ``roomy`` has reached, capped at the default number of volumes per
+    /// growth.
+    ///
+    /// If ``roomy`` stays below half of this peak, the leader's periodic check creates volumes to
+    /// make up the difference.
     var peakVolumesWithRoom = 0
-    /// Whether assigns must not request another early growth until the next periodic check.
+    /// Whether a growth was already requested because all writable volumes are nearly full.
+    ///
+    /// This keeps every further assign from requesting one. The leader's periodic check clears the
+    /// flag.
     var isGrowthPaused = false
     /// When the number of volumes with room fell below half of its peak.
     var shortageStart: ContinuousClock.Instant?
@@ -184,10 +192,14 @@ struct Layout {
 
     /// The number of matching volumes after which ``search(random:on:)`` stops scanning.
     ///
-    /// The volumes of one growth are adjacent in ``slots``, so the number exceeds a default growth.
+    /// The volumes of one growth are adjacent in ``slots``. This number is larger than a default
+    /// growth, so that the candidates do not all come from the same growth.
     private static let choices = 8
 
-    /// Samples `candidate` up to `tries` times to get two positions, and returns the roomier one.
+    /// Calls `candidate` until it has returned two positions in ``slots``, and returns the one
+    /// whose volume has more room.
+    ///
+    /// After `tries` calls, returns the only position found, or `nil`.
     func probe(tries: Int, _ candidate: () -> Int?) -> Int? {
         var found: Int?
         for _ in 0..<(slots.isEmpty ? 0 : tries) {
@@ -223,7 +235,9 @@ struct Layout {
 
     /// Records an assign of `count` files of about `bytes` each; 0 bytes means the average size.
     ///
-    /// Call this in place: copying a layout costs as much as the rest of an assign.
+    /// Returns the volume at `position`, and whether the caller should request a growth. Call this
+    /// on the stored layout rather than on a copy, because copying a layout costs as much as the
+    /// rest of an assign.
     mutating func assign(
         _ position: Int, count: UInt64, bytes: UInt64
     ) -> (volume: VolumeID, wantsRoom: Bool) {
@@ -249,9 +263,11 @@ struct Layout {
 
 /// Decides how many volumes one growth creates.
 enum GrowthRule {
-    /// Returns the default count, reduced to leave capacity for the `others` other layouts.
+    /// Returns the number of volumes to create: the default, reduced if the cluster is short of
+    /// capacity.
     ///
-    /// `free` is the number of replicas that the cluster still has room for.
+    /// `free` is the number of replicas that the cluster still has room for. `others` is the number
+    /// of other layouts, for which some of that room is left.
     static func volumes(copies: Int, free: Int, others: Int = 0) -> Int {
         max(1, min(volumes(copies: copies), free / (4 + others) / copies))
     }

@@ -6,7 +6,9 @@ struct PeerFailure {
     let peer: ConnectedServer
     let reason: String
 
-    /// Returns the failures between responsive servers; unresponsive servers are a separate issue.
+    /// Returns the failures in which both servers are responsive.
+    ///
+    /// An unresponsive server is reported as a health issue of its own.
     static func all(in topology: Topology) -> [PeerFailure] {
         topology.connectedServers.filter { !$0.isSilent }.flatMap { server in
             server.peerFailures.sorted { $0.key < $1.key }.compactMap { url, reason in
@@ -16,10 +18,12 @@ struct PeerFailure {
         }
     }
 
-    /// Returns, for each failing pair, the server involved in more failures, with a description.
+    /// Returns the servers on which no new replicated volume should be placed, each with the
+    /// reason.
     ///
-    /// New replicated volumes avoid these servers. A volume on such a pair would be unwritable, so
-    /// the leader would keep creating more until the servers were full.
+    /// Of two servers that cannot replicate to each other, the one involved in more failures is
+    /// avoided. A volume on both servers would be unwritable, so the leader would keep creating
+    /// volumes until the servers were full.
     static func serversToAvoid(in topology: Topology) -> [ServerKey: String] {
         let failures = all(in: topology)
         var counts: [ServerKey: Int] = [:]

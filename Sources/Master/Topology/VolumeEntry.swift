@@ -13,7 +13,9 @@ struct VolumeEntry {
     var isHealthy = false
     /// The index of the volume's ``Layout``, the group of volumes with the same settings.
     var layout: Int
-    /// The servers with replicas left behind by jobs, which listings for admin tools omit.
+    /// The servers whose replica is an unfinished copy or a former member.
+    ///
+    /// Listings for admin tools omit these replicas.
     var hidden: [ServerKey] = []
     /// The servers that a lookup returns, in order.
     var lookup = ServerList()

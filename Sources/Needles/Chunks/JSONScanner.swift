@@ -3,8 +3,9 @@ internal import FoundationEssentials
 
 /// Reads JSON value by value, in constant memory.
 ///
-/// `JSONDecoder` indexes a whole document before its caller can apply a limit, which takes many
-/// times the document's size. It is used here only for escaped strings and unusual number formats.
+/// `JSONDecoder` indexes a whole document before its caller can apply any limit, and needs many
+/// times the document's size in memory. This scanner uses `JSONDecoder` only for escaped strings
+/// and unusual number formats.
 struct JSONScanner {
     /// The bytes are not JSON, or a value has another type than the caller expects.
     struct Invalid: Error {}

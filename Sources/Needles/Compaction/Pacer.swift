@@ -3,14 +3,15 @@ internal import Synchronization
 
 /// The I/O rate limit shared by a server's compactions, volume transfers and verification.
 ///
-/// Maintenance yields to clients. While requests arrive, it gets a quarter of the rate, or runs
-/// about half of the time if there is no limit.
+/// This maintenance work yields to clients. While client requests arrive, it gets a quarter of the
+/// configured rate. If no rate is configured, it pauses for about half of the time instead.
 public final class MaintenanceBudget: Sendable {
     /// The factor by which the rate is reduced while clients are active.
     static let busySlowdown = 4
     /// The interval at which client activity is sampled.
     static let look = Duration.milliseconds(50)
-    /// The maximum pause for clients when there is no rate limit.
+    /// The longest that maintenance pauses at a time to yield to clients, when there is no rate
+    /// limit.
     static let longestBreak = Duration.milliseconds(50)
 
     private struct State {

@@ -6,7 +6,7 @@ extension DataFile {
     /// time.
     struct Reading {
         let summary: RecordSummary
-        /// Why the record does not verify.
+        /// The damage that was found, or `nil` if none was.
         var damage: Recovery.DamagedFile?
         let bytes: UInt64
     }
@@ -43,7 +43,10 @@ extension DataFile {
         }
     }
 
-    /// Computes a summary without reading the data, assuming that `frame` is intact.
+    /// Computes a summary from a record's metadata (`frame`) without reading the file's data.
+    ///
+    /// The caller must know that `frame` is intact. Returns `nil` if it does not determine a
+    /// fingerprint.
     func summary(of frame: RecordFrame) throws(NeedleError) -> RecordSummary? {
         if frame.isEnvelope || version == 1, let lost = try lostFingerprint(in: frame) {
             return RecordSummary(fingerprint: lost, stamp: frame.appendedAt)
@@ -60,7 +63,8 @@ extension DataFile {
     private func fingerprint(
         _ key: NeedleKey, _ cookie: UInt32, length: UInt64, checksum: UInt32, _ fields: RecordFields
     ) -> UInt64 {
-        // Inherit the volume's TTL, as a copy of the record on another replica would.
+        // A record without a TTL is hashed with the volume's TTL. The record would inherit that TTL
+        // when copied to another replica, and both must have the same fingerprint.
         let ttl = fields.ttl.isNone && version >= 2 ? superBlock.ttl : fields.ttl
         return FingerprintInput(
             key: key, cookie: cookie, length: length, checksum: checksum, flags: fields.flags,
@@ -73,7 +77,7 @@ extension DataFile {
         case damaged(Recovery.DamagedFile)
     }
 
-    /// Reads all of a record, even if it was verified before.
+    /// Reads a whole record and verifies its checksum, even if it was verified before.
     func verify(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Verdict {
         forgetVerified(at: entry.offset)
         var reason = SealFault.text

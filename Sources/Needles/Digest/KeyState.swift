@@ -8,7 +8,9 @@ package struct KeyState: Sendable, Hashable {
     package var key: NeedleKey
     /// The hash of the file's content and metadata; 0 for a deleted key.
     package var fingerprint: UInt64
-    /// Append time of the newest record or of the tombstone, in unix nanoseconds; 0 before format version 3.
+    /// The append time of the key's newest record, which may be a tombstone, in Unix nanoseconds.
+    ///
+    /// It is 0 in volumes of format version 1 or 2, which store no append times.
     package var stamp: UInt64
     /// Whether the newest record is a tombstone.
     package var isDeleted: Bool
@@ -20,7 +22,7 @@ package struct KeyState: Sendable, Hashable {
         self.isDeleted = isDeleted
     }
 
-    /// The key's contribution to the volume's ``Digest``, the sum of all fingerprints.
+    /// The value that this key adds to the sum in the volume's ``Digest``.
     package var digestTerm: UInt64 {
         guard !isDeleted else { return 0 }
         guard fingerprint == KeyState.unknownFingerprint else { return fingerprint }
@@ -55,7 +57,9 @@ struct Digest: Equatable {
     var sum: UInt64 = 0
     var files: UInt64 = 0
 
-    /// Returns the digest with `old` replaced by `new`, or `nil` if a required summary is missing.
+    /// Returns the digest after the index entry of `key` changes from `old` to `new`.
+    ///
+    /// Returns `nil` if an entry lacks the ``RecordSummary`` that holds its fingerprint.
     func replacing(_ key: NeedleKey, _ old: IndexEntry?, with new: IndexEntry) -> Digest? {
         guard let added = KeyState(key, new) else { return nil }
         var next = Digest(sum: sum &+ added.digestTerm, files: files &+ (new.isDeleted ? 0 : 1))
@@ -92,7 +96,8 @@ struct DigestTally: Equatable {
 
     func includes(_ key: NeedleKey) -> Bool { countedThrough.map { key <= $0 } ?? false }
 
-    /// Accounts for a change.
+    /// Updates the total when the index entry of an already included key changes from `old` to
+    /// `new`.
     ///
     /// Resets the tally if a fingerprint is missing, because the digest must be correct or absent.
     mutating func replace(_ key: NeedleKey, _ old: IndexEntry?, with new: IndexEntry) {
@@ -104,7 +109,9 @@ struct DigestTally: Equatable {
         }
     }
 
-    /// Adds the next entries in key order, and stops at the first without a summary.
+    /// Adds the next index entries in key order, and stops at the first entry without a summary.
+    ///
+    /// `areLast` says that no entries follow, so that adding all of these completes the tally.
     mutating func advance(over entries: [KeyedEntry], areLast: Bool) {
         for (key, entry) in entries {
             guard let next = digest.replacing(key, nil, with: entry) else { return }

@@ -1,10 +1,11 @@
 internal import Model
 
-/// The superblock has no checksum, so it is validated against the records and the index.
+/// Validates the superblock, which has no checksum, against the records and the index.
 extension DataFile {
-    /// Throws if the superblock's version or extra length is provably corrupt.
+    /// Throws if the superblock's `version` or `extraLength` field is provably corrupt.
     ///
-    /// A scan with wrong values would miss records, and its index would replace a valid one.
+    /// These fields determine where records begin. With wrong values, an index rebuild would miss
+    /// records, and replace a valid index with an incomplete one.
     /// - Parameters:
     ///   - length: the length of the file.
     ///   - index: the checkpoint of an index that did not match this file, if there is one.
@@ -40,7 +41,8 @@ extension DataFile {
         DataFile(volume: volume, file: file, superBlock: superBlock)
     }
 
-    /// Returns whether the first two records, or the only one, verify.
+    /// Returns whether the file begins with two intact records, or consists of a single intact
+    /// record.
     ///
     /// Two are checked because the offset of the second depends on the format version.
     private func beginsWithRecords(length: UInt64) throws(NeedleError) -> Bool {

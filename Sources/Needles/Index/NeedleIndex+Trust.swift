@@ -6,17 +6,19 @@ internal import Synchronization
 /// Detects an index that was copied, restored or edited since this server last wrote it.
 ///
 /// LMDB has no page checksums, and a copy taken during writes mixes pages of several transactions.
-/// Verifying every index at startup would be too slow. Instead, each commit writes a stamp: the
-/// index file's ctime, which programs cannot set, is saved as the mtime of the lock file. An index
-/// that does not match its stamp is verified in full, once.
+/// Verifying every index at startup would be too slow. Instead, each commit saves the index file's
+/// ctime, which programs cannot set, as the mtime of the lock file. This saved time is the *index
+/// stamp* (unrelated to the stamps of replication). An index that does not match its index stamp is
+/// verified in full, once.
 extension NeedleIndex {
-    /// The `meta` key of the entry digest, a checksum of the index (not the volume's ``Digest``).
+    /// The key in the `meta` table of the entry digest: the sum of the hashes of all index entries.
     ///
-    /// It is the sum of all entry hashes, stored with the checkpoint's hash. If an earlier release
-    /// updates only the checkpoint, that hash no longer matches and the digest is ignored.
+    /// The entry digest is a checksum of the index, unrelated to the volume's ``Digest``. Earlier
+    /// releases write checkpoints without updating it. It is therefore stored with the checkpoint's
+    /// checksum, and ignored if that checksum no longer matches.
     private static let digestKey: UInt64 = 1
 
-    /// Opens an existing index, and verifies it unless it matches its stamp.
+    /// Opens an existing index, and verifies it unless its ctime matches the index stamp.
     static func openVerified(volume: VolumeID, path: String) throws(NeedleError) -> NeedleIndex {
         let changed = times(of: path)?.changed
         let isUntouched = changed != nil && changed.map(note) == times(of: path + "-lock")?.modified
@@ -31,9 +33,9 @@ extension NeedleIndex {
         return index
     }
 
-    /// Stamps the file as valid in its current state.
+    /// Writes the index stamp, to record that the file is valid in its current state.
     ///
-    /// This is best effort: without a stamp, the next startup verifies the file.
+    /// This is best effort: without an index stamp, the next startup verifies the file.
     func stamp() {
         guard let changed = NeedleIndex.times(of: path)?.changed else { return }
         stamped.withLock { $0 = changed }
@@ -44,8 +46,10 @@ extension NeedleIndex {
         _ = unsafe utimensat(AT_FDCWD, lock, [time, time], 0)
     }
 
-    /// Rewrites the stamp of an unchanged index, because other processes' readers touch the lock
-    /// file.
+    /// Writes the index stamp again, provided that the index has not changed since the last one.
+    ///
+    /// Another process that reads the index modifies the lock file, and so overwrites the mtime
+    /// that holds the index stamp.
     func renewStamp() {
         guard let last = stamped.withLock({ $0 }), NeedleIndex.times(of: path)?.changed == last
         else {
@@ -54,7 +58,7 @@ extension NeedleIndex {
         stamp()
     }
 
-    /// Returns the stamp for a ctime: the time one minute earlier.
+    /// Returns the index stamp for a ctime: the time one minute earlier.
     ///
     /// Without the offset, an index and lock file that were copied together could match by
     /// accident.
@@ -68,7 +72,8 @@ extension NeedleIndex {
         return (FileTime(status.st_ctim), FileTime(status.st_mtim))
     }
 
-    /// Checks every entry against its checksum, and all of them against the digest.
+    /// Checks every entry against its own checksum, and the sum of all entry hashes against the
+    /// entry digest.
     private func verifyEntries() throws(NeedleError) {
         var sum: UInt64 = 0
         try forEach { (key, entry) throws(NeedleError) in
@@ -85,14 +90,15 @@ extension NeedleIndex {
             throw .index(
                 volume, "its entries do not match its checkpoint; was it copied while in use?")
         }
-        // Add a digest to an index of an earlier release, if the index is writable.
+        // An index that an earlier release wrote has no valid entry digest. Add one if the index is
+        // writable.
         try? environment.write { transaction throws(LMDBError) in
             try store(digest: sum, transaction)
         }
         environment.rest()
     }
 
-    /// The digest of the entries; `nil` when it is not known.
+    /// Returns the stored entry digest, or `nil` if it is missing or belongs to another checkpoint.
     func digest(_ transaction: borrowing ReadTransaction) throws(LMDBError) -> UInt64? {
         if try transaction.statistics(of: entries).entries == 0,
             try transaction.value(for: 0, in: meta) == nil
@@ -105,22 +111,23 @@ extension NeedleIndex {
         return sum
     }
 
-    /// Stores the digest.
+    /// Stores the entry digest together with the checksum of the stored checkpoint.
     ///
-    /// Call this after storing the checkpoint, whose hash is saved with it.
+    /// Call this after storing the checkpoint.
     func store(digest: UInt64, _ transaction: borrowing WriteTransaction) throws(LMDBError) {
         let owner = try checkpointHash(transaction.reading)
         try transaction.put16(digest, owner, for: NeedleIndex.digestKey, in: meta)
     }
 
-    /// The checksum with which the stored checkpoint ends; 0 without a checkpoint.
+    /// Returns the checksum of the stored checkpoint (its last four bytes), or 0 if there is no
+    /// checkpoint.
     private func checkpointHash(
         _ transaction: borrowing ReadTransaction
     ) throws(LMDBError) -> UInt64 {
         (try transaction.value(for: 0, in: meta) ?? []).suffix(4).reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    /// Returns an entry's contribution to the digest.
+    /// Returns an entry's contribution to the entry digest.
     static func hash(_ key: NeedleKey, _ words: (UInt64, UInt64)) -> UInt64 {
         let mixed = (key ^ words.0) &* 0x9e37_79b9_7f4a_7c15 &+ words.1
         return (mixed ^ mixed >> 32) &* 0x9e37_79b9_7f4a_7c15

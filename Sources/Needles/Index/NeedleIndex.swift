@@ -9,7 +9,9 @@ internal import Synchronization
 final class NeedleIndex: Sendable {
     /// The number of entries per transaction while an index is built.
     static let buildBatch = 65_536
-    /// The minimum map size of a writable index; LMDB maps all of a larger file.
+    /// The minimum size of a writable index's memory map.
+    ///
+    /// If the file is larger, LMDB maps the whole file.
     static let minimumMapSize = 256 << 10
     /// The minimum map size of an index that another process may be writing.
     static let minimumSharedMapSize = 16 << 20
@@ -25,10 +27,16 @@ final class NeedleIndex: Sendable {
     let stamped = Mutex<FileTime?>(nil)
     /// Entries whose ``RecordSummary`` is kept in memory, because the index could not be written.
     let unsavedSummaries = Mutex<[NeedleKey: IndexEntry]>([:])
-    /// A cached key range without entries, which every commit clears, and the number of commits.
+    /// A key range that is known to have no entries, cached for ``lookup(new:)``.
+    ///
+    /// Every commit clears `keys` and increments `commits`, so that a lookup does not cache a range
+    /// that a concurrent commit has made stale.
     private let gap = Mutex<(keys: ClosedRange<NeedleKey>?, commits: Int)>((nil, 0))
 
-    /// Opens or creates the file at `path`.
+    /// Opens the index file at `path`, creating it if necessary unless `readOnly` is set.
+    ///
+    /// `verifiesPages` checks the structure of every page first, so that a corrupt file cannot
+    /// crash LMDB.
     init(volume: VolumeID, path: String, readOnly: Bool = false, verifiesPages: Bool = false)
         throws(NeedleError)
     {
@@ -57,7 +65,8 @@ final class NeedleIndex: Sendable {
 
     private static func failure(_ error: LMDBError, _ volume: VolumeID) -> NeedleError {
         if case .diskFull = error { return .diskFull(error.description) }
-        // Callers rebuild the index on `.index`, which a lack of resources does not justify.
+        // Report a lack of resources as `.io`, because `.index` would make the caller rebuild an
+        // intact index.
         if error.isLackOfResources { return .io("volume \(volume): index: \(error)") }
         return .index(volume, error.description)
     }
@@ -89,10 +98,12 @@ final class NeedleIndex: Sendable {
     /// Whether the entry of a key can be looked up without waiting for the disk.
     func isResident(_ key: NeedleKey) -> Bool { environment.isResident(key, in: entries) }
 
-    /// Like ``lookup(_:mayBlock:)``, for a key that is about to be written.
+    /// Like ``lookup(_:mayBlock:)``, but optimized for a key that is about to be written and
+    /// probably new.
     ///
-    /// Preassigned ids and replicas that catch up write runs of new keys below the largest key.
-    /// Caching the empty range around a miss serves a whole run with one search.
+    /// Clients with preassigned file ids, and replicas that are catching up, write many consecutive
+    /// new keys below the largest key. After a miss, the surrounding range of unused keys is
+    /// cached, so that the following keys need no search.
     func lookup(new key: NeedleKey) throws(NeedleError) -> IndexEntry? {
         let known = gap.withLock { $0 }
         if known.keys?.contains(key) == true { return nil }
@@ -136,11 +147,13 @@ final class NeedleIndex: Sendable {
         return words.flatMap { IndexEntry($0, for: key) } == nil ? nil : key
     }
 
-    /// Stores entries, ascending by key, and the checkpoint if given, in one durable transaction.
+    /// Stores `changes`, which must be sorted by key, and any `checkpoint` in one durable
+    /// transaction.
     ///
-    /// After a checkpoint, the index keeps only one descriptor open until the next write.
+    /// After a checkpoint, the file is reopened read-only until the next write, to save file
+    /// descriptors.
     /// - Parameters:
-    ///   - volumeDigest: the sum of the live files' hashes after the changes, if it is known.
+    ///   - volumeDigest: the sum of the live files' fingerprints after the changes, if it is known.
     ///   - damaged: the offsets of damaged records by key; `nil` keeps the stored list.
     func commit(
         _ changes: [KeyedEntry], _ checkpoint: Checkpoint?, volumeDigest: Digest? = nil,
@@ -250,7 +263,7 @@ final class NeedleIndex: Sendable {
 
     /// Closes the file; look-ups fail from here on.
     func close() {
-        // Readers share the file, which is closed when its last user is gone.
+        // Read-only indexes share one open file, which is closed when the last of them is released.
         guard !isReader else { return }
         environment.close()
         renewStamp()

@@ -3,10 +3,11 @@ internal import Log
 package import Model
 package import Platform
 
-/// A read-only view of a volume on disk, with the contents that a server would recover.
+/// A read-only view of a volume on disk, with the contents that a server would see after crash
+/// recovery.
 ///
-/// Recovery runs on a private copy of the index, so the directory may be read-only, in use by a server, or
-/// SeaweedFS's. Changes after opening are not seen.
+/// Recovery runs on a private copy of the index, so the directory is not modified. It may be
+/// read-only, in use by a server, or written by SeaweedFS. Changes after opening are not seen.
 package struct ReadOnlyVolume {
     /// One result of a scan.
     package enum Item {
@@ -14,15 +15,17 @@ package struct ReadOnlyVolume {
         case file(StoredNeedle, Range<UInt64>)
         /// A tombstone, or the record of a deleted, overwritten or expired file.
         case obsolete(StoredNeedle, Range<UInt64>, isTombstone: Bool)
-        /// A file whose current version cannot be read; `cookie` is `nil` if it is unreadable too.
+        /// A file whose current version cannot be read; `cookie` is `nil` if even the cookie is
+        /// unreadable.
         case unreadable(NeedleKey, cookie: UInt32?, reason: String)
         /// A message that describes damage in the data file.
         case damage(String)
     }
 
-    /// The maximum attempts to copy an index without a concurrent change.
+    /// The maximum number of attempts to copy an index that a running server keeps changing.
     ///
-    /// If all fail, the last copy is used, subject to verification.
+    /// If the index changes during every attempt, the last copy is used, provided that it passes
+    /// verification.
     private static let copyAttempts = 5
 
     package let id: VolumeID
@@ -49,7 +52,9 @@ package struct ReadOnlyVolume {
         try self.init(paths, on: ReadOnlyDisk(base: PosixDisk()))
     }
 
-    /// Opens a volume from a data file and an `.idx` that are already open, and may be unlinked.
+    /// Opens a volume from an open data file and an open `.idx` file (`rows`).
+    ///
+    /// The files need not have a path on disk.
     package init(_ name: VolumeName, data: any DiskFile, rows: any DiskFile) throws(NeedleError) {
         let scratch = try ScratchDirectory()
         defer { withExtendedLifetime(scratch) {} }
@@ -64,8 +69,8 @@ package struct ReadOnlyVolume {
         var state = try recovery.open()
         let file = state.generation.data.file
         let length = try disk { () throws(DiskError) in try file.length() }
-        // Without an index, an incomplete last record may be an acknowledged write that was
-        // truncated, so count it as damage.
+        // Count an incomplete last record as damage if there is no index. Only an index could show
+        // whether it is an interrupted write, or an acknowledged write that was truncated later.
         if !hasIndex { state.counts.damagedBytes += length - min(state.end, length) }
         self.length = length
         self.state = state
@@ -112,7 +117,8 @@ package struct ReadOnlyVolume {
     /// Passes the records to `body` in file order, followed by the files in damaged ranges.
     ///
     /// Stops if `body` returns false. Each live file is reported exactly once, as `file` or
-    /// `unreadable`.
+    /// `unreadable`. Tombstones and deleted, overwritten or expired files are reported only with
+    /// `includingObsolete`.
     package func scan(includingObsolete: Bool, _ body: (Item) throws -> Bool) throws {
         var cursor = RecordCursor(data, to: min(state.end, length))
         var skipped: [Range<UInt64>] = []

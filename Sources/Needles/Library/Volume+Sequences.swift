@@ -8,7 +8,10 @@ extension Volume {
         Keys(volume: self, range: ClosedRange(covering: range))
     }
 
-    /// Returns the entries of a key range in order, ignoring cookies and loading one at a time.
+    /// Returns the values of a key range with their metadata, in key order.
+    ///
+    /// Values are loaded one at a time, and cookies are not checked. With `decompressing`, a value
+    /// that is stored as gzip is decompressed.
     public func entries(
         in range: some RangeExpression<NeedleKey> = NeedleKey.min..., decompressing: Bool = false
     ) -> Entries {

@@ -20,7 +20,8 @@ extension VolumeStore {
 
     /// Returns the volume with this id, creating it in `collection` if necessary.
     ///
-    /// Blocks, and waits if another thread is opening or creating the volume.
+    /// Blocks on the disk. If another thread is opening or creating the volume, this call waits for
+    /// that thread.
     public func openOrCreate(
         _ id: VolumeID, collection: String = ""
     ) throws(NeedleError) -> Volume {

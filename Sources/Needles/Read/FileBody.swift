@@ -3,7 +3,8 @@ internal import Platform
 
 /// The data of a large needle, as a range of an open data file.
 ///
-/// It keeps the file open, even after a compaction has replaced it. All reads are verified.
+/// The value keeps the data file open, even after a compaction has replaced that file. The read
+/// methods verify checksums.
 public struct FileBody: Sendable {
     private let body: VerifiedBody
     /// Where the body begins in the file.
@@ -29,7 +30,8 @@ public struct FileBody: Sendable {
         body.file.isCached(at: offset + start, length: UInt64(count))
     }
 
-    /// Returns whether a part was just verified and is still cached, so ``source`` is safe to send.
+    /// Returns whether a part was verified recently and is still in the page cache, so that it can
+    /// be sent directly from ``source``.
     package func isVerified(at start: UInt64, count: Int) -> Bool {
         count == 0 || body.isFresh(part(start, count))
     }

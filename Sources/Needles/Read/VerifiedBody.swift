@@ -26,9 +26,10 @@ final class VerifiedBody: Sendable {
     /// Called with a description when a part fails verification.
     private let onDamage: @Sendable (String) -> Void
 
-    /// Reads all the data and computes its checksums.
+    /// Reads all of the needle's data and computes the block checksums.
     ///
-    /// They must not be trusted until ``compare(_:)`` has succeeded.
+    /// The checksums must not be trusted until ``compare(_:)`` has succeeded. `record` is the
+    /// offset of the needle's record, for error messages.
     init(
         reading range: Range<UInt64>, of data: DataFile, id: NeedleKey, record: UInt64,
         onDamage: @escaping @Sendable (String) -> Void
@@ -85,7 +86,10 @@ final class VerifiedBody: Sendable {
         }
     }
 
-    /// Whether a part was verified a moment ago, and has neither left memory nor been written to since.
+    /// Returns whether a part can be sent without verifying it again.
+    ///
+    /// The part must have been verified recently and still be in the page cache, and ``WriteWatch``
+    /// must have detected no change since.
     func isFresh(_ part: Range<UInt64>) -> Bool {
         let blocks = cover(part)
         let oldest = times.withLock { $0[blocks].min() ?? 0 }
@@ -93,7 +97,8 @@ final class VerifiedBody: Sendable {
         if file.isCached(at: range.lowerBound + part.lowerBound, length: UInt64(part.count)) {
             return true
         }
-        // The pages were evicted, and any other read may reload them unverified.
+        // The pages were evicted. Another read may load them from disk without verification, so
+        // invalidate the blocks' verification times.
         note(0, blocks)
         return false
     }

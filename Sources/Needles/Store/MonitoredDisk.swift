@@ -1,7 +1,8 @@
 internal import Platform
 internal import Synchronization
 
-/// A disk whose calls a ``DiskMonitor`` watches.
+/// A wrapper around a disk that lets a ``DiskMonitor`` time the calls, to detect a slow or stalled
+/// disk.
 struct MonitoredDisk: Disk {
     let base: any Disk
     let monitor: DiskMonitor
@@ -48,7 +49,8 @@ struct MonitoredDisk: Disk {
 
 /// An open file of a ``MonitoredDisk``.
 final class MonitoredFile: DiskFile {
-    /// The number of unsynced bytes above which a sync gets the long timeout.
+    /// The number of unsynced bytes above which a sync may be slow even on a healthy disk, so that
+    /// the monitor allows it more time.
     private static let shortSyncBytes: UInt64 = 16 << 20
 
     let monitor: DiskMonitor

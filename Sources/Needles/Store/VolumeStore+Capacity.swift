@@ -16,16 +16,22 @@ extension VolumeStore {
         /// The number of directories on the same file system.
         var sharers = 1
 
-        /// A sort key, mainly growing volumes per usable byte; the lowest gets the next volume.
+        /// The sort key for placement: the directory with the lowest value gets the next volume.
+        ///
+        /// It compares growing volumes per usable byte. Ties go to more usable space, and then to
+        /// fewer volumes.
         var load: (Double, Double, Int) {
-            // Round to 16 MiB, so that directories on one disk tie even if it was written to
-            // between their measurements.
+            // Round to 16 MiB. Directories on one disk are measured at slightly different times,
+            // and should compare equal despite any writes in between.
             let bytes = Double(max(1, reading.usable >> 24)) / Double(sharers)
             return (Double(growing) / bytes, -bytes, taken)
         }
     }
 
-    /// The free slots of a directory without a fixed limit: enough for one batch of new volumes.
+    /// The baseline number of free slots (spare slots) that a directory without a fixed volume
+    /// limit reports.
+    ///
+    /// It is enough for one batch of new volumes.
     private static let spareSlots = 8
     /// The usable bytes required per spare slot.
     private static let bytesPerSpareSlot: UInt64 = 16 << 20
@@ -48,14 +54,17 @@ extension VolumeStore {
 
     /// The space and state of every directory.
     ///
-    /// Without a stall timeout, this measures the disks first, which may stop or resume writes.
+    /// If `stallTimeout` is configured, this returns cached measurements, so that a stalled disk
+    /// cannot block the caller. Otherwise it measures the disks first, and the measured free space
+    /// may stop or resume writes.
     public var directoryStatuses: [DirectoryStatus] { readings().map(\.status) }
 
     /// The indexes of the usable directories, grouped by file system.
     package var fileSystems: [[Int]] { space.fileSystems }
 
     private func readings() -> [DirectorySpace.Reading] {
-        // With a stall timeout this must not block, so use the readings taken every second.
+        // A store with a stall timeout is called from event loops, which must not wait for a disk.
+        // It uses the measurements that are taken every second.
         if configuration.stallTimeout == nil { space.measureAll() }
         return space.readings
     }
@@ -104,10 +113,12 @@ extension VolumeStore {
     /// That sum is the reported volume limit, and each change of the limit costs a full heartbeat.
     private static func spare(_ taken: Int) -> Int { 2 * spareSlots - 1 - (taken + 7) % spareSlots }
 
-    /// Divides the slots of a file system among its directories with an automatic limit.
+    /// Divides the free slots of a file system among its directories with an automatic volume
+    /// limit.
     ///
-    /// The slots are the number of full volumes that fit. Most volumes never fill up, so a few
-    /// slots remain while there is space; the free-space floor protects the disk.
+    /// `members` lists all directories of the file system. There is one slot for each additional
+    /// full-size volume that fits. Most volumes never fill up, so a few slots are offered even if
+    /// no full-size volume fits. The minimum free space setting still keeps the disk from filling.
     private func share(among automatic: [Int], of members: [Int], _ capacities: inout [Capacity]) {
         guard let usable = automatic.map({ capacities[$0].reading.usable }).max() else { return }
         let full = max(1, volumeSizeLimit)
@@ -123,7 +134,9 @@ extension VolumeStore {
         }
     }
 
-    /// Chooses the directory for a new volume of `bytes`, in proportion to usable space.
+    /// Chooses a directory of `diskType` with room for a new volume of `bytes`.
+    ///
+    /// It prefers disks that are not slow, and then the fewest growing volumes per usable byte.
     func chooseDirectory(_ diskType: String, _ bytes: UInt64) throws(NeedleError) -> Int {
         let wanted = diskType == "hdd" ? "" : diskType
         var best: (number: Int, load: (Int, Double, Double, Int))?

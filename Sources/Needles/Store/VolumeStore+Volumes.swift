@@ -31,7 +31,8 @@ extension VolumeStore {
             + "the disk is mounted"
     }
 
-    /// Returns the number of the directory that holds a volume, whether or not the volume is open.
+    /// Returns the position of a volume's directory in the configuration, even if the volume is not
+    /// open.
     package func directory(of id: VolumeID) -> Int? {
         table.state.withLock { $0.slots[id]?.directory }
     }
@@ -39,9 +40,9 @@ extension VolumeStore {
     /// The open volumes, sorted by id.
     public var volumes: [Volume] { table.volumes }
 
-    /// Durably creates an empty volume in the directory with the most room.
+    /// Durably creates an empty volume in the least loaded directory of `diskType`.
     ///
-    /// Blocks.
+    /// Blocks. `preallocate` is the number of bytes to reserve on disk for the data file.
     public func create(
         _ id: VolumeID, collection: String, replication: ReplicaPlacement, ttl: TimeToLive,
         diskType: String, preallocate: UInt64 = 0
@@ -83,9 +84,9 @@ extension VolumeStore {
 
     /// Deletes a volume and its files, even if it failed to open.
     ///
-    /// Blocks. `onlyEmpty` refuses a volume with live files, and `evenUnmounted` allows an
-    /// unmounted one. If removing the files fails, the volume stays closed and the call can be
-    /// retried.
+    /// Blocks. With `onlyEmpty`, the call throws if the volume has live files. An unmounted volume
+    /// is deleted only with `evenUnmounted`. If removing the files fails, the volume stays closed
+    /// and the call can be retried.
     public func delete(
         _ id: VolumeID, onlyEmpty: Bool = false, evenUnmounted: Bool = false
     ) throws(NeedleError) {
@@ -93,9 +94,10 @@ extension VolumeStore {
             id, onlyEmpty: onlyEmpty, evenUnmounted: evenUnmounted, keepsDuplicates: onlyEmpty)
     }
 
-    /// Deletes the served replica, and opens a duplicate from another directory if there is one.
+    /// Deletes a volume only from the directory that it is served from.
     ///
-    /// Blocks.
+    /// Blocks. If another directory has a duplicate of the volume, the duplicate is opened in its
+    /// place.
     package func deleteReplica(_ id: VolumeID) throws(NeedleError) {
         try delete(id, onlyEmpty: false, evenUnmounted: false, keepsDuplicates: true)
     }
@@ -148,7 +150,8 @@ extension VolumeStore {
             (state.slots[id], state.duplicates[id]) = (nil, others.isEmpty ? nil : others)
             return !others.isEmpty
         }
-        // If the duplicate cannot be mounted, it is still reported as a problem.
+        // Ignore a failure to mount the duplicate, because the store keeps reporting the duplicate
+        // as a problem.
         if hasOther { try? mount(id) }
         changed()
     }

@@ -6,7 +6,8 @@ internal import Platform
 /// The source's index supplies record boundaries. Damage therefore cannot hide the following
 /// records, and file content that looks like a record is not indexed.
 struct CopyScan {
-    /// The length of the data file window whose record boundaries are cached in memory.
+    /// The size of `window`, the part of the data file whose record boundaries are cached in
+    /// memory.
     private static let windowBytes: UInt64 = 64 << 20
 
     private let data: DataFile
@@ -14,7 +15,9 @@ struct CopyScan {
     private let length: UInt64
     /// The source's index covers every record that begins below this offset.
     private let indexed: UInt64
-    /// Whether the data file must end with a complete record, which a weed source guarantees.
+    /// Whether the data file must end with a complete record.
+    ///
+    /// A source server that runs weed guarantees this; SeaweedFS does not.
     private let isExact: Bool
     /// The byte ranges of the indexed records in `window`, in ascending order.
     private var places: [Range<UInt64>] = []
@@ -25,7 +28,9 @@ struct CopyScan {
 
     /// The end offset of the records; any bytes after it are an unfinished write.
     private(set) var end: UInt64
-    /// The number of skipped bytes: in total, and outside any known record.
+    /// The number of damaged bytes that the scan skipped.
+    ///
+    /// `unexplained` counts only the bytes that belong to no known record.
     private(set) var skipped: (all: UInt64, unexplained: UInt64) = (0, 0)
     /// The end offset of the last damaged range.
     private(set) var damageEnd: UInt64 = 0
@@ -33,8 +38,8 @@ struct CopyScan {
     private(set) var newer: Set<NeedleKey> = []
     /// For each key, the offset of its last record with corrupt data but a valid seal.
     ///
-    /// The seal is a checksum of the metadata. It proves key and size, so these records are
-    /// indexed.
+    /// The seal is a checksum of the metadata, so the record's key and size can be trusted, and the
+    /// record is indexed despite its corrupt data.
     private(set) var sealed: [NeedleKey: UInt64] = [:]
 
     init(_ data: DataFile, length: UInt64, rows: LegacyIndex, indexed: UInt64?) throws(NeedleError)
@@ -53,7 +58,9 @@ struct CopyScan {
         self.indexed = min(indexed ?? furthest, length)
     }
 
-    /// Returns the byte range of the record that `row` points to, which is empty if there is none.
+    /// Returns the byte range of the record that an `.idx` entry points to.
+    ///
+    /// The range is empty if the entry has no offset.
     static func place(of row: LegacyIndex.Row, in data: DataFile) -> Range<UInt64> {
         guard row.offset > 0 else { return 0..<0 }
         return row.offset..<row.offset + data.length(size: UInt32(max(row.size, 0)))
@@ -100,9 +107,9 @@ struct CopyScan {
             return true
         }
         let (named, next) = try bounds(at: start)
-        // After damage of uncertain length, a future index rebuild would skip to the next intact
-        // record, and miss the sealed but corrupt records in between. Leave those unindexed, so
-        // that `CopyCheck` appends them again where a rebuild finds them.
+        // Index a corrupt record with a valid seal, unless it follows damage of uncertain length. A
+        // future index rebuild would skip from that damage to the next intact record, and miss this
+        // record. Leaving it unindexed makes `CopyCheck` append it again, where a rebuild finds it.
         if !isAfterUnknownDamage, let frame = try data.frame(at: start), frame.isSealed,
             start + data.length(size: frame.header.size) <= next
         {
@@ -127,7 +134,10 @@ struct CopyScan {
         return true
     }
 
-    /// Looks up the end of the record at `offset` and the start of the next in the source's index.
+    /// Looks up the record at `offset` in the source's index.
+    ///
+    /// Returns where the record ends (`nil` if the index has no record there), and where the next
+    /// record starts.
     private mutating func bounds(
         at offset: UInt64
     ) throws(NeedleError) -> (end: UInt64?, next: UInt64) {

@@ -31,8 +31,10 @@ extension VolumeStore {
             default: (paths.data, paths.directory)
             }
         let file = try IncomingCompanion(path, in: parent, on: configuration.disk, length: length)
-        // A mount changes the volume's state and then looks for incoming files. This method uses
-        // the opposite order, so a concurrent mount and transfer cannot both proceed.
+        // Check that no mount has begun; a volume that is being received has the state `.failed`. A
+        // mount changes the state and then looks for incoming files, whereas this method creates
+        // the file and then checks the state. So a concurrent mount and transfer cannot both
+        // proceed.
         if case .failed? = table.state.withLock({ $0.slots[id] }) { return file }
         file.abandon()
         throw alreadyExistsError(id)
@@ -109,10 +111,11 @@ extension VolumeStore {
         try paths.removeFiles(disk, keepingNote: true)
     }
 
-    /// Releases the id of a volume being received, unless a file has arrived or is in transit.
+    /// Cancels the receiving of a volume and frees its id, unless a file has arrived or is in
+    /// transit.
     ///
-    /// Blocks. The sender may retry on another server, after which this server must still be able
-    /// to accept a replica.
+    /// Blocks. After a failed transfer, the sender may send the volume to another server instead.
+    /// If the id stayed reserved, this server could not accept a replica of that volume later.
     package func dropUnreceived(_ id: VolumeID) throws(NeedleError) {
         guard case .failed(let directory, let name, _)? = table.state.withLock({ $0.slots[id] })
         else { return }

@@ -36,8 +36,11 @@ extension VolumeStore {
 
     /// Replaces `older` with `newer`, unless that would lose a file that is readable in `older`.
     ///
-    /// Blocks. The rename of the data file is the commit point. By then each index can be rebuilt
-    /// from its data file alone, so a crash may safely lose either index.
+    /// Blocks. `damaged` has the keys of the damaged files in `newer`. `approve` runs after all
+    /// other checks, and can cancel the replacement by throwing.
+    ///
+    /// The rename of the data file is the commit point. By then each index can be rebuilt from its
+    /// data file alone, so a crash may safely lose either index.
     func exchange(
         _ older: Volume, for newer: Volume, damaged: Set<NeedleKey>,
         approve: () throws(NeedleError) -> Void
@@ -133,7 +136,9 @@ extension Volume {
 }
 
 extension VolumePaths {
-    /// The staging paths for a copy that will replace this volume; the next startup removes them.
+    /// The staging paths for a copy that will replace this volume.
+    ///
+    /// Files left there are removed at the next startup.
     var aside: VolumePaths {
         VolumePaths(
             directory: incoming, indexDirectory: "\(indexDirectory)/\(name)\(Self.incomingSuffix)",

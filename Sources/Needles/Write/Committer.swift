@@ -16,7 +16,8 @@ struct Committer: ~Copyable, Sendable {
     private static let maximumInlineBytes = 1 << 20
     /// The largest inline write that waits to be batched; larger ones would leave the CPU cache.
     private static let maximumGatheredBytes = 32 << 10
-    /// The maximum number of inline rounds before a commit thread takes over.
+    /// The maximum number of times that a caller's thread drains the queue before a commit thread
+    /// takes over.
     private static let maximumInlineRounds = 16
 
     private let queue = Mutex(OperationQueue())
@@ -28,7 +29,9 @@ struct Committer: ~Copyable, Sendable {
 
     var queuedCount: Int { queue.withLock { $0.operations.count } }
 
-    /// Refuses further writes and deletes; queued and exclusive operations still run.
+    /// Refuses further writes and deletes.
+    ///
+    /// Queued operations still run, and ``Volume/exclusively(_:)`` still works.
     func close() { queue.withLock { $0.isClosed = true } }
 
     /// Queues a write, and defers its commit if it is small, so that several can share a batch.
@@ -46,7 +49,8 @@ struct Committer: ~Copyable, Sendable {
         return false
     }
 
-    /// Commits the gathered writes, unless another thread is draining the queue.
+    /// Commits the writes that ``gather(_:for:)`` deferred, unless another thread is draining the
+    /// queue.
     func commitGathered(for volume: Volume) {
         let isDue = queue.withLock { queue in
             guard !queue.isScheduled, !queue.operations.isEmpty else { return false }
@@ -88,10 +92,13 @@ struct Committer: ~Copyable, Sendable {
         for operation in queue.withLock({ $0.takeChanges() }) { operation.fail(error) }
     }
 
-    /// Returns whether an operation is a small write of a new key that needs no sync.
+    /// Returns whether an operation can be committed on the caller's thread.
     ///
-    /// Such a write is only a copy into the page cache, which is cheaper than waking a commit
-    /// thread. Keys arrive out of order, so a new key is not always the largest.
+    /// It must be a small write of a new key that needs no sync. That only copies bytes into the
+    /// page cache, and is cheaper than waking a commit thread.
+    ///
+    /// A key above the volume's largest key is new. Keys arrive out of order, so a smaller key is
+    /// looked up, if the lookup needs no disk read.
     private func canCommitInline(_ operation: Operation, for volume: Volume) -> Bool {
         guard volume.environment.sync != .always, volume.environment.writesOnCaller,
             case .write(let write) = operation, !write.forceSync,

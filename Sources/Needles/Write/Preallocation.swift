@@ -21,7 +21,7 @@ final class Preallocation: Sendable {
     static let largestGroup: UInt64 = 64 << 10
 
     private struct State {
-        /// Where the zeros end; 0 without any.
+        /// The file offset at which the preallocated zeros end, or 0 if there are none.
         var end: UInt64 = 0
         var groups = 0
     }
@@ -30,7 +30,8 @@ final class Preallocation: Sendable {
 
     /// Writes more zeros if recent batches were small and the previous zeros are used up.
     ///
-    /// Called on the commit thread between a batch's write and its sync. Failures are ignored.
+    /// `group` is the byte range of the batch that was just written. Called on the commit thread
+    /// between the batch's write and its sync. Failures are ignored.
     func extend(_ file: any DiskFile, group: Range<UInt64>, _ policy: Policy) {
         let start = state.withLock { state -> UInt64? in
             guard UInt64(group.count) <= Preallocation.largestGroup else {

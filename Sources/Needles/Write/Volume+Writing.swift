@@ -6,9 +6,12 @@ internal import Synchronization
 extension Volume {
     /// Queues a write.
     ///
-    /// `completion` is called exactly once, on a commit thread or a writer's thread, and must not
-    /// block. On success the needle is as durable as the sync mode requires, or synced if
-    /// `forceSync`.
+    /// If `condition` is given, the write fails unless it returns true for the key's current
+    /// needle. `forceSync` syncs the write regardless of the sync mode.
+    ///
+    /// `completion` is called exactly once and must not block. It runs on a commit thread, or on
+    /// any thread that writes to this volume. On success, the needle is as durable as the sync mode
+    /// or `forceSync` requires.
     public func write(
         _ key: NeedleKey, cookie: UInt32, _ content: NeedleContent, forceSync: Bool = false,
         condition: NeedleCondition? = nil,
@@ -27,10 +30,13 @@ extension Volume {
                     completion: completion)))
     }
 
-    /// Queues a small write, so that several writes that need no sync can share a system call.
+    /// Queues a write, and defers its commit if it is small and needs no sync.
     ///
-    /// See ``write(_:cookie:_:forceSync:condition:completion:)``.
-    /// - Returns: whether the caller must call ``commitGathered()``.
+    /// Deferred writes share one system call. The parameters are those of
+    /// ``write(_:cookie:_:forceSync:condition:completion:)``.
+    ///
+    /// - Returns: Whether the commit was deferred, so that the caller must call
+    ///   ``commitGathered()``.
     public func gather(
         _ key: NeedleKey, cookie: UInt32, _ content: consuming NeedleContent,
         completion: @escaping @Sendable (Result<WriteReceipt, NeedleError>) -> Void
@@ -49,7 +55,8 @@ extension Volume {
 
     /// Queues a delete.
     ///
-    /// `completion` gets the size field of the deleted record; see
+    /// On success, `completion` gets the size stored in the deleted record's header. Otherwise
+    /// `condition` and `completion` work as in
     /// ``write(_:cookie:_:forceSync:condition:completion:)``.
     public func delete(
         _ key: NeedleKey, cookie: UInt32, condition: NeedleCondition? = nil,

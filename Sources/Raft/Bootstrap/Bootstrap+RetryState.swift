@@ -1,6 +1,8 @@
 // Sends and retries this node's requests to join a Raft cluster or to record a new address.
 extension Bootstrap {
-    /// Persists the decision to join a cluster, which is permanent.
+    /// Persists the decision to join the cluster of the master at `address`.
+    ///
+    /// The decision cannot be undone.
     mutating func join(_ identity: ClusterIdentity, at address: String) {
         guard persisting == nil else { return }
         persisting = .joining
@@ -10,7 +12,8 @@ extension Bootstrap {
             if joiningVia.count > PeerList.limit { joiningVia.removeFirst() }
         }
         actions.append(.persistJoining(identity, via: joiningVia))
-        // Store the addresses of all members, because the master at `address` may go down.
+        // Store the addresses of all the cluster's masters, because the master at `address` may go
+        // down.
         let known = hints
         for hello in hellos where hello.identity?.cluster == identity.cluster {
             for member in hello.members where member.id != me && hints.count < PeerList.limit {
@@ -21,7 +24,7 @@ extension Bootstrap {
         if hints != known { actions.append(.persistHints(hints)) }
     }
 
-    /// Sends a join request to a member of the chosen cluster, if one is due.
+    /// Sends a join request to a master of the chosen cluster, if it is time for the next attempt.
     mutating func askToJoin(_ now: Milliseconds) {
         guard persisting == nil, let identity, membership[me] == nil || status?.leader == nil,
             joining.isDue(now, timeout: settings.requestTimeout),
@@ -85,7 +88,8 @@ extension Bootstrap {
         asking.asked = nil
         switch response {
         case .accepted:
-            // The request is repeated unless the change appears in this node's log.
+            // Schedule a retry anyway, in case the accepted change never appears in this node's
+            // log.
             asking.hops = 0
             asking.pendingReason = nil
             asking.nextAt = now + settings.requestTimeout
@@ -115,8 +119,10 @@ extension Bootstrap {
         self[keyPath: path] = asking
     }
 
-    /// Returns the address for the next attempt: the redirect target, else the leader, else each
-    /// member in turn.
+    /// Returns the address for the next attempt.
+    ///
+    /// A redirect is always followed. Otherwise the leader is tried first, and then each responding
+    /// master in turn.
     private func target(of asking: RetryState) -> String? {
         if let redirect = asking.redirect { return redirect }
         let all = responding.filter { $0.hello.phase == .member && $0.hello.identity == identity }

@@ -1,4 +1,5 @@
-/// The flags and timeouts of ``Bootstrap``, by which a master creates or joins a Raft cluster.
+/// The flags and timeouts of ``Bootstrap``, the procedure by which a master creates or joins a Raft
+/// cluster.
 public struct BootstrapSettings: Sendable, Hashable {
     /// The value of `-peers`.
     public var peers: PeerList
@@ -13,8 +14,10 @@ public struct BootstrapSettings: Sendable, Hashable {
     public var names: [String] = []
     /// The addresses and the short host name of this machine, in lower case.
     public var machineHosts: [String] = []
-    /// How long two masters that met through one DNS name wait before they create a cluster, in
-    /// case the name soon resolves to more masters.
+    /// How long to wait before creating a cluster when a DNS name in `-peers` has led to only two
+    /// masters.
+    ///
+    /// The name may soon resolve to more masters.
     public var pairDelay: Milliseconds = 5000
     /// The name of the master's directory (`-mdir`), for messages.
     public var directory: String
@@ -63,7 +66,7 @@ public struct AddressHint: Sendable, Hashable {
 public struct StoredBootstrapState: Sendable, Hashable {
     /// The node's id.
     public var node: NodeID
-    /// The node's last persisted step towards Raft membership.
+    /// The node's bootstrap phase, as last persisted.
     public var phase: Phase
     /// The cluster that the node has chosen, if any.
     public var identity: ClusterIdentity?
@@ -71,11 +74,11 @@ public struct StoredBootstrapState: Sendable, Hashable {
     public var genesis: Genesis?
     /// The latest membership in the log.
     public var membership: Membership
-    /// Addresses of a cluster that is being joined.
+    /// The addresses of the masters through which this node is joining a cluster.
     public var joiningVia: [String]
     /// The addresses at which other masters were seen.
     public var hints: [AddressHint]
-    /// The index of the entry that removed this node, in ``Phase/removed``.
+    /// The index of the log entry that removed this node; meaningful only in ``Phase/removed``.
     public var removedAt: LogIndex
     /// Whether the directory has an identity but no log.
     public var isLogLost: Bool
@@ -148,16 +151,16 @@ extension Bootstrap {
         case persistHints([AddressHint])
         /// Load the log into a ``RaftCore`` and accept messages from nodes of this cluster.
         ///
-        /// The action is repeated if the cluster being joined undergoes a forced recovery while
-        /// this node's log is still empty.
+        /// A joining node emits this action again if the cluster's identity changes through `weed
+        /// raft recover` while the node's log is still empty.
         case startCore(ClusterIdentity)
         /// Send the request, and pass the response to ``Bootstrap/handleJoinResponse(_:from:now:)``.
         case join(at: String, JoinRequest)
         /// Send the request, and pass the response to ``Bootstrap/handleReaddressResponse(_:from:now:)``.
         case readdress(at: String, ReaddressRequest)
-        /// Propose the change on this node, the leader.
+        /// Propose the membership change to the local Raft core, because this node is the leader.
         ///
-        /// A refusal need not be reported, because the action is retried.
+        /// The owner need not report a refused proposal, because ``Bootstrap`` retries the action.
         case propose(MembershipChange)
         /// Dial the address now, skipping the reconnect backoff.
         case dialNow(String)

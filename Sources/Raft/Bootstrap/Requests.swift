@@ -1,4 +1,6 @@
-/// A node's request to become a Raft member, repeated until its log shows the addition.
+/// A node's request to become a Raft member.
+///
+/// The node repeats the request until its own log lists it as a member.
 public struct JoinRequest: Sendable, Hashable {
     /// The sender's node id.
     public var node: NodeID
@@ -59,11 +61,14 @@ public enum JoinResponse: Sendable, Hashable {
     case retry(reason: String)
     /// The request cannot succeed without an operator's action.
     case refused(reason: String)
-    /// Another process with the same node id runs at `address`, so the directory was copied.
+    /// Another process with the sender's node id runs at `address`, so one of the two runs on a
+    /// copy of the other's directory.
     case duplicate(address: String)
 }
 
-/// A membership request from `weed raft` or the shell, which may be sent to any master.
+/// A Raft membership request from `weed raft` or the SeaweedFS shell.
+///
+/// It may be sent to any master.
 public enum AdminRequest: Sendable, Hashable {
     /// Adds the master at `host:port`, which must not belong to another cluster.
     case add(address: String)
@@ -95,8 +100,9 @@ public struct AdminMember: Sendable, Hashable {
     public var isLeader: Bool
     /// The member's match index, or `nil` in a follower's response.
     public var match: LogIndex?
-    /// The time since the leader last heard from the member; `nil` if never, or in a follower's
-    /// response.
+    /// The time since the leader last heard from the member, or `nil` if it never has.
+    ///
+    /// A follower's response always has `nil`.
     public var silentFor: Milliseconds?
 
     /// Creates a member's description.

@@ -7,7 +7,9 @@ struct Persistence: Sendable {
         var lastIndex: LogIndex
         var lastTerm: Term
         var hardState: HardState
-        /// The first index that the batch truncates, or 0 if its snapshot replaces the log.
+        /// The first log index that the batch removes, or `nil` if it removes nothing.
+        ///
+        /// The value is 0 if the batch replaces the whole log with a snapshot.
         var removesFrom: LogIndex?
         var snapshot: Snapshot?
         var since: Milliseconds
@@ -58,7 +60,7 @@ struct Persistence: Sendable {
     /// Returns the next batch to write, if any.
     ///
     /// A new commit index alone does not cause a write; it is included in the next batch. `isProbe`
-    /// forces a write of the hard state, to measure the disk.
+    /// forces a write of the hard state, to measure the disk's latency.
     mutating func next(
         log: EntryLog, hardState: HardState, isProbe: Bool, now: Milliseconds
     ) -> PersistBatch? {

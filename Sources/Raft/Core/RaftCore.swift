@@ -6,9 +6,10 @@
 public struct RaftCore: Sendable {
     let id: NodeID
     let settings: RaftSettings
-    /// The recovery epoch, which increases with each `weed raft recover`.
+    /// The cluster's recovery epoch, which increases with each `weed raft recover`.
     ///
-    /// A membership from an earlier epoch does not let this node campaign.
+    /// This node does not campaign while the latest membership in its log is from an earlier
+    /// recovery epoch.
     let epoch: UInt64
     var random: SplitMix64
     /// The latest time passed to any call.
@@ -44,15 +45,20 @@ public struct RaftCore: Sendable {
     /// On a follower, the last heartbeat round received in this term.
     var heardRound: UInt64 = 0
     var removedAt: LogIndex?
-    /// Whether this learner may campaign until a leader is known; see `mayCampaign`.
+    /// Whether this node may campaign although it is a learner; see `mayCampaign`.
+    ///
+    /// The flag is cleared when a leader becomes known.
     var mayCampaignAsLearner = false
 
     var leadership = Leadership()
 
-    /// The last index handed to the state machine; `appliedIndex` is the last one it confirmed.
+    /// The index of the last entry handed to the state machine.
+    ///
+    /// `appliedIndex` is the last index that the state machine has confirmed as applied.
     var applying: LogIndex
     var appliedIndex: LogIndex
-    /// A durable snapshot that the state machine is to install.
+    /// A durable snapshot that the next ``ready()`` hands to the driver, to install in the state
+    /// machine.
     var install: Snapshot?
     var compactAsked: LogIndex = 0
 
@@ -73,7 +79,7 @@ public struct RaftCore: Sendable {
     /// ``applied(_:)`` if the state machine is ahead of it.
     ///
     /// - Parameters:
-    ///   - epoch: The epoch stored in the node's directory. A node emptied by a forced recovery does
+    ///   - epoch: The stored recovery epoch. A node whose log `weed raft recover` cleared does
     ///     not campaign until it has received the entry that began this epoch.
     ///   - seed: The seed for randomized election timeouts.
     ///   - now: The present time.
@@ -164,11 +170,11 @@ public struct RaftCore: Sendable {
         }
     }
 
-    /// Reports that the driver did not run for more than two ticks; the timers count the gap as one
-    /// tick.
+    /// Tells the core that the driver did not run for more than two ticks, as when the process was
+    /// suspended.
     ///
-    /// Call it before ``tick(now:)``, and before passing the messages that arrived meanwhile to
-    /// ``receive(_:now:)``.
+    /// The timers count the whole pause as one tick. Call this before ``tick(now:)``, and before
+    /// passing the messages that arrived during the pause to ``receive(_:now:)``.
     public mutating func pause(now: Milliseconds) {
         advance(now)
         let away = self.now - lastTick
@@ -192,7 +198,7 @@ public struct RaftCore: Sendable {
         }
         if let busySince, !wasJustPaused { delays.sync.record(self.now - busySince, now: self.now) }
         if wasVoting, !isVotePending, leader == nil {
-            // The vote is sent only now, so the election timer starts here.
+            // A vote is sent only once it is durable, so the election timer starts now.
             votedAt = self.now
             resetElectionTimer()
         }

@@ -4,7 +4,9 @@ import RaftLog
 
 /// A snapshot that is being sent to a follower in parts.
 struct SnapshotTransfer {
-    /// The number of queued bytes at which sending pauses, since heartbeats queue behind the parts.
+    /// The number of bytes queued on the connection at which sending pauses.
+    ///
+    /// A longer queue would delay the Raft heartbeats that share the connection.
     static let window = 512 << 10
     /// The time that the follower gets to store the snapshot before it is sent again.
     static let storeTimeout: Milliseconds = 10_000
@@ -69,7 +71,8 @@ extension Driver {
         return true
     }
 
-    /// Queues the parts that their connections have room for, and drops transfers that are over.
+    /// Sends more parts of each snapshot while its connection has room, and drops transfers that
+    /// have ended or timed out.
     func continueTransfers(_ time: Milliseconds) {
         guard !transfers.isEmpty else { return }
         let status = stopped == nil ? core?.status : nil
@@ -115,7 +118,8 @@ extension Driver {
         applied = snapshot.index
         isStateNew = true
         hasCommands = true
-        // The snapshot does not reveal the outcome of the proposals whose indexes it covers.
+        // Fail the pending proposals whose indexes the snapshot covers, because the snapshot does
+        // not show whether they were committed.
         while let first = waiting.first, first.index <= snapshot.index {
             _ = waiting.popFirst()
             responses.append { first.respond(.failure(.leadershipLost)) }

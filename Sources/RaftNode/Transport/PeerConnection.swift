@@ -124,8 +124,9 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
 
     /// Closes the connection if the peer has not sent a handshake.
     ///
-    /// An outbound connection first sends a blank line. A plain HTTP server responds to that, which
-    /// allows a more helpful error.
+    /// An outbound connection first sends a blank line and waits briefly. If the peer is a plain
+    /// HTTP server, it responds to the line, and the error message can name that cause instead of a
+    /// timeout.
     private func handshakeTimedOut() {
         guard !hasHandshake, isOpen else { return }
         if dialed != nil { write(ByteBuffer(bytes: Array("\r\n\r\n".utf8))) }

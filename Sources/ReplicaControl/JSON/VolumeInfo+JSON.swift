@@ -1,7 +1,9 @@
 public import Model
 
 extension JSONWriter {
-    /// Writes a volume as both servers' status pages show it; keys as in `docs/reference/http.md`.
+    /// Writes a volume's JSON object for the status responses of masters and volume servers.
+    ///
+    /// The keys are documented in `docs/reference/http.md`.
     public mutating func value(_ volume: VolumeInfo) {
         object {
             $0.field("Collection", volume.collection)
@@ -28,7 +30,8 @@ extension JSONWriter {
             $0.field("Version", volume.version)
             $0.field("ReadOnly", volume.isReadOnly)
             $0.field("ReadOnlyCanDelete", volume.readOnlyCanDelete)
-            // SeaweedFS lacks this key, so it appears only for read-only volumes.
+            // SeaweedFS has no such key. Omit it for writable volumes, so that their JSON has the
+            // same keys as in SeaweedFS.
             if let reason = volume.readOnlyReason { $0.field("ReadOnlyReason", reason) }
         }
     }

@@ -4,8 +4,9 @@ internal import ReplicaControl
 
 /// Iterates, in key order, over the differences between the local replica and its peers.
 ///
-/// Each file has a hash, its *fingerprint*, and a key range's *digest* sums those hashes. Only
-/// ranges whose digests differ are listed, a page at a time. No file data is read.
+/// Each file has a hash, its *fingerprint*, and a key range's *digest* sums those hashes.
+/// Individual keys are fetched and compared only in ranges whose digests differ, a page at a time.
+/// No file data is read.
 struct ReplicaDiff {
     /// A key that is missing, damaged or different on some replica.
     struct Row: Sendable {
@@ -22,7 +23,8 @@ struct ReplicaDiff {
     private let peers: [ReplicaPeer]
     /// The keys whose digests were not compared yet.
     private var uncompared: ClosedRange<NeedleKey>? = 0...NeedleKey.max
-    /// Ranges that differ and were not listed yet, ascending.
+    /// The ranges whose digests differ and whose individual keys have not been compared yet, in
+    /// ascending order.
     private var differing: [ClosedRange<NeedleKey>] = []
     /// Whether a peer has reported that it is incomplete, meaning that it may have lost records.
     private(set) var hasIncompletePeer = false
@@ -70,8 +72,10 @@ struct ReplicaDiff {
         }
     }
 
-    /// Compares the prefix of `range` that fits in one page on every replica, and requeues the
-    /// rest.
+    /// Fetches one page of keys in `range` from every replica, and returns the keys that differ.
+    ///
+    /// The comparison stops where the first full page ends. The rest of `range` goes back into
+    /// `differing`.
     private mutating func list(_ range: ClosedRange<NeedleKey>) async throws(StepError) -> [Row] {
         let own = try await access.run { try ReplicaSource(volume: $0).keys(in: range) }
         var others: [[PeerReadReply.Key]] = []
@@ -121,7 +125,8 @@ struct ReplicaAccess: Sendable {
     let volume: Volume
     let environment: any ReplicaEnvironment
 
-    /// Runs work that may block.
+    /// Runs `work` on a thread that may block on the disk; `isLong` keeps long-running work from
+    /// delaying short work.
     func run<R: Sendable>(
         isLong: Bool = false, _ work: @escaping @Sendable (Volume) throws -> R
     ) async throws(StepError) -> R {
@@ -131,10 +136,10 @@ struct ReplicaAccess: Sendable {
         }
     }
 
-    /// Computes missing fingerprints.
+    /// Computes the fingerprints that the local replica lacks.
     ///
-    /// Returns at once if they are ready, so that a fenced replica does not queue behind long work
-    /// on other volumes.
+    /// If none is missing, this returns without queueing behind other volumes' long-running work,
+    /// because a fenced replica accepts no writes while it waits.
     func prepareFingerprints() async throws(StepError) {
         guard volume.digest == nil else { return }
         try await run(isLong: true) { try $0.prepareFingerprints() }

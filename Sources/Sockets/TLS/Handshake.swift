@@ -1,14 +1,19 @@
-/// Takes a connection's input until TLS is established or ruled out.
+/// The handler of a connection's input until TLS is established, or the connection turns out not to
+/// use TLS.
 protocol Handshake: AnyObject {
     /// Continues the handshake; called when the socket is readable.
     func advance()
 }
 
 extension Loop {
-    /// The limit of server handshake steps per turn (loop iteration), as RSA signing can take 1 ms.
+    /// The maximum number of server-side handshake steps per iteration of the event loop.
+    ///
+    /// A step that signs with RSA can take 1 ms, during which the loop's other connections wait.
     private static let handshakeStepsPerTurn = 8
 
-    /// Returns whether this turn allows another step; if not, epoll reports the socket next turn.
+    /// Counts a handshake step, and returns whether it may run in this iteration of the event loop.
+    ///
+    /// If it may not, epoll reports the socket again in the next iteration.
     func takeHandshakeStep() -> Bool {
         tls.handshakeSteps += 1
         return tls.handshakeSteps <= Loop.handshakeStepsPerTurn
@@ -22,13 +27,15 @@ extension Connection {
     /// Whether the connection uses TLS.
     public var isEncrypted: Bool { tls != nil }
 
-    /// Returns whether the connection was accepted for this endpoint's protocol.
+    /// Returns whether the connection was accepted for the protocol that `endpoint` serves.
     public func belongs(to endpoint: TLSEndpoint) -> Bool { self.endpoint === endpoint }
 
-    /// Assigns an accepted connection to the second protocol on its port, such as Raft; returns
-    /// false if that protocol's TLS policy refuses the connection.
+    /// Hands an accepted connection to another protocol on the same port, such as Raft on the
+    /// master's HTTP port.
     ///
-    /// A TLS session serves only the protocol that it was negotiated for.
+    /// Returns `false` if `endpoint` refuses the connection. A TLS connection must have been
+    /// negotiated for `endpoint`, and a plaintext connection must be allowed by the TLS policy of
+    /// `endpoint`.
     public func transfer(to endpoint: TLSEndpoint) -> Bool {
         isEncrypted ? belongs(to: endpoint) : endpoint.admitPlaintext(self)
     }

@@ -1,14 +1,16 @@
 internal import COpenSSL
 
-/// Validated certificates, trust and protocol settings, shared by any number of connections.
+/// Validated certificates, trusted CAs and protocol settings, shared by any number of connections.
 ///
-/// Sessions are never resumed, so that every connection is verified against the current trust.
+/// Sessions are never resumed, so that every connection is verified against the currently trusted
+/// CAs.
 @safe public final class TLSContext: Sendable {
     /// The options that the context was created from.
     public let options: TLSOptions
-    /// The certificate that is presented.
+    /// The certificate that this side presents to its peers, if any.
     public let certificate: CertificateSummary?
-    /// The first to expire among the presented chain and its issuer.
+    /// The certificate that expires first, among this side's certificate chain and the CA that
+    /// issued it.
     public let firstToExpire: CertificateSummary?
 
     private let handle: Handle

@@ -28,9 +28,10 @@ protocol ChunkFetcher: Sendable {
     func open(
         _ chunk: FileID, on loop: Loop,
         then: @escaping (Result<any ContentReader, any Error>) -> Void)
-    /// Reports the first chunk that is missing or unavailable, or `nil` if there is none.
+    /// Calls `then` with the error of the first missing or unavailable chunk, or with `nil` if it
+    /// finds none.
     ///
-    /// Called before a response starts. Checks a bounded number of chunks.
+    /// Called before the HTTP response starts. Only a bounded number of chunks are checked.
     func firstMissing(of chunks: [FileID], on loop: Loop, then: @escaping (ChunkError?) -> Void)
 }
 
@@ -113,7 +114,8 @@ struct LocalChunkFetcher: ChunkFetcher {
 
     /// The maximum number of chunks that are looked up in the index before a response starts.
     static let checkLimit = 10_000
-    /// The byte budget for verifying chunks before a response starts, which bounds its delay.
+    /// The number of bytes after which checksum verification stops, so that the response does not
+    /// start too late.
     static let verifiedBytes: UInt64 = 16 << 20
 
     /// The accumulated results of checking a file's chunks.
@@ -130,7 +132,11 @@ struct LocalChunkFetcher: ChunkFetcher {
         )
     }
 
-    /// Checks each group of consecutive chunks in one data directory on that directory's threads.
+    /// Checks `chunks`, adds the results to `found`, and calls `then` with the first error or
+    /// `nil`.
+    ///
+    /// Consecutive chunks in the same data directory are checked together, on that directory's
+    /// threads. Chunks on other servers are checked last.
     private func look(
         at chunks: ArraySlice<FileID>, after found: Findings, on loop: Loop,
         then: @escaping (ChunkError?) -> Void
@@ -152,8 +158,10 @@ struct LocalChunkFetcher: ChunkFetcher {
         }
     }
 
-    /// Looks chunks up in the index, and verifies the checksums of the first chunks that have no
-    /// other replica to fall back on.
+    /// Looks up `chunks` in the local indexes, and returns `before` with the results added.
+    ///
+    /// A chunk that cannot be read from another replica also has its checksum verified, until
+    /// `verifiedBytes` is reached.
     private func check(_ chunks: ArraySlice<FileID>, after before: Findings) -> Findings {
         var found = before
         for chunk in chunks where found.missing == nil {
@@ -180,7 +188,10 @@ struct LocalChunkFetcher: ChunkFetcher {
         return found
     }
 
-    /// Whether a chunk is presumed to exist locally; `nil` if another server must be asked.
+    /// Returns `false` if a chunk is known to be missing, and `nil` if another server must be
+    /// asked.
+    ///
+    /// Returns `true` if the chunk exists locally, or if only the actual read can tell.
     private func isHere(_ chunk: FileID) -> Bool? {
         switch store.lookup(chunk.volume) {
         case .absent, .outOfReach: return nil

@@ -102,7 +102,7 @@ struct Disposition {
             && byte != 0x25
     }
 
-    /// The separators of RFC 2045: `()<>@,;:\"/[]?=`.
+    /// Returns whether a byte is one of the separators of RFC 2045: `()<>@,;:\"/[]?=`.
     private static func isSpecial(_ byte: UInt8) -> Bool {
         switch byte {
         case 0x28, 0x29, 0x3c, 0x3e, 0x40, 0x2c, 0x3b, 0x3a, 0x5c, 0x22, 0x2f, 0x5b, 0x5d, 0x3f,

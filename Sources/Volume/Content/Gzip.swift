@@ -6,14 +6,15 @@ import Synchronization
 
 /// One-shot gzip compression of small bodies.
 enum Gzip {
-    /// The compressed size, in tenths of the input, below which a body is stored compressed.
+    /// The threshold for storing a body compressed: it must shrink to less than 9 tenths of its
+    /// size.
     static let worthwhileTenths = 9
 
     /// Returns the compressed body, or `nil` if compression saves too little.
     static func compress(_ body: ByteBuffer) -> ByteBuffer? {
         let size = body.readableBytes
         guard size > 0 else { return nil }
-        // Larger output would be discarded, so this size bounds the buffer.
+        // Limit the output to the largest size that is still worth storing.
         let room = (size * worthwhileTenths - 1) / 10
         guard room > 0 else { return nil }
         guard let deflater = Deflater.take() else { return nil }

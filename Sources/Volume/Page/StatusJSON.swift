@@ -27,7 +27,7 @@ enum StatusJSON {
 }
 
 extension StatusJSON {
-    /// Writes a volume that lost part of its data file.
+    /// Writes the JSON object for a volume that lost part of its data file.
     static func write(lossOf volume: Volume, to json: inout JSONWriter) {
         json.object {
             $0.field("Id", UInt64(volume.id))
@@ -35,7 +35,8 @@ extension StatusJSON {
         }
     }
 
-    /// Writes a volume in a format that only SeaweedFS can serve.
+    /// Writes the JSON object for a volume that is not served because only SeaweedFS supports its
+    /// storage format.
     static func write(_ volume: UnservedVolume, to json: inout JSONWriter) {
         json.object {
             $0.field("Id", UInt64(volume.id))

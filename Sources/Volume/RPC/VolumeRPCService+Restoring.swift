@@ -6,7 +6,11 @@ import RPC
 import WireMessages
 
 extension VolumeRPCService {
-    /// Writes a record from a backup to all members, preserving its metadata.
+    /// Writes a record from a backup to all members of its volume, preserving the record's
+    /// metadata.
+    ///
+    /// Unless the request sets `overwrites`, an existing file is kept and the response sets
+    /// `exists`.
     func restoreFile(
         pieces: RPCAsyncSequence<VolumeServerPb_RestoreFileRequest>, context: ServerContext
     ) async throws -> VolumeServerPb_RestoreFileResponse {

@@ -99,7 +99,8 @@ extension VolumeRPCService {
                 try volume.configure(replication)
                 replicas.configured(volume)
             }
-            // The cached locations may include a replica that was just deleted.
+            // Drop the volume's cached locations, because they may include a replica that was just
+            // deleted.
             service.locationCache.forget(id)
         } catch let error as RPCError {
             var text = head + error.message

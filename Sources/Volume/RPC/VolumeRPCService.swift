@@ -84,8 +84,10 @@ struct VolumeRPCService: RPCService {
         routes.serverStreaming(Pb.direct, direct)
     }
 
-    /// Runs blocking `work` on `pool`, by default the shared one, and maps errors as SeaweedFS
-    /// does.
+    /// Runs blocking `work` on `pool`, and converts its errors to the gRPC statuses that SeaweedFS
+    /// uses.
+    ///
+    /// The default pool is the one that all data directories share.
     func run<R: Sendable>(
         on pool: WorkerPool? = nil, _ work: @escaping @Sendable (VolumeStore) throws -> R
     ) async throws -> R {
@@ -161,7 +163,10 @@ extension VolumeRPCService {
         return .init()
     }
 
-    /// Deletes the local replica; if the masters keep a catalog, the leader must approve first.
+    /// Deletes the local replica.
+    ///
+    /// If the masters keep a catalog and the caller is not the leader, the leader must first
+    /// approve the removal of the replica.
     func volumeDelete(
         request: VolumeServerPb_VolumeDeleteRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeDeleteResponse {
@@ -183,10 +188,15 @@ extension VolumeRPCService {
     }
 
     /// Deletes the local replica without consulting the leader.
+    ///
+    /// With `onlyEmpty`, throws unless the volume is known to have no live files. With
+    /// `keepsDuplicate`, a duplicate of the volume in another directory is opened instead of being
+    /// deleted too.
     func deleteHere(_ id: VolumeID, onlyEmpty mustBeEmpty: Bool, keepsDuplicate: Bool) async throws
     {
         let isMoving = service.store.volume(id)?.hold == .sealed
-        // Record the move before deleting, so that waiting requests are forwarded immediately.
+        // A sealed volume is being deleted because it has moved. Record that first, so that waiting
+        // requests are forwarded immediately.
         if isMoving { service.locationCache.forget(id, hasLeft: true) }
         if !mustBeEmpty { await service.compatibility.replayer.replayBeforeDelete(id) }
         try await run(on: admin(id)) { store in

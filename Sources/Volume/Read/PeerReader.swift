@@ -19,10 +19,11 @@ struct PeerReader: ChunkFetcher {
     let seen = RemoteChunkCache()
     let silentPeers = SilentPeers()
 
-    /// Responds to a read with the file from the first of `locations` that has it, or else calls `otherwise`.
+    /// Proxies a read to each of `locations` in turn, and calls `otherwise` if none delivers the
+    /// file.
     ///
-    /// Set `skipsSlowPeers` if the local replica can serve as a fallback. Must be called on the
-    /// request's event loop.
+    /// With `skipsSlowPeers`, a server that is slow to respond, or recently was, is skipped. Set it
+    /// if the local replica can serve as a fallback. Must be called on the request's event loop.
     func forward(
         _ job: ReadJob, to locations: [String], skipsSlowPeers: Bool = false,
         otherwise: @escaping (ReadMisses) -> Void
@@ -40,9 +41,11 @@ struct PeerReader: ChunkFetcher {
         access.policy.readTokens.sign(chunk.description, for: .server)
     }
 
-    /// Returns a reader of a chunk at `locations`, or at its new location if it has moved.
+    /// Returns a reader that fetches a chunk from one of the servers in `locations`.
     ///
-    /// `fallback` supplies a reader if all servers are unavailable from the start.
+    /// If every server is unreachable or responds with 503 on the first read, the reader switches
+    /// to `fallback`, if given. In other cases in which all servers fail, it asks the master once
+    /// for other locations.
     func reader(
         of chunk: FileID, at locations: [String], on loop: Loop, fallback: ChunkOpener? = nil
     ) -> any ContentReader {
@@ -68,7 +71,7 @@ struct PeerReader: ChunkFetcher {
     }
 }
 
-/// Opens a chunk and calls its argument with the result, on the event loop.
+/// A function that opens a chunk and passes the result to a callback, on the event loop.
 typealias ChunkOpener = (@escaping (Result<any ContentReader, any Error>) -> Void) -> Void
 
 /// Reads a chunk on another server, a range at a time.
@@ -78,9 +81,14 @@ private final class RemoteChunk: ContentReader {
     private let token: String?
     private let loop: Loop
     private var locations: [String]
-    /// The initial locations; cleared when the master is asked for others, which happens only once.
+    /// The servers that the reader started with, which are excluded when it asks the master for
+    /// more.
+    ///
+    /// This is `nil` after that request, so that the master is asked only once.
     private var initialLocations: [String]?
-    /// Opens the chunk if all servers are unavailable; cleared by any response other than 503.
+    /// An alternative way to open the chunk, used if all servers are unavailable.
+    ///
+    /// It is discarded as soon as a server responds with a status other than 503.
     private var fallback: ChunkOpener?
     private var replacement: (any ContentReader)?
 

@@ -40,8 +40,8 @@ final class WritePath: Sendable {
 
     /// Applies a change to the local replica and, if it comes from a client, to every other member.
     ///
-    /// Called on any thread; `completion` is called once, on `loop`. A delete of a file that no
-    /// replica had succeeds without a ``Mutation/Receipt/deletedSize``.
+    /// Called on any thread; `completion` is called once, on `loop`. Deleting a file that no
+    /// replica has succeeds, with `nil` as the ``Mutation/Receipt/deletedSize``.
     func submit(
         _ mutation: Mutation, to volume: Volume, on loop: Loop,
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
@@ -71,7 +71,9 @@ final class WritePath: Sendable {
         }
     }
 
-    /// Applies a change, forwarding a client's change if the volume is not on this server.
+    /// Looks up the change's volume, submits the change, and waits for the outcome.
+    ///
+    /// A client's change is forwarded if the volume is not on this server.
     func submit(_ mutation: Mutation) async -> Mutation.Outcome {
         let id = mutation.id.volume
         if mutation.isFromClient { await compatibility.pause.waitUntilResumed(id) }
@@ -101,11 +103,12 @@ final class WritePath: Sendable {
         }
     }
 
-    /// Performs one delete of a batch; in compatibility mode, through the replica with the lowest
-    /// address.
+    /// Performs one delete of a batch delete request.
     ///
-    /// SeaweedFS filers send the same batch to all replicas at once. On one server the duplicate
-    /// deletes queue up. If each server replicated its own, they would conflict and need retries.
+    /// In compatibility mode, the delete is forwarded to the replica with the lowest address.
+    /// SeaweedFS filers send the same batch to all replicas at once, and routing these duplicate
+    /// deletes through one server runs them in sequence. If every server replicated the delete
+    /// itself, the deletes would conflict and need retries.
     func deleteThroughFirstReplica(_ mutation: Mutation, _ volume: Volume) async -> Mutation.Outcome
     {
         let id = mutation.id

@@ -2,7 +2,7 @@ internal import ClusterClient
 internal import Model
 internal import ReplicaControl
 
-/// The implementation of `weed volume delete` for leaders that run jobs.
+/// Implements `weed volume delete` by submitting jobs to the leader, for masters that support jobs.
 extension VolumeAdmin.Delete {
     /// Deletes a volume; replicas on disconnected servers are deleted when those reconnect.
     static func submitDeletion(
@@ -23,7 +23,10 @@ extension VolumeAdmin.Delete {
         }
     }
 
-    /// Deletes one replica if the leader finds that safe, or else by force if `isConfirmed`.
+    /// Deletes the replica on `node`, and returns the message to print.
+    ///
+    /// If the deletion is refused as unsafe, `isConfirmed` (`-yes`) forces it. The last replica of
+    /// an existing volume is never deleted.
     static func submitRemoval(
         of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: AdminSession
     ) async throws(CommandFailure) -> String {
@@ -60,7 +63,10 @@ extension VolumeAdmin.Delete {
         return "deleted, although \(objection ?? "")"
     }
 
-    /// Deletes a replica that the leader does not list because its server cannot open it.
+    /// Deletes a replica that the server `node` cannot open, and that is therefore absent from the
+    /// leader's listing.
+    ///
+    /// Throws unless `isConfirmed` (`-yes`) is set.
     private static func submitDiscard(
         of id: VolumeID, _ volume: CatalogVolume?, on node: PeerAddress, _ isConfirmed: Bool,
         _ cluster: AdminSession
@@ -84,7 +90,8 @@ extension VolumeAdmin.Delete {
 }
 
 extension AdminSession {
-    /// Has the leader delete one replica.
+    /// Asks the leader to delete the replica on `node`; with `isForced`, even if the leader
+    /// considers that unsafe.
     func remove(_ id: VolumeID, on node: PeerAddress, isForced: Bool) async throws(JobFailure) {
         try await perform("remove", id, [("node", node.http), ("force", "\(isForced)")]) {
             $0?.replica(on: node)?.isOpen != true

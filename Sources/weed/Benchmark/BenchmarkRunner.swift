@@ -65,10 +65,10 @@ struct BenchmarkRunner {
         if let error = outcome.withLock({ $0 }) { throw BenchmarkError.request(error) }
     }
 
-    /// Runs one phase and waits for its last response.
+    /// Runs one phase of `total` requests, and waits for the last response.
     ///
-    /// If the phase aborts, the acknowledged file ids are still saved to `list` for later
-    /// verification.
+    /// `files` are the files to read or delete. If the phase aborts and `list` is a path, the ids
+    /// of the acknowledged uploads are saved there for later verification.
     func run(
         _ kind: PhaseKind, total: Int, files: [UploadedFile], list: String = ""
     ) throws(CommandFailure) -> PhaseResult {

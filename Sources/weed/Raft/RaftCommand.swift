@@ -153,8 +153,9 @@ extension RaftCommand {
 
         /// Throws if the cluster has a leader, since it then has a quorum and needs no recovery.
         ///
-        /// Each recovery raises the cluster's epoch. A leader with a higher epoch than this log is
-        /// ignored: that leader has already been recovered, and this master is about to join it.
+        /// Each recovery raises a number in the cluster's identity, the recovery epoch. A leader
+        /// with a higher recovery epoch than `log` is ignored: that leader has already been
+        /// recovered, and this master is about to join it.
         private func requireClusterDown(_ log: OfflineStatus.Contents?) throws {
             guard let log, let identity = log.nodeState.identity else { return }
             let addresses =
@@ -223,8 +224,9 @@ extension RaftCommand {
                 throw CommandFailure.state("\(file): no such file")
             }
             guard let cluster = ClusterID(memory.topologyID),
-                // The new cluster epoch supersedes the lost masters. Its random part keeps two
-                // independent runs of this command from choosing the same epoch.
+                // Raise the cluster's recovery epoch, so that the new master supersedes the lost
+                // ones. The random part keeps two independent runs of this command from choosing
+                // the same value.
                 let identity = ClusterIdentity(cluster: cluster, epoch: memory.epoch)
                     .next(mark: .random(in: 0 ... .max))
             else {
@@ -244,7 +246,8 @@ extension RaftCommand {
                     + "empty -mdir and -peers=\(address). Drains are lost: start them again")
         }
 
-        /// Throws if a master of the cluster responds at `-address` or at one in `cluster.json`.
+        /// Throws if a master of the cluster responds at `-address` or at any address in
+        /// `cluster.json`.
         private func requireClusterDown(_ memory: ClusterMemory) throws(CommandFailure) {
             let found = try MasterStatus.first(of: [address] + memory.masters) {
                 $0.topologyID == memory.topologyID
@@ -292,7 +295,9 @@ struct NodeNames: RequiredFlagValue {
 }
 
 extension CommandFailure {
-    /// Runs `body` and converts its Raft log error, with exit code 78 if it needs a fix on disk.
+    /// Runs `body`, and converts a `RaftLogError` to a command failure.
+    ///
+    /// The exit code is 78 if the operator must first fix the state on disk.
     static func passing<R>(
         _ body: () throws(RaftLogError) -> R
     ) throws(CommandFailure) -> R {

@@ -27,13 +27,15 @@ final class StopSignals: Sendable {
 
     /// Sets the handler for the first SIGTERM or SIGINT.
     ///
-    /// Until then the signal exits immediately, which is safe: nothing is being served, and the
-    /// next start redoes any interrupted work.
+    /// Until a handler is set, either signal ends the process immediately. That is safe, because
+    /// nothing is being served yet and the next start redoes any interrupted work.
     func onFirst(_ body: @escaping @Sendable (CInt) -> Void) {
         state.withLock { $0.onFirst = body }
     }
 
-    /// Sets the handler for SIGHUP, which is ignored until then.
+    /// Sets the handler for SIGHUP.
+    ///
+    /// The signal is ignored until a handler is set.
     func onReload(_ body: @escaping @Sendable () -> Void) {
         state.withLock { $0.onReload = body }
     }

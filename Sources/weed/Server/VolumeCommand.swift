@@ -33,6 +33,8 @@ struct VolumeCommand: Runnable, ServerRunnable {
     }
 
     /// Derives the default for `-master` from the `[master]` table of a shared options file.
+    ///
+    /// `values` holds the settings that `init` passes to `derive`, in that order.
     private static func masters(_ values: [String?]) -> String? {
         let (peers, port, host) = (values[0], values[1], values[3] ?? values[4])
         if let peers, MasterList(argument: peers) != nil { return peers }

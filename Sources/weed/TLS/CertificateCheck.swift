@@ -22,7 +22,9 @@ struct CertificateCheck: Sendable {
         }
     }
 
-    /// How likely a flaw is to break the cluster, as peers may be less strict than assumed.
+    /// How likely a flaw is to break the cluster.
+    ///
+    /// Not every flaw is fatal, because peers may verify less strictly than this check assumes.
     fileprivate enum Severity {
         /// The flaw is normal in some deployments, and matters only if a new certificate adds it.
         case usual
@@ -30,7 +32,7 @@ struct CertificateCheck: Sendable {
         case fatal
     }
 
-    /// A flaw of one certificate in one use.
+    /// A reason for one kind of peer to reject one certificate.
     struct Finding: CustomStringConvertible {
         fileprivate let use: Use
         fileprivate let flaw: ChainFlaw
@@ -74,7 +76,8 @@ struct CertificateCheck: Sendable {
                 ($0.isHostMismatch ? host?.isGiven == true : peer.verifiesHost) ? .fatal : .warning
             })
         if role == "volume", let host = configuration.publicHost {
-            // A mismatch is normal here, as a proxy with its own certificate may serve the URL.
+            // A host name mismatch is normal here, because a proxy with its own certificate may
+            // serve the public URL.
             let reader = TLSOptions(side: .client, identity: nil, trust: .unverified)
             uses.append(
                 Use(chain: chain, peers: "clients of -publicUrl", peer: reader, host: host) { _ in
@@ -94,7 +97,8 @@ struct CertificateCheck: Sendable {
             let mayBeAlone = server.role == role && !(role == "master" && configuration.hasPeers)
             uses.append(
                 Use(chain: chain, peers: "\(server.name) called with grpc.\(role)", peer: peer) {
-                    // A lone master or volume server need not allow its own name as a client.
+                    // A server that is the only one of its role never calls a server of that role,
+                    // so its own name need not be among the allowed client names.
                     $0.isExcludedName && mayBeAlone ? .warning : .fatal
                 })
         }
@@ -103,7 +107,8 @@ struct CertificateCheck: Sendable {
     private mutating func addHTTPSClient(_ configuration: TLSConfiguration) throws(SecurityError) {
         guard let chain = try configuration.httpClient()?.identity?.chain else { return }
         for server in Self.servers {
-            // The CA file of the other role need not exist on this host.
+            // Ignore an unreadable CA file, because a host need not have the CA file of a server
+            // role that it does not run.
             let setting = "https.\(server.role).ca"
             let isRequired = configuration.settings[setting] != nil
             let file = try? configuration.file(isRequired ? setting : "grpc.ca")
@@ -119,12 +124,14 @@ struct CertificateCheck: Sendable {
         }
     }
 
-    /// The flaws at this moment, in all uses.
+    /// Every current flaw of every certificate, repeated for each kind of peer that it affects.
     private var all: [Finding] {
         uses.flatMap { use in use.flaws(of: use.chain).map { Finding(use: use, flaw: $0) } }
     }
 
-    /// The distinct flaws of each certificate, fatal flaws first.
+    /// The flaws to report, once per certificate and with fatal flaws first.
+    ///
+    /// Flaws that are normal in some deployments are omitted.
     var findings: [Finding] {
         let all = all.filter { $0.isFatal || $0.use.severity($0.flaw) != .usual }
         return (all.filter(\.isFatal) + all.filter { !$0.isFatal }).reduce(into: []) { kept, next in
@@ -138,7 +145,7 @@ struct CertificateCheck: Sendable {
     /// Returns the reason to refuse a reload from `current` to this configuration, or `nil`.
     ///
     /// Flaws that `current` already has are tolerated. A new flaw can block the reload even if it
-    /// is not fatal, because a peer may rely on the property that would be lost.
+    /// is not fatal, because a peer that accepts the old certificate may reject the new one.
     func regression(from current: CertificateCheck) -> String? {
         let known = current.all
         let added = all.first { new in
@@ -152,7 +159,9 @@ struct CertificateCheck: Sendable {
         return added?.description ?? abruptRotation(from: current)
     }
 
-    /// Detects a certificate and CA replaced together, which cuts off peers that have the old CA.
+    /// Returns an error message if a certificate and its CA were replaced in the same reload.
+    ///
+    /// Peers that still have only the old CA would reject the new certificate.
     private func abruptRotation(from current: CertificateCheck) -> String? {
         for new in uses {
             guard let old = current.use(for: new.peers), old.flaws(of: old.chain).isEmpty,
