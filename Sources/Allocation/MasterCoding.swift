@@ -133,7 +133,10 @@ extension MasterCommand {
 extension MasterState {
     /// Version of the encoding, its first byte.
     package static let version: UInt8 = 3
-    /// Older versions, written whenever the state allows it so that earlier releases can read it.
+    /// The older versions of the encoding.
+    ///
+    /// A snapshot uses the oldest version that can represent the state, so that earlier releases
+    /// can still read it.
     private static let versionWithoutCatalog: UInt8 = 2
     private static let versionWithoutLegacyMembers: UInt8 = 1
 

@@ -126,9 +126,11 @@ package struct Executor: Sendable {
 
     // MARK: Vacuum
 
-    /// Compacts the given volumes whose garbage ratio exceeds `threshold`.
+    /// Compacts each volume in `ids` whose garbage ratio exceeds `threshold`.
     ///
-    /// - Returns: The number compacted, and the volumes whose servers stayed busy for
+    /// `isAutomatic` marks the requests as coming from the periodic vacuum.
+    ///
+    /// - Returns: The number of volumes compacted, and the volumes whose job could not start within
     ///   `queueTimeout`.
     package func vacuum(
         _ ids: [VolumeID], threshold: Double, isAutomatic: Bool = false,
@@ -201,7 +203,8 @@ package struct Executor: Sendable {
 
     // MARK: Directories
 
-    /// Records in the catalog the servers' data directories, and when each was disconnected.
+    /// Keeps the catalog's list of data directories up to date, including when each was
+    /// disconnected.
     private func updateDirectoryRows() async throws(StepError) {
         while true {
             let (catalog, servers, conditions) = try environment.withState { _, map, conditions in
@@ -221,7 +224,9 @@ package struct Executor: Sendable {
         }
     }
 
-    /// Drops a disconnected server from the catalog; it must have no member of any volume.
+    /// Removes a disconnected server from the catalog.
+    ///
+    /// Throws if any of the server's replicas is still a member of its volume.
     package func forgetServer(_ url: String) async throws(Obstacle) {
         let found = try? environment.withState { _, map, _ in
             let gone = map.catalog.directories.values

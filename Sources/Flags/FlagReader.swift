@@ -1,8 +1,9 @@
 /// Declares and parses the flags of one command.
 ///
-/// A command reads each flag once, passing its name and help text. These calls also declare the
-/// flags for the help and for spelling suggestions, so all must run even after an invalid value.
-/// They therefore collect errors instead of throwing, and the command is not run if there are any.
+/// A command reads each flag with one call, passing the flag's name and help text. The same call
+/// declares the flag for the help output and for spelling suggestions, so every call must run even
+/// after an invalid value. The reader therefore collects errors instead of throwing, and the
+/// command runs only if there are no errors.
 public final class FlagReader {
     /// One word of the command line.
     private struct Word {
@@ -50,7 +51,10 @@ public final class FlagReader {
     var tableName: String { table.name }
     var derivations: [String: Derivation] = [:]
     private var isFileClosed = false
-    /// Whether `local(_:)` is running, and whether the environment named the options file.
+    /// The state that restricts where flags are read from.
+    ///
+    /// `isLocal` is true while `local(_:)` runs. `isFileInherited` is true if the options file was
+    /// named by an environment variable instead of on the command line.
     private var isLocal = false, isFileInherited = false
 
     /// Creates a reader for the arguments after the command name, and loads the options file.
@@ -124,9 +128,10 @@ extension FlagReader {
         return entries.compactMap(FlagSetting.init)
     }
 
-    /// Reads flags only from the command line and from an options file named there.
+    /// Calls `read`, ignoring the environment for the flags that it reads.
     ///
-    /// This keeps a server's setting, such as `WEED_DIR`, from affecting a client command.
+    /// An options file applies only if the command line names it. This keeps a server's setting,
+    /// such as `WEED_DIR`, from affecting a client command.
     public func local<Value>(_ read: (FlagReader) -> Value) -> Value {
         isLocal = true
         defer { isLocal = false }
@@ -165,6 +170,8 @@ extension FlagReader {
     }
 
     /// Declares a SeaweedFS flag that is accepted with a warning and has no effect.
+    ///
+    /// Set `isSwitch` for a Boolean flag, which may be given without a value.
     public func ignored(_ name: String, isSwitch: Bool = false, _ reason: String) {
         addForeign(name, "No effect: \(reason).")
         for found in take([name], alone: isSwitch ? "" : nil) {
@@ -234,13 +241,15 @@ extension FlagReader {
     }
 
     /// Returns the last value of a flag, or `nil` if it is unset or invalid.
+    ///
+    /// For a Boolean flag, `alone` is the value to use if the flag is given without one.
     private func read<Value: FlagValue>(_ entry: HelpEntry, alone: String? = nil) -> Value? {
         read(entry, alone: alone) { found in
             found.written.map { accept($0, found) } == false ? nil : found.value
         }
     }
 
-    /// Returns the last value of a flag.
+    /// Like `read(_:alone:)`, but passes each occurrence of the flag through `interpret` first.
     ///
     /// `interpret` returns the text to parse, or records an error and returns `nil`.
     func read<Value: FlagValue>(
@@ -339,8 +348,9 @@ extension FlagReader {
         var notes = notesFound.sorted { $0.place < $1.place }.map(\.text)
         notes += unknownKeys.filter { !$0.isError }.map(\.text)
         notes += file.warnings.filter { asked.contains($0.name) }.map(\.text)
-        // Only commands that declare ignored SeaweedFS flags, mainly the servers, report unused
-        // environment variables. For other commands, the variables are probably meant for a server.
+        // Only servers should warn about unused environment variables; a client may simply share a
+        // server's environment. Declaring unsupported SeaweedFS flags, which mainly the servers do,
+        // is taken as the sign of a server.
         guard entries.contains(where: { $0.section == HelpEntry.foreign }) else { return notes }
         let known = Set(asked.map(FlagSources.variableName))
         let idle = sources.names().filter { !known.contains($0) && sources.setting($0) != nil }

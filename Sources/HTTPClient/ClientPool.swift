@@ -38,8 +38,8 @@ final class ClientPool {
         let address = call.address
         if let idle = takeIdle(for: call) {
             if call.mayReuse { return start(call, on: idle) }
-            // Starting may ask the caller for the body, so wait until `HTTPClient.open` has
-            // returned the call.
+            // Start the call later, because starting it may ask the caller for the request body,
+            // and `HTTPClient.open` must have returned the call to the caller by then.
             loop.later { [self] in
                 if call.isOver { release(idle) } else { start(call, on: idle) }
             }

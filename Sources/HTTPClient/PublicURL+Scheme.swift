@@ -2,8 +2,10 @@ public import Model
 internal import Sockets
 
 extension PublicURL {
-    /// Parses a cluster server's address; the default scheme follows this process's TLS client
-    /// settings.
+    /// Parses the address of a server in the cluster.
+    ///
+    /// An address without a scheme gets `https` if this process's HTTP client uses TLS, and
+    /// otherwise `http`.
     public init?(server text: String) {
         guard let plain = PublicURL(text) else { return nil }
         let hasScheme = text.hasPrefix("/") || text.contains("://")

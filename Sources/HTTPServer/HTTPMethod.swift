@@ -2,7 +2,7 @@
 public enum HTTPMethod: Sendable, Hashable, CustomStringConvertible {
     /// The methods that the handlers use.
     case get, head, post, put, delete, options
-    /// Any other token.
+    /// Any other method, with its name.
     case other(String)
 
     /// The method as written in a request line.

@@ -6,16 +6,18 @@ public struct Query: Sendable {
     /// Name and value pairs.
     public var items: [(name: String, value: String)]
 
-    /// Names with a value that is not UTF-8; ``items`` has U+FFFD for the invalid bytes.
+    /// The names of the parameters whose value is not valid UTF-8.
+    ///
+    /// In ``items``, the invalid bytes are replaced by U+FFFD.
     public var malformed: [String] = []
 
-    /// Parses `a=b&c=d`; limited to 1,000 items, the rest is dropped.
+    /// Parses a string such as `a=b&c=d`, keeping at most ``maximumItems`` parameters.
     public init(parsing text: String) {
         let bytes = Array(text.utf8)
         self.init(bytes: bytes.span)
     }
 
-    /// Parses the bytes of `a=b&c=d`; limited to 1,000 items, the rest is dropped.
+    /// Like ``init(parsing:)``, but parses raw bytes, which need not be valid UTF-8.
     public init(bytes: Span<UInt8>) {
         items = []
         var start = 0

@@ -38,7 +38,7 @@ final class WorkerProcess: Sendable {
     /// The number of tasks that the worker has started.
     var taskCount: Int { tasks.load(ordering: .relaxed) }
 
-    /// Announces a task, and waits until the worker is ready for the source.
+    /// Sends a task to the worker, and waits until the worker is ready to receive the image.
     func begin(_ request: WorkerRequest) throws(ImageFailure) {
         tasks.add(1, ordering: .relaxed)
         try send(request.encoded)

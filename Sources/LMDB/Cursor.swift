@@ -15,19 +15,19 @@ import Glibc
 
     deinit { unsafe mdb_cursor_close(raw) }
 
-    /// The record with the smallest key, `nil` in an empty table.
+    /// Moves to the entry with the smallest key and returns it, or `nil` if the table is empty.
     public borrowing func first() throws(LMDBError) -> Record? { try move(MDB_FIRST) }
 
-    /// The record with the greatest key, `nil` in an empty table.
+    /// Moves to the entry with the greatest key and returns it, or `nil` if the table is empty.
     public borrowing func last() throws(LMDBError) -> Record? { try move(MDB_LAST) }
 
-    /// The record after the present one, `nil` at the end.
+    /// Moves to the next entry and returns it, or `nil` at the end of the table.
     public borrowing func next() throws(LMDBError) -> Record? { try move(MDB_NEXT) }
 
-    /// The record before the present one, `nil` at the start.
+    /// Moves to the previous entry and returns it, or `nil` at the start of the table.
     public borrowing func previous() throws(LMDBError) -> Record? { try move(MDB_PREV) }
 
-    /// The first record whose 8-byte big-endian key is not below `key`.
+    /// Moves to the first entry at or after an integer key, encoded as 8 big-endian bytes.
     public borrowing func seek(atOrAfter key: UInt64) throws(LMDBError) -> Record? {
         var bytes = key.bigEndian
         let (code, name, value) = unsafe withUnsafeMutableBytes(of: &bytes) { bytes in
@@ -36,7 +36,7 @@ import Glibc
         return try unsafe record(code, name, value)
     }
 
-    /// The first record whose key is not below `key`.
+    /// Moves to the first entry at or after a key given as raw bytes.
     public borrowing func seek(atOrAfter key: RawSpan) throws(LMDBError) -> Record? {
         let (code, name, value) = unsafe key.withUnsafeBytes { bytes in
             unsafe position(bytes)
@@ -67,8 +67,9 @@ import Glibc
     }
 }
 
-/// The key and value at a cursor's position, valid until the cursor moves or the transaction
-/// writes.
+/// A table entry: the key and value at a cursor's position.
+///
+/// It is valid until the cursor moves or the transaction writes.
 @safe public struct Record: ~Copyable {
     private let name, content: MDB_val
     /// Unretained, because the enclosing transaction call keeps the environment alive.

@@ -92,7 +92,8 @@ extension Environment {
         guard begun.code == 0, let txn = unsafe begun.raw else {
             throw LMDBError(code: begun.code, call: "mdb_txn_begin", path: path)
         }
-        // Check under LMDB's write lock, to see a failed commit of the previous writer.
+        // Check `writeFault` while holding LMDB's write lock, so that a failed commit of the
+        // previous writer is noticed.
         if let fault = writeFault.withLock({ $0 }) {
             unsafe mdb_txn_abort(txn)
             throw .poisoned(path: path, reason: fault)
@@ -183,7 +184,10 @@ extension Environment {
         return try unsafe body(mdb_txn_env(reader.raw))
     }
 
-    /// Doubles the map, unless another thread has already grown it beyond `seen`.
+    /// Doubles the size of the memory map.
+    ///
+    /// `seen` is the size that the caller found too small. If another thread has grown the map
+    /// since, nothing changes.
     func grow(beyond seen: Int) throws(LMDBError) {
         let full = LMDBError.mapFull(.init(call: "mdb_env_set_mapsize", path: path))
         guard seen < options.maxMapSize else { throw full }

@@ -5,9 +5,12 @@ import Synchronization
 
 /// Manages LMDB's lock file so that other processes cannot block this one indefinitely.
 ///
-/// Every process with the environment open holds a shared record lock on the first byte. The first
-/// process holds it exclusively while it initializes the file. Closing any descriptor of the file
-/// drops all of a process's record locks, so the environment is closed before `descriptor`.
+/// Every process with the environment open holds a shared `fcntl` lock on the file's first byte.
+/// The first process holds that lock exclusively while it initializes the file. LMDB's write lock
+/// is a separate mutex, stored inside the file.
+///
+/// Closing any descriptor of the file drops all of a process's `fcntl` locks on it, so the
+/// environment is closed before `descriptor`.
 final class LockFile: Sendable {
     /// How long to wait for a lock that another process holds.
     static let timeout = Duration.milliseconds(250)
@@ -16,8 +19,10 @@ final class LockFile: Sendable {
     private let environment = Mutex<EnvironmentHandle?>(nil)
     private let blocked = Atomic(false)
 
-    /// Opens the lock file of the data file `path` and takes the record lock that `mdb_env_open`
-    /// would wait for without a limit.
+    /// Opens the lock file of the LMDB file at `path`, and takes the `fcntl` lock within
+    /// ``timeout``.
+    ///
+    /// Otherwise `mdb_env_open` would take that lock itself, and could wait forever.
     init(of path: String, options: Environment.Options) throws(LMDBError) {
         let lockPath = path + "-lock"
         var opened = unsafe open(lockPath, O_RDWR | O_CLOEXEC)
@@ -63,7 +68,10 @@ final class LockFile: Sendable {
         _ = fchmod(descriptor, status.st_mode & 0o666 | 0o600)
     }
 
-    /// Takes ownership of `handle`, which retains this object until ``EnvironmentHandle/close()``.
+    /// Makes this object responsible for closing the environment `handle`, in `deinit`.
+    ///
+    /// The environment in turn stores a strong reference to this object.
+    /// ``EnvironmentHandle/close()`` releases that reference.
     func adopt(_ handle: EnvironmentHandle) {
         environment.withLock { $0 = handle }
         unsafe mdb_env_set_userctx(handle.raw, Unmanaged.passRetained(self).toOpaque())
@@ -93,7 +101,9 @@ final class LockFile: Sendable {
             body(begun)
         }
         if lock(F_WRLCK) {
-            // The exclusive lock keeps all other processes out, so this cannot block.
+            // Getting the exclusive `fcntl` lock proves that no other process has the environment
+            // open. LMDB's write lock is therefore free, and beginning the transaction cannot
+            // block.
             let begun = BegunWrite(handle)
             _ = lock(F_RDLCK)
             run(begun)
@@ -105,13 +115,19 @@ final class LockFile: Sendable {
 }
 
 extension EnvironmentHandle {
-    /// The lock file, or `nil` if opened without locks or in the ``Environment/Role/peer`` role.
+    /// The environment's lock file.
+    ///
+    /// It is `nil` if the environment was opened without locks, and also in the
+    /// ``Environment/Role/peer`` role, where LMDB manages the lock file itself.
     var lockFile: LockFile? {
         guard let context = unsafe mdb_env_get_userctx(raw) else { return nil }
         return unsafe Unmanaged<LockFile>.fromOpaque(context).takeUnretainedValue()
     }
 
-    /// Closes the environment, deferred until any thread that waits for its write lock has ended.
+    /// Closes the environment.
+    ///
+    /// If a thread is still waiting for LMDB's write lock, the environment closes when that thread
+    /// ends.
     func close() {
         guard let context = unsafe mdb_env_get_userctx(raw) else {
             return unsafe mdb_env_close(raw)

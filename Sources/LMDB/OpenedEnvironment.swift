@@ -14,13 +14,17 @@ import Glibc
 
     var handle: EnvironmentHandle { unsafe EnvironmentHandle(raw: raw) }
 
-    /// Opens a file and its tables, read-only if `rests` is true and all tables exist.
+    /// Opens the LMDB file at `path`, and returns the environment and the handles of its tables.
+    ///
+    /// With `rests`, the file is opened read-only and without LMDB's locks. If a table is missing,
+    /// `rests` is ignored so that the table can be created.
     static func open(
         _ path: String, _ options: Environment.Options, rests: Bool
     ) throws(LMDBError) -> (OpenedEnvironment, [UInt32]) {
         if options.role == .owner {
             removeCopy(of: path)
-            // A previous process may have been killed in `detached`, before it synced its renames.
+            // Sync the directory, because a previous process may have been killed after it replaced
+            // the file with a copy (see `detached`), but before it synced the renames.
             if !options.restsBetweenWrites { try Registry.syncDirectory(of: path) }
         }
         if rests {
@@ -35,7 +39,9 @@ import Glibc
         return (opened, try opened.openTables())
     }
 
-    /// Opens a file; with `isResting`, read-only and without LMDB's locks.
+    /// Opens only the environment, not its tables.
+    ///
+    /// With `isResting`, the file is opened read-only and without LMDB's locks.
     init(
         path: String, options: Environment.Options, isResting: Bool = false
     ) throws(LMDBError) {

@@ -3,7 +3,9 @@ import Glibc
 
 /// The read transactions of all processes, as the lock file lists them.
 struct ReaderTable {
-    /// The oldest snapshot that is being read: pages freed after it cannot be reused.
+    /// The transaction id of the oldest snapshot that is being read.
+    ///
+    /// Pages that later transactions freed cannot be reused yet.
     private(set) var oldestSnapshot: Int?
     /// Slots that other processes occupy.
     private var foreignSlots = 0
@@ -32,7 +34,10 @@ struct ReaderTable {
     /// Whether other processes occupy so many slots that this one may run out.
     var isCrowded: Bool { foreignSlots > Int(slots) / 2 }
 
-    /// Counts a line of `mdb_reader_list`: pid, thread, and snapshot or `-`.
+    /// Parses one line of `mdb_reader_list`, and updates `foreignSlots` and `oldestSnapshot`.
+    ///
+    /// The line holds a process id, a thread id and a transaction id, which is `-` for an idle
+    /// slot.
     private mutating func add(_ line: String) {
         let fields = line.utf8.split { $0 <= 0x20 }.map { Int(Substring($0)) }
         guard fields.count == 3, let pid = fields[0] else { return }

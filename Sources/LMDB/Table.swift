@@ -2,13 +2,14 @@
 public struct Table: Sendable, Hashable {
     /// LMDB's handle.
     let dbi: UInt32
-    /// Serial number of the environment, so that a foreign table is refused instead of misread.
+    /// The serial number of the table's environment, used to reject the table in any other
+    /// environment.
     let owner: UInt32
 }
 
 /// The entry and page counts of a table.
 public struct TableStatistics: Sendable, Equatable {
-    /// The number of records.
+    /// The number of key-value pairs.
     public let entries: Int
     /// Levels of the tree; 0 when empty.
     public let depth: Int
@@ -22,7 +23,7 @@ public struct EnvironmentStatistics: Sendable, Equatable {
     public let pageSize: Int
     /// Bytes that may be used before the map grows.
     public let mapSize: Int
-    /// Bytes of the file in use, free pages inside it included.
+    /// The size of the used part of the file in bytes, including free pages within that part.
     public let usedBytes: Int
     /// Number of the last committed write transaction.
     public let lastTransaction: Int

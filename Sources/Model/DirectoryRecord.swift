@@ -38,9 +38,11 @@ package struct DirectoryRecord: Sendable, Equatable {
     /// The Unix time at which the record was made; the newest record of a path wins.
     package var time: UInt64
     package var path: String
-    /// The address of the volume server; empty in that server's own files.
+    /// The address of the volume server, left empty when that server stores this value itself.
     package var server = ""
-    /// Earlier directories at this path whose loss was already reported, each as `id@time`.
+    /// The directories that were at this path earlier, and whose loss was already reported.
+    ///
+    /// Each element is the earlier directory's ``id`` and ``time``, written as `id@time`.
     package var replaced: [String] = []
     /// The directory's volumes, sorted by id.
     package var volumes: [Volume]
@@ -67,7 +69,7 @@ package struct DirectoryRecord: Sendable, Equatable {
         return Array(text.utf8)
     }
 
-    /// Reads the stored form; lines of other kinds are skipped.
+    /// Parses the output of ``text(_:)``, skipping lines that are malformed or of an unknown kind.
     package static func parse(_ text: [UInt8]) -> [DirectoryRecord] {
         var records: [DirectoryRecord] = []
         for line in text.split(separator: UInt8(ascii: "\n")) {

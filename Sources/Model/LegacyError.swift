@@ -2,7 +2,8 @@
 ///
 /// No other code may branch on the wording of a message.
 package enum LegacyError {
-    /// A replica's refusal, in compatibility mode, while it replicates its own change of that file.
+    /// The message with which a replica in compatibility mode refuses a change, because it is still
+    /// replicating another change of the same file.
     package static let concurrentChange =
         "the file is being changed through another server, try again"
     /// SeaweedFS's response to a delete with the wrong cookie.
@@ -35,8 +36,8 @@ package enum LegacyError {
 
     /// Whether `reason` says that a replica was made read-only on purpose, not by a fault.
     ///
-    /// SeaweedFS reports no reason but routinely marks volumes read-only, so its replicas count
-    /// too.
+    /// SeaweedFS reports no reason, but routinely marks volumes read-only on purpose. The generic
+    /// reason that its replicas get therefore also yields `true`.
     package static func isReadOnlyMark(_ reason: String) -> Bool {
         reason.hasPrefix("marked read") || reason.hasSuffix(" sets readOnly")
             || reason == "reported read only by its server"

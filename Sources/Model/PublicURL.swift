@@ -43,8 +43,8 @@ public struct PublicURL: Sendable, Hashable {
 
     /// Percent-encodes the bytes that are not allowed in a URL.
     ///
-    /// This includes the backslash, which browsers treat as a slash and could follow to another
-    /// host.
+    /// Backslashes are encoded too. Browsers treat them as slashes, so a path with a backslash
+    /// could redirect a browser to another host.
     public static func escaped(_ text: String) -> String {
         func isAllowed(_ byte: UInt8) -> Bool {
             switch byte {

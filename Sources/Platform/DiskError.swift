@@ -27,9 +27,9 @@ public struct DiskError: Error, Sendable, Equatable, CustomStringConvertible {
 
     /// Whether the device, or the owner's quota, is full.
     public var isNoSpace: Bool { code == ENOSPC || code == EDQUOT }
-    /// Whether there is no such file.
+    /// Whether the file does not exist.
     public var isNotFound: Bool { code == ENOENT }
-    /// Whether there is such a file already.
+    /// Whether the file already exists.
     public var isExists: Bool { code == EEXIST }
     /// Whether permission was denied or the file system is read-only.
     public var isPermission: Bool { code == EACCES || code == EPERM || code == EROFS }

@@ -15,10 +15,11 @@ public struct ClusterID: Sendable, Hashable, CustomStringConvertible {
         low = generator.next() & 0x3FFF_FFFF_FFFF_FFFF | 0x8000_0000_0000_0000
     }
 
-    /// This id as a version 8 UUID, which marks a cluster that refuses unlisted callers by default.
+    /// This id with its UUID version set to 8, as a flag for access control.
     ///
-    /// The master that creates the cluster sets the mark. As part of the id it reaches every
-    /// master, and earlier releases store it unchanged.
+    /// In a cluster with this flag, callers that are not on the allow list are refused by default.
+    /// The master that creates the cluster sets the flag. Because the flag is part of the id, it
+    /// reaches every master, and earlier releases store it unchanged.
     package var marked: ClusterID { ClusterID(high: high & ~0xF000 | 0x8000, low: low) }
 
     package var isMarked: Bool { self == marked }

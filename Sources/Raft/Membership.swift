@@ -70,7 +70,8 @@ public struct Membership: Sendable, Hashable {
             .max { $0.addressVersion < $1.addressVersion }
     }
 
-    /// Returns the lowest version that supersedes all other members recorded at `address`.
+    /// Returns an address version higher than that of every member at `address`, ignoring member
+    /// `id`.
     func nextAddressVersion(at address: String, besides id: NodeID) -> UInt64 {
         var others = self
         others.remove(id)

@@ -5,8 +5,9 @@ import Platform
 
 /// The location and checksum of a page, one separately stored piece of a Raft snapshot.
 ///
-/// Every page has two slots. A new version is staged in the slot that the stored snapshot does not
-/// use, so pages can be written in many small transactions before a final one switches to them all.
+/// Every page has two slots, 0 and 1. A new version of a page is *staged*: written to the slot that
+/// the stored snapshot does not use. A new snapshot can thus be written in many small transactions,
+/// and a final transaction switches to all its pages atomically.
 struct PageReference: Equatable {
     /// The key in the state machine table, `sm`: twice the page's number, plus the slot.
     var key: UInt64
@@ -42,9 +43,9 @@ extension Contents {
         return pages
     }
 
-    /// Stages some of the changed pages of a snapshot that is not saved yet.
+    /// Stages about ``stagingBytes`` of a new snapshot's changed pages, starting at page `first`.
     ///
-    /// Returns the page number to continue from, or `nil` when all are staged.
+    /// Returns the page number to continue from, or `nil` when all pages are staged.
     func stagePages(
         of snapshot: Snapshot, from first: UInt64, _ txn: borrowing WriteTransaction,
         _ refuse: inout ErrorCarrier
@@ -61,7 +62,8 @@ extension Contents {
         return nil
     }
 
-    /// Writes the snapshot's remaining pages, and deletes all stored pages that it does not use.
+    /// Writes the snapshot's pages that are not staged yet, and deletes all pages that it does not
+    /// use.
     func putPages(
         of snapshot: Snapshot, _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> [PageReference] {

@@ -19,7 +19,7 @@ public struct Leadership: Sendable, Hashable {
     /// Whether this node is the leader, has applied an entry of its term, and is not transferring
     /// leadership.
     public var isServing = false
-    /// The cluster; `nil` while there is none.
+    /// The cluster's identity, or `nil` until this node belongs to a cluster.
     public var identity: ClusterIdentity?
     /// The latest membership in the log.
     public var membership = Membership()

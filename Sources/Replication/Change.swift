@@ -34,7 +34,8 @@ package protocol Change: Sendable {
 
 /// The epoch and version that order a change on all members.
 package struct ChangeStamp: Sendable, Hashable {
-    /// The sum of the epoch and the catalog's id, so that epochs of different catalogs differ.
+    /// The volume's epoch plus the catalog's authority (its id), so that epochs of different
+    /// catalogs do not match.
     package var epoch: UInt64
     /// The order among changes of one key; the higher version wins.
     package var version: UInt64
@@ -45,12 +46,16 @@ package struct ChangeStamp: Sendable, Hashable {
     }
 }
 
-/// Permission to change a replica; a fence waits for it, so it must be ended exactly once.
+/// Permission to apply one change to a replica.
+///
+/// The holder must call ``end()`` exactly once, because a fence waits for admitted changes to end.
 package struct Admission: Sendable {
     let replica: Replica
-    /// For a change without an epoch, the number of ``Replica/drain()`` calls before its admission.
+    /// The number of times that ``Replica/drain()`` had been called when this change was admitted.
     ///
-    /// Those calls do not wait for this change.
+    /// It is set only for changes without an epoch, which can be admitted while a fence waits in
+    /// `drain()`. The number tells the replica that those earlier calls are not waiting for this
+    /// change.
     var drains: UInt64?
 
     /// Ends the admission; call it after the change has finished and any hint is recorded.
@@ -65,13 +70,13 @@ package enum ReadRule: Sendable, Hashable {
     case unconfirmed
     /// Forward to one of these witnesses (members known to be current).
     ///
-    /// If none responds, a member falls back to ``unconfirmed``, and any other replica responds
-    /// with 503.
+    /// `isMember` says whether the local replica is a member. If no witness responds, a member
+    /// falls back to ``unconfirmed``, and a non-member responds with 503.
     case witnesses([String], isMember: Bool)
     /// Forward to the last known members, which the replica remembers in its `.replica` file.
     ///
-    /// If none can serve the read, fall back to ``unconfirmed``, unless one of them has stored a
-    /// newer epoch.
+    /// If none of them can serve the read, fall back to ``unconfirmed``. There is no fallback if
+    /// one of them has stored a newer epoch than the local replica.
     case remembered([String])
     /// Not known yet; see ``ReplicaHost/awaitReadRule(of:_:)``.
     case pending

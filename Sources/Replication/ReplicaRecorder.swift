@@ -16,7 +16,10 @@ struct ReplicaRecorder: Sendable {
         directory = environment.directoryID(of: volume).stableHash
     }
 
-    /// Creates the file for an unreplicated volume, which accepts changes without an activation.
+    /// Creates the ``ReplicaFile`` of an unreplicated volume.
+    ///
+    /// An unreplicated volume accepts changes without being activated by the leader, so it cannot
+    /// rely on ``activate(epoch:peers:)`` to create the file.
     func claim() throws(NeedleError) {
         try volume.updateReplicaFile { file in
             if file?.directory ?? 0 == 0 {
@@ -26,7 +29,8 @@ struct ReplicaRecorder: Sendable {
         }
     }
 
-    /// Records that the replica has the content of an epoch that is about to be committed.
+    /// Durably records that the replica is up to date for `epoch`, before the leader commits that
+    /// epoch.
     func storeEpoch(_ epoch: UInt64) throws(NeedleError) {
         try volume.updateReplicaFile { file in
             file = file ?? ReplicaFile(directory: directory, wasActive: false)
@@ -49,10 +53,10 @@ struct ReplicaRecorder: Sendable {
         }
     }
 
-    /// Records that the replica is not a member.
+    /// Records that the replica is not a member, along with the addresses of the current `members`.
     ///
-    /// After a restart, it then neither accepts changes nor is mistaken for a member whose files
-    /// were moved to this directory.
+    /// This keeps the replica from accepting changes after a restart. It also keeps the replica
+    /// from being mistaken for a member whose files were moved to this directory.
     func exclude(members: [String]) throws(NeedleError) {
         if volume.replication.copies == 1 { try volume.mark() }
         try volume.updateReplicaFile { file in

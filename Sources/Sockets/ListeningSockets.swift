@@ -10,7 +10,10 @@ enum ListeningSockets {
     /// The number of attempts to find an ephemeral port that is free on all addresses.
     private static let portAttempts = 8
 
-    /// Binds the local addresses among `hosts`; throws if there is none or a bind fails.
+    /// Binds a socket to each address in `hosts` that belongs to this machine.
+    ///
+    /// If `port` is 0, all sockets get the same ephemeral port. Throws if no address is local or a
+    /// bind fails.
     static func open(_ hosts: [String], port: Int) throws(SocketError) -> [Bound] {
         for _ in 1..<portAttempts where port == 0 {
             if let bound = try? openOnce(hosts, port: port) { return bound }
@@ -60,7 +63,7 @@ enum ListeningSockets {
 }
 
 extension Listener {
-    /// The numeric addresses that a listener for a host would bind now.
+    /// Resolves `host`, and returns the IP addresses among the results that this machine can bind.
     public static func localAddresses(
         of host: String, resolver: Resolver = .shared
     ) async throws(SocketError) -> [String] {

@@ -59,7 +59,9 @@ struct Outgoing {
         count += file.length
     }
 
-    /// Sends queued data and returns 0, or a negative `errno` if the socket failed or is full.
+    /// Sends queued data, stopping after about 2 MiB so that other connections get a turn.
+    ///
+    /// - Returns: 0 on success, or a negative `errno` if the socket failed or its buffer is full.
     mutating func send(to connection: Connection) -> Int {
         var budget = Outgoing.fileBytes * 2
         while count > 0 {

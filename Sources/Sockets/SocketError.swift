@@ -2,7 +2,10 @@ internal import Glibc
 
 /// An error from a socket, a DNS lookup or TLS.
 public struct SocketError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// The `errno` value; 0 for an unknown host, a negative `EAI_` value for another failed lookup.
+    /// The error code, normally an `errno` value.
+    ///
+    /// After a failed DNS lookup, it is 0 if the host is unknown, and otherwise a negative `EAI_`
+    /// value.
     public let code: CInt
 
     /// The description of a TLS failure.

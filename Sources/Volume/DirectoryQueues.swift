@@ -4,7 +4,7 @@ import Platform
 
 /// The threads and memory that requests for one directory use, so that a slow disk delays only its own volumes.
 final class DirectoryQueues: Sendable {
-    /// The maximum number of queued jobs per pool; further jobs are rejected.
+    /// The maximum number of queued tasks per thread pool; further tasks are rejected.
     static let waitingLimit = 4096
 
     let path: String
@@ -47,7 +47,7 @@ final class DirectoryQueues: Sendable {
     /// A description of the stall while the disk does not respond; otherwise `nil`.
     var stall: String? { monitor?.stall }
 
-    /// Runs a read-only job on ``disk``, and throws if the directory stalls before the job ends.
+    /// Runs a read-only closure on ``disk``, and throws if the directory stalls before it returns.
     func read<R: Sendable>(_ job: @escaping @Sendable () throws -> R) async throws -> R {
         let work = Task { try await disk.run(job) }
         guard let result = await unlessStalled([self], { await work.result }) else {

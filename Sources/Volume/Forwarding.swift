@@ -4,7 +4,9 @@ import Model
 import Replication
 
 extension HTTPRequest {
-    /// Whether another server sent this request, which is then served locally to prevent forwarding loops.
+    /// Whether another volume server replicated or forwarded this request to this one.
+    ///
+    /// To prevent loops, these requests are normally not forwarded again.
     var isFromServer: Bool {
         guard hasQuery else { return false }
         let query = query
@@ -25,12 +27,16 @@ extension LocationCache {
 
 /// The rules for forwarding a request to another volume server.
 enum Forwarding {
-    /// The query parameter that each forwarding server appends, in every release.
+    /// The query parameter that a server appends each time it forwards a request.
+    ///
+    /// All releases use the same parameter.
     static let mark = "proxied=true"
     /// The maximum number of hops, so that stale locations cannot cause a loop.
     static let hopLimit = 4
-    /// The timeout for a forwarded write or delete, which allows the next server to time out on a
-    /// replica and then wait for a new epoch.
+    /// The timeout for a forwarded write or delete.
+    ///
+    /// It is long enough for the receiving server to time out on a replica and then wait for a new
+    /// epoch.
     static let timeout = ReplicaUpload.timeout + ReplicaHost.changeTimeout + .seconds(2)
 
     /// How many servers have forwarded a request.

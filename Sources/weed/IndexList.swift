@@ -98,7 +98,9 @@ struct IndexList: Runnable {
         return json.text
     }
 
-    /// Formats a row with fixed column widths, because rows are printed as they are read.
+    /// Formats one output line.
+    ///
+    /// The column widths are fixed, because lines are printed before all entries have been read.
     private static func columns(
         _ key: String, _ fid: String, _ offset: String, _ size: String, _ state: String
     ) -> String {

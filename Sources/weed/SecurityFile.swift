@@ -49,14 +49,17 @@ enum SecurityFile {
         return (directory, kept + rest)
     }
 
-    /// Returns the path of another SeaweedFS configuration file, if it exists.
+    /// Searches the directories of `security.toml` for another SeaweedFS configuration file, and
+    /// returns its path.
     ///
-    /// `/etc/weed` is skipped, because a file of the same name there may be an options file.
+    /// `/etc/weed` is skipped, because a file called `name` there may be weed's own `-options`
+    /// file.
     static func find(_ name: String) -> String? {
         sources.directories.dropLast().map { "\($0)/\(name)" }.first { PosixDisk().exists($0) }
     }
 
-    /// Names the file that was read, or says that there is none.
+    /// Returns a line that says where the settings came from: a file, environment variables or
+    /// neither.
     static func summary(of settings: SecuritySettings) -> String {
         let hasVariables = settings.variables.contains(where: SecuritySettings.isVariable)
         guard let path = settings.path else {

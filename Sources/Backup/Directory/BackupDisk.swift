@@ -8,6 +8,8 @@ package protocol BackupDisk: Disk {
     /// Creates a hard link.
     func link(_ path: String, to newPath: String) throws(DiskError)
     /// Locks an existing file or folder until the returned value is released.
+    ///
+    /// The lock is exclusive unless `isShared` is set.
     func lock(_ path: String, isShared: Bool) throws(DirectoryLock.Failure) -> any Sendable
 }
 

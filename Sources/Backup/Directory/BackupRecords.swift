@@ -5,25 +5,31 @@ internal import Platform
 
 /// A numbered backup, created by one run of `weed backup`.
 ///
-/// The types in this file are stored as JSON records; see `docs/reference/format.md`.
+/// The types in this file are stored as JSON files; see `docs/reference/format.md`.
 package struct Generation: Codable, Sendable {
     package var number: Int
-    /// Unix seconds; `finished` is `nil` if the run is in progress or was interrupted.
+    /// When the run started and finished, in Unix seconds.
+    ///
+    /// `finished` is `nil` if the run is in progress or was interrupted.
     package var started: UInt64
     package var finished: UInt64?
     /// The cluster's id; empty if the master reported none.
     var cluster: String
-    /// The most generations that any volume keeps; ``Retention`` has the count per volume.
+    /// The largest number of generations kept for any volume.
+    ///
+    /// ``Retention`` has the number for each volume.
     var keeps: Int
     /// The largest ids that the cluster may have issued.
     var ids: IssuedIDs
-    /// The base names of the volumes that were to be backed up.
+    /// The volumes that the run set out to back up, as file names without an extension.
     var volumes: [String]
-    /// The requested volumes; `nil` in records of release 0.2.
+    /// The user's selection of volumes, or `nil` if release 0.2 wrote this generation.
     package var scope: VolumeScope?
-    /// The volumes without a complete backup; `nil` until the run ends, and in release 0.2.
+    /// The volumes without a complete backup.
+    ///
+    /// It is `nil` until the run ends. Release 0.2 did not store this field.
     var failed: [VolumeID]?
-    /// Describes a gap in the backup: volumes or files that the run could not list.
+    /// A message about volumes or files that the run could not list, and so may have missed.
     package var gap: String?
 
     /// Whether the run finished with a complete backup of every volume in its scope.
@@ -84,13 +90,14 @@ struct VolumeBackup: Codable, Sendable {
     var collection, replication, ttl, diskType: String
     /// Whether the settings above are those that the volume had in the cluster.
     ///
-    /// It is `nil` for release 0.2, where the flags `-ttl` and `-replication` overrode them.
+    /// It is `nil` in backups made by release 0.2, whose `-ttl` and `-replication` flags could
+    /// override the volume's settings.
     var hasOwnSettings: Bool?
     var generation: Int
     /// The volume's first and previous generations, used to detect pruned generations.
     var first: Int
     var previous: Int?
-    /// `nil` if the volume had been deleted.
+    /// The backed-up data, or `nil` if the volume had been deleted from the cluster.
     var content: Content?
 
     var name: VolumeName { VolumeName(collection: collection, id: volume) }
@@ -111,13 +118,13 @@ struct SourcePosition: Codable, Sendable, Equatable {
     static let anchorBytes = 32
 
     var node: String
-    /// `nil` in records of release 0.2.
+    /// The gRPC port of `node`; release 0.2 did not store it.
     var grpcPort: Int?
     /// The volume's epoch in the catalog, which changes when a replica is replaced or reconciled.
     var epoch: UInt64?
     var revision: UInt32
     var length: UInt64
-    /// The bytes before `length`.
+    /// The last bytes of the data file before the offset `length`, at most ``anchorBytes``.
     var anchor: Data
 
     var address: PeerAddress? { PeerAddress(node, grpcPort: grpcPort) }
@@ -125,7 +132,8 @@ struct SourcePosition: Codable, Sendable, Equatable {
 
 /// Reads and writes JSON files with a format version and a checksum.
 ///
-/// The checksum matters because a corrupt length in a record would truncate good data.
+/// The checksum matters because these files store the lengths of the backed-up data files, and a
+/// corrupt length would cause good data to be truncated.
 enum RecordFile {
     private struct Versioned: Decodable { var format: Int }
 

@@ -7,7 +7,7 @@ extension VolumeImage {
     /// Returns whether the volume has an unexpired file.
     func hasFiles() throws -> Bool { try contains { !$0.isExpired } }
 
-    /// Reads the files until `isWanted` returns true for one.
+    /// Returns whether any file satisfies `isWanted`, reading the files until the first match.
     func contains(where isWanted: (File) -> Bool) throws -> Bool {
         var next = NeedleKey?(0)
         while let first = next {
@@ -20,7 +20,7 @@ extension VolumeImage {
         return false
     }
 
-    /// Hands ranges of the data file to `write`, piece by piece.
+    /// Reads `ranges` of the data file, and passes the bytes to `write` in pieces of up to 1 MiB.
     func send(_ ranges: [Range<UInt64>], _ write: ([UInt8]) async throws -> Void) async throws {
         for range in ranges {
             for start in stride(from: range.lowerBound, to: range.upperBound, by: Self.pieceBytes) {

@@ -12,7 +12,9 @@ package struct Remedies<Map: ClusterMap> {
         planner = Planner(map: map, conditions: conditions, scheduler: scheduler)
     }
 
-    /// Returns the commands for an issue; none if it is transient or no command resolves it.
+    /// Returns the commands that resolve an issue.
+    ///
+    /// The list is empty if the issue is transient or no command resolves it.
     package func commands(for issue: VolumeIssue, of volume: VolumeHealth) -> [JobRequest] {
         let set = volume.set
         let server = issue.directory.flatMap(set.replica(in:))?.server.key
@@ -48,7 +50,9 @@ package struct Remedies<Map: ClusterMap> {
         return .remove(server, set.hasSource ? .proof : .force, isTool: false)
     }
 
-    /// Suggests a repair, or a way to make room if no server is eligible for the new replica.
+    /// Returns the commands for an under-replicated volume.
+    ///
+    /// This is normally a repair. If no server can take a new replica, ``makeRoom(in:)`` decides.
     private func completion(of volume: VolumeHealth) -> [JobRequest] {
         do throws(Obstacle) {
             _ = try planner.plan(.repair, for: volume.set.id)
@@ -58,7 +62,10 @@ package struct Remedies<Map: ClusterMap> {
         return [.repair]
     }
 
-    /// Suggests freeing a server that holds an unlisted replica, or else lowering the replication.
+    /// Returns the commands for a volume that needs a new replica when no server can take one.
+    ///
+    /// If an unlisted replica occupies a server, the commands merge or remove that replica.
+    /// Otherwise they lower the replication setting to what the current members satisfy.
     private func makeRoom(in volume: VolumeHealth) -> [JobRequest] {
         let set = volume.set
         for issue in volume.issues where [.uniqueFiles, .stale].contains(issue.kind) {
@@ -77,7 +84,9 @@ package struct Remedies<Map: ClusterMap> {
         return withAllMembers(set, .merge(including: nil)) + [.setReplication(replication)]
     }
 
-    /// Prepends `accept`, which drops missing members, to a command that needs all members.
+    /// Returns `command`, preceded by `accept` if members are missing.
+    ///
+    /// `command` requires every member to be connected, and `accept` drops the missing ones.
     private func withAllMembers(_ set: ReplicaSet, _ command: JobRequest) -> [JobRequest] {
         set.missing.isEmpty ? [command] : [.accept(nil), command]
     }

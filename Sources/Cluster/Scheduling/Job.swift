@@ -13,7 +13,10 @@ package enum JobRequest: Sendable, Hashable {
     case setReplication(ReplicaPlacement)
     /// Adds a replica to the members after an external tool, such as SeaweedFS's shell, copied it.
     case join(ServerKey)
-    /// Deletes one replica; a tool's request ignores the admin lock and may delete the last one.
+    /// Deletes the replica on one server.
+    ///
+    /// `isTool` marks a request from an external tool, such as SeaweedFS's shell. A tool's request
+    /// does not wait for the admin lock, and may delete the volume's last replica.
     case remove(ServerKey, RemovalRule, isTool: Bool)
     /// Deletes a replica that cannot be opened, and that the catalog does not list.
     case discard(ServerKey)
@@ -23,11 +26,15 @@ package enum JobRequest: Sendable, Hashable {
     case deleteInCollection(String)
     /// Merges diverged members, and optionally the unlisted replica on the server `including`.
     case merge(including: ServerKey?)
-    /// Drops the missing members; if none is connected, makes the given server's replica a member.
+    /// Accepts the loss of the missing members, and continues with the connected members.
+    ///
+    /// If no member is connected, the replica on the given server becomes a member.
     case accept(ServerKey?)
     /// Removes a volume without connected replicas from the catalog, until a replica reappears.
     case forget
     /// Compacts the volume if a replica's garbage ratio exceeds `threshold`.
+    ///
+    /// `isAutomatic` marks a request from the periodic vacuum.
     case vacuum(threshold: Double, isAutomatic: Bool)
     /// Compares the members, and reports them if they differ.
     case audit
@@ -57,7 +64,8 @@ package struct MemberChange: Sendable, Hashable {
 
 /// One part of a job.
 ///
-/// A step can be interrupted at any point. ``Checker`` then finishes or cleans up the work.
+/// If a step is interrupted, which can happen at any point, ``Checker`` later finishes or cleans up
+/// its work.
 package enum Step: Sendable, Hashable {
     /// Commits a catalog change, unless the volume's row has changed since the job was planned.
     case record(CatalogChange)
@@ -77,13 +85,13 @@ package enum Step: Sendable, Hashable {
     case audit
     /// Counts the files and deletes of a non-member replica that the members lack.
     case compare(DirectoryID)
-    /// Proves that the volume can do without these replicas.
+    /// Verifies that no data would be lost by deleting the replicas in the given directories.
     case verify(without: [DirectoryID])
-    /// The only step that deletes a replica.
+    /// Deletes the replica in a directory; no other step deletes replicas.
     case remove(DirectoryID, RemovalRule)
-    /// Sets the replication on members that take no directives.
+    /// Changes the replication setting on members whose servers do not support directives.
     case configure(ReplicaPlacement)
-    /// Resumes writes on a member that an earlier release's move left paused.
+    /// Resumes writes on a member that is still paused from a move begun by an earlier release.
     case resume(DirectoryID)
     case compact(threshold: Double)
     /// Waits for uploads whose file ids were assigned before the job began.
@@ -140,7 +148,7 @@ package struct Job: Sendable {
     package internal(set) var state = JobState.waiting
     package internal(set) var collection = ""
     package internal(set) var diskType = ""
-    /// The server that a replica leaves or is copied from, and the one that it goes to.
+    /// The servers from which and to which the job copies or moves a replica.
     package internal(set) var source, target: ConnectedServer?
     /// The volume's size, and how much of it is copied.
     package internal(set) var bytes: UInt64 = 0
@@ -211,7 +219,7 @@ package struct Job: Sendable {
 
 /// The cost class of a job, each with its own concurrency limits.
 enum Load: Sendable, Hashable, CaseIterable {
-    /// Only commits rows and sends directives.
+    /// Only commits catalog changes and sends directives.
     case light
     /// Finds or transfers the differences between replicas.
     case differences

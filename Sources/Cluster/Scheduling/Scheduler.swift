@@ -2,14 +2,18 @@ internal import Allocation
 package import Model
 internal import ReplicaControl
 
-/// Decides which jobs run, enforcing exclusion, concurrency limits, back-off and the admin lock.
+/// Decides which jobs run and when.
 ///
-/// The scheduler is a state machine without a clock, lock or I/O, driven by ``Executor``. A volume
-/// has at most one regular job, such as a move, and one *control job*, which keeps it available. So
-/// a member that restarts during a long copy is reactivated without waiting for that copy.
+/// It enforces concurrency limits and back-off, and holds back some jobs while an external tool has
+/// the cluster's admin lock. It is a state machine without a clock, mutex or I/O, driven by
+/// ``Executor``.
 ///
-/// A volume is checked when it is marked dirty: by a change, by a timer, by the sweep (one fast
-/// pass over the catalog per term) or by the patrol (a slow, endless pass).
+/// A volume runs at most one regular job, such as a move, and one *control job* at a time. Control
+/// jobs keep the volume available: for example, a member that restarts during a long copy is
+/// reactivated without waiting for that copy.
+///
+/// A volume is checked for needed jobs when it is marked dirty: by a change, by a timer, by the
+/// sweep (one fast pass over the catalog per term) or by the patrol (a slow, endless pass).
 package struct Scheduler: Sendable {
     /// The maximum number of queued requests.
     package static let waitingLimit = 10_000
@@ -17,9 +21,11 @@ package struct Scheduler: Sendable {
     package static let endedLimit = 1000
     /// The maximum number of rows, timers or blocked requests examined in one batch.
     static let pageLimit = 512
-    /// The maximum number of volumes checked per call of `next`, during which assigns are blocked.
+    /// The maximum number of volumes checked per call of `next`, because assigns wait during the
+    /// call.
     static let checkLimit = 64
-    /// The number of rows marked dirty per second by the patrol, and per batch by the sweep.
+    /// The number of volumes that the patrol marks dirty each second, and also the sweep's batch
+    /// size.
     static let patrolLimit = 256
     private static let sweepPause = Duration.milliseconds(10)
     /// The pause per checked volume while heartbeats are backlogged.
@@ -44,7 +50,10 @@ package struct Scheduler: Sendable {
     private var backlog = VolumeQueue()
     private var loads: [Load: Int] = [:]
     private var serverLoads: [ServerKey: [Load: Int]] = [:]
-    /// Scheduled rechecks; an entry counts only while it equals ``VolumeSchedulingState/wakeAt``.
+    /// The scheduled rechecks of volumes.
+    ///
+    /// A timer is ignored if its time no longer equals the volume's
+    /// ``VolumeSchedulingState/wakeAt``.
     private var timers = TimerQueue()
     /// The next volume id of the sweep, or `nil` once the sweep has finished.
     private var sweepCursor: VolumeID? = 0
@@ -66,8 +75,9 @@ package struct Scheduler: Sendable {
 
     /// Whether the sweep has not started yet.
     ///
-    /// Until it does, callers need not mark ``ReplicaSet/isUndisturbed`` volumes dirty. Checking
-    /// them while servers are reconnecting to a new leader would find false under-replication.
+    /// Until the sweep starts, callers need not mark a volume dirty if all its open replicas are
+    /// active members (``ReplicaSet/isUndisturbed``). Servers are still reconnecting to the new
+    /// leader, so a check would wrongly find the volume under-replicated.
     package var isAwaitingSweep: Bool { sweepCursor != nil && nextSweep == nil }
 
     /// The running jobs, then the queued ones, then the ended ones from newest to oldest.
@@ -79,7 +89,9 @@ package struct Scheduler: Sendable {
             || sweepCursor.map { $0 <= id } ?? false
     }
 
-    /// Returns the kind of job that blocks assigns to a volume: a compacting vacuum or an expiry.
+    /// Returns the kind of a volume's running job if that job blocks assigns, and otherwise `nil`.
+    ///
+    /// An expiry blocks assigns, and so does a vacuum while it is compacting.
     package func restriction(of id: VolumeID) -> Job.Kind? {
         running[id].flatMap { $0.isCompacting || $0.kind == .expire ? $0.kind : nil }
     }
@@ -342,7 +354,8 @@ package struct Scheduler: Sendable {
         if job.load != .light { retryBacklog() }
         var note = notes[id] ?? VolumeSchedulingState()
         note.errors[job.kind] = error?.description
-        // The listed kinds back off even on success, so a slow disk cannot cause a storm of epochs.
+        // These kinds of job back off even after a success, so that a slow disk cannot cause a
+        // rapid series of new epochs.
         if error != nil || [.reconfigure, .notify, .heal, .prepare].contains(job.kind) {
             note.backOffs[job.kind, default: BackOff()].add(job.kind, now: conditions.now)
         } else {

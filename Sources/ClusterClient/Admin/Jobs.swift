@@ -15,12 +15,14 @@ package struct ListedJob: Sendable, Decodable {
     package var step, source, target, error, remark: String?
     /// The category of `error`.
     var cause: Reported<CauseName>?
-    /// The reported value of ``isQueued``, or `nil` if the leader runs release 0.2.
+    /// The leader's value for ``isQueued``; a leader of release 0.2 does not send it.
     var queued: Bool?
 
     package var isRefused: Bool { cause.map { $0 == .refused } ?? false }
 
-    /// Returns whether both are the same job; ids alone do not tell, as a new leader reuses them.
+    /// Returns whether `other` is the same job.
+    ///
+    /// Comparing ids is not enough, because a new leader reuses job ids.
     package func isSame(as other: ListedJob) -> Bool {
         (id, volume, asked) == (other.id, other.volume, other.asked)
     }

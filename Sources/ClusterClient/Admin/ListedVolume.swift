@@ -18,7 +18,7 @@ package struct ListedVolume: Sendable {
     /// The reason why the volume is not writable, or `nil` if it is.
     package internal(set) var reason: String?
     let limit: UInt64
-    /// The catalog entry, set only if a replica of the volume is missing.
+    /// The volume's row in the catalog, set only if a replica of the volume is missing.
     package internal(set) var entry: CatalogVolume?
 
     /// The settings and counters of the largest replica.
@@ -30,12 +30,16 @@ package struct ListedVolume: Sendable {
     /// Whether the volume has reached the size limit.
     package var isFull: Bool { info.size >= limit }
     package var isUnderReplicated: Bool { entry != nil || replicas.count < info.replication.copies }
-    /// A message about missing replicas; `nil` if none is missing or the leader has no catalog.
+    /// A message about missing replicas, or `nil` if none is missing.
+    ///
+    /// The message is derived from the catalog, so it is also `nil` if the leader keeps no catalog.
     package internal(set) var absence: String?
     /// Whether any replica is read-only.
     package var isReadOnly: Bool { replicas.contains { $0.info.isReadOnly } }
 
-    /// Returns the replica on `node`, or all replicas for `nil`; throws if there is none.
+    /// Returns the replica on `node`, or all replicas if `node` is `nil`.
+    ///
+    /// Throws if the result would be empty.
     package func replicas(on node: PeerAddress?) throws(ClientFailure) -> [Replica] {
         let chosen = node.map { node in replicas.filter { $0.node == node } } ?? replicas
         guard !chosen.isEmpty else {
@@ -59,16 +63,18 @@ package struct ListedVolume: Sendable {
 }
 
 extension AdminSession {
-    /// Returns the connected volumes sorted by id, optionally filtered by collection and ids.
+    /// Returns the volumes that have a connected replica, sorted by id.
     ///
-    /// An empty collection name selects the default collection.
+    /// `collection` and `ids` filter the result if given. An empty collection name selects the
+    /// default collection.
     package func volumes(
         collection: String? = nil, _ ids: [VolumeID] = []
     ) async throws(ClientFailure) -> [ListedVolume] {
         try await connectedVolumes(collection: collection, ids).volumes
     }
 
-    /// Lists the connected volumes, and the erasure-coded volumes without an ordinary replica.
+    /// Like ``volumes(collection:_:)``, but also names the volumes that exist only as erasure-coded
+    /// shards.
     func connectedVolumes(
         collection: String?, _ ids: [VolumeID]
     ) async throws(ClientFailure) -> VolumeInventory {
@@ -121,6 +127,8 @@ extension AdminSession {
     }
 
     /// Returns the volumes with these ids, or throws if any is not found.
+    ///
+    /// A volume without a connected replica is found only with `includingLost`.
     package func volumes(named ids: [VolumeID], includingLost: Bool = false)
         async throws(ClientFailure)
         -> [ListedVolume]
@@ -136,7 +144,9 @@ extension AdminSession {
         return found
     }
 
-    /// Fetches sizes and file counts from the volume servers; the leader's can be seconds old.
+    /// Returns `volumes` with current sizes and file counts, fetched from the volume servers.
+    ///
+    /// The figures in the leader's listing can be several seconds old.
     package func refreshed(_ volumes: [ListedVolume]) async -> [ListedVolume] {
         var refreshed: [ListedVolume] = []
         await OrderedWork.run(volumes, parallel: AdminSession.parallel) { volume in

@@ -47,7 +47,7 @@ package struct ReplicaReader: Sendable {
         }
     }
 
-    /// Has the server read and verify a file, and returns the file's status.
+    /// Asks the server to read and verify a file, and returns the file's status.
     package func stat(_ key: NeedleKey, in volume: VolumeName) async -> FileStatus {
         do throws(PeerError) {
             let found = try await channels.call(
@@ -73,7 +73,9 @@ package struct ReplicaReader: Sendable {
         }
     }
 
-    /// Has the server verify every checksum of a volume; returns the damage that it has found.
+    /// Asks the server to verify every checksum of a volume.
+    ///
+    /// - Returns: A description of the first damage found, or `nil` if the replica is intact.
     func scrub(_ id: VolumeID) async throws(ClientFailure) -> String? {
         let request = VolumeServerPb_ScrubVolumeRequest.with {
             $0.mode = ReplicaReader.fullScrub

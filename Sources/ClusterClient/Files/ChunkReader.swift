@@ -50,7 +50,9 @@ package struct ChunkReader {
         path == standardInput ? "stdin" : PathText.components(path).last ?? path
     }
 
-    /// Returns a file's size, or `nil` for a pipe or device; throws for a directory or a bad path.
+    /// Returns a file's size, or `nil` for a pipe or device.
+    ///
+    /// Throws if `path` is a directory or cannot be accessed.
     package static func size(of path: String) throws(ClusterError) -> UInt64? {
         guard path != standardInput else { return nil }
         let status = try SourceFile.status(path)

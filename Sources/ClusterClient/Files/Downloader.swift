@@ -69,7 +69,10 @@ package final class Downloader: Sendable {
         throw failure
     }
 
-    /// Reserves a name that conflicts neither with another download nor with a server's files.
+    /// Reserves and returns the file name under which a download is saved.
+    ///
+    /// `fid` is appended to `name` if the name is too long, was used by another download, or
+    /// conflicts with a server's files.
     private func claim(_ name: String, _ fid: String) -> String {
         let isUnusable =
             PathText.bytes(name).count > Downloader.nameLimit

@@ -1,4 +1,4 @@
-/// The operations of libvips that carry out a task on one file.
+/// Resizes or rotates one image with libvips.
 struct Pipeline {
     /// Makes decoding fail for a truncated file, instead of filling the missing part with grey.
     private static let strictness = "fail_on=error"
@@ -31,7 +31,8 @@ struct Pipeline {
 
     /// Whether the image has an ICC profile that matches its color space.
     ///
-    /// libvips would apply a mismatched gray profile to the red band.
+    /// Other profiles must be ignored: given a gray profile in a color image, libvips would apply
+    /// it to the red channel.
     private var hasMatchingProfile: Bool {
         let space = isCMYK ? "CMYK" : header["bands"] < 3 ? "GRAY" : "RGB "
         let start = header.bytes(of: "icc-profile-data", limit: 20) ?? []

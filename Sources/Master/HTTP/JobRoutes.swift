@@ -135,7 +135,9 @@ extension LeaderView {
         return server
     }
 
-    /// Returns the connected volume server that an optional parameter names.
+    /// Returns the connected volume server given in the request parameter `name`.
+    ///
+    /// Returns `nil` if the parameter is absent, and throws if the server is not connected.
     func server(_ parameters: Parameters, _ name: String) throws(Refusal) -> ServerKey? {
         parameters[name].isEmpty ? nil : try server(named: parameters[name]).key
     }

@@ -125,8 +125,9 @@ extension Advice {
         for server in view.topology.sortedServers {
             for (path, problem) in server.problems.sorted(by: { $0.key < $1.key })
             where !ProblemPlace.isVolumes(path) && !ProblemPlace.isDuplicates(path) {
-                // The server's message about a replaced disk may list volumes that were repaired
-                // since. Omit that list if the catalog tracks the disk.
+                // The server's message about a replaced disk lists missing volumes, which may have
+                // been repaired since. If the catalog knows the lost directory, it has current
+                // information on those volumes, so omit the list.
                 let isKnown = view.topology.remembersLostDirectory(path, at: server.url)
                 let text = isKnown ? DirectoryProblem.withoutMissingVolumes(problem) : problem
                 if !text.isEmpty { lines.append("\(server.url), \(path): \(text)") }

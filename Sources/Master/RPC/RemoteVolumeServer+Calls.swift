@@ -34,8 +34,10 @@ extension RemoteVolumeServer: VolumeServerPeer {
 
     /// Counts the files and deletes that this server's replica has and another replica lacks.
     ///
-    /// Returns the smallest count over the other replicas. With `isThorough`, the comparison may
-    /// stop before it has found every difference, so the count is a lower bound.
+    /// The replica is compared with each of `comparison.others`, and the smallest count is
+    /// returned. Normally the count is estimated from the indexes. With `comparison.isThorough`,
+    /// checksums are compared, but only up to the first batch of files with a difference, so the
+    /// count is a lower bound.
     private func countUniqueFiles(_ comparison: LegacyComparison) async throws(PeerError) -> UInt64
     {
         let own = ReplicaAudit.Replica(address: address, isStale: !comparison.isMember)

@@ -46,7 +46,9 @@ struct CollectionUsage: Sendable, Hashable {
 }
 
 extension Topology {
-    /// Returns a collection's usage; an empty name means all collections unless `isExact` is set.
+    /// Returns the storage usage of a collection.
+    ///
+    /// An empty `name` means all collections. With `isExact`, it means only the default collection.
     func usage(ofCollection name: String, isExact: Bool = false) -> CollectionUsage {
         var usage = CollectionUsage()
         for entry in name.isEmpty && !isExact ? Array(volumes.values) : volumes(ofCollection: name)
@@ -68,8 +70,9 @@ extension Topology {
     /// Returns a replica as it is listed to admin tools, or `nil` if it is hidden from them.
     ///
     /// SeaweedFS's `volume.fix.replication` deletes the smallest surplus replica regardless of its
-    /// content. Replicas that may differ are therefore listed with a replication setting that
-    /// requires all of them, or are hidden if no such setting exists.
+    /// content. If a volume's replicas may differ, none of them must look surplus. They are
+    /// therefore listed with a replication setting that exactly matches their locations, or are
+    /// hidden if no setting matches.
     fileprivate func listed(_ info: VolumeInfo, on key: ServerKey) -> VolumeInfo? {
         guard let entry = volumes[info.id], !entry.hidden.contains(key) else { return nil }
         guard entry.isDisputed else { return info }

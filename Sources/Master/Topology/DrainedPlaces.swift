@@ -9,9 +9,10 @@ struct DrainTarget: Sendable, Hashable {
     let server: String
     /// The index of the directory; `nil` for the whole server.
     let directory: Int?
-    /// The ``DrainMark`` keys under which the Raft state records a drain of this target.
+    /// The ids (see ``DrainMark``) that can stand for this target in the masters' list of drains.
     ///
-    /// The list is never empty. The target is being drained if any of the keys is committed.
+    /// There is at least one. The target is being drained if the committed list contains any of
+    /// them.
     let marks: [DirectoryID]
 
     var mark: DirectoryID { marks[0] }

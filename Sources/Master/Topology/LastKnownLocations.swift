@@ -13,7 +13,8 @@ struct LastKnownLocations: Sendable {
     /// The minimum time for which an entry from an earlier leader is kept.
     static let memory = Duration.seconds(60)
 
-    /// A server has separate entries for its volumes and its erasure-coded shards.
+    /// Identifies a cache entry; a server has one for its volumes and one for its erasure-coded
+    /// shards.
     private struct Key: Hashable {
         let url: String
         let areShards: Bool
@@ -22,7 +23,7 @@ struct LastKnownLocations: Sendable {
     private struct Server {
         var location: ServerLocation
         var volumes: Set<VolumeID> = []
-        /// When the leader changed; `nil` if the current leader has announced this server.
+        /// When a change of leader made this entry stale; `nil` if the current leader announced it.
         var staleSince: ContinuousClock.Instant?
     }
 
@@ -85,8 +86,9 @@ struct LastKnownLocations: Sendable {
 extension MasterShared {
     /// Returns the locations of a volume; an empty `collection` matches any.
     ///
-    /// If no server has reported the volume during warm-up, or this master is not the leader, the
-    /// locations come from the catalog or else from the cache, which ignores collections.
+    /// The locations normally come from heartbeats. If there are none, a leader that is still
+    /// warming up falls back to the catalog and then to ``LastKnownLocations``. A follower uses
+    /// only that cache, which ignores `collection`.
     func places(of id: VolumeID, collection: String = "") -> [ServerLocation] {
         let places = topology.places(of: id, collection: collection)
         guard places.isEmpty, retryAfter != nil, topology.catalog[id]?.stage != .deleted else {
@@ -96,10 +98,14 @@ extension MasterShared {
             ?? topology.previousLocations.locations(of: id)
     }
 
-    /// Returns the locations of a volume's members that a new leader still expects to be reported.
+    /// Returns the locations of the members that a new leader still expects to appear in
+    /// heartbeats.
     ///
-    /// Returns `nil` if the catalog cannot tell. A member is left out if its server has connected
-    /// and is not opening the volume, or if a server without its directory now has its address.
+    /// A member on a connected server is expected only while that server is opening the volume. Any
+    /// other member is expected while the leader waits for its server, unless a different server
+    /// has connected from the same address.
+    ///
+    /// Returns `nil` if the catalog cannot provide the members' addresses.
     private func awaitedMembers(of id: VolumeID, collection: String) -> [ServerLocation]? {
         // Until the scheduler starts, the catalog may be outdated after a `weed raft recover`.
         guard leader?.environment != nil, let members = topology.memberDirectories(of: id) else {

@@ -20,7 +20,8 @@ struct ServerTable {
     /// The keys of the servers at an address.
     func keys(at url: String) -> [ServerKey] { addresses[url] ?? [] }
 
-    /// Updates the address index after a server's address may have changed.
+    /// Moves a server from its `old` address to its current one in the address index, if they
+    /// differ.
     mutating func noteAddress(of key: ServerKey, was old: String) {
         guard let url = indexes[key].map({ values[$0].url }), url != old else { return }
         forget(key, at: old)

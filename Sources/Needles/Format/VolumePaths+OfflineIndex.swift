@@ -3,11 +3,12 @@ internal import Model
 internal import Platform
 
 extension VolumePaths {
-    /// Moves an index that `weed compact` left beside the data into the index directory.
+    /// Moves an index that `weed compact` left in the data directory into the index directory.
     ///
-    /// A compaction run without `-dir.idx` leaves stale indexes in that directory. The compaction
-    /// syncs its own index before it replaces the data file. So if that index is complete and
-    /// covers the whole data file, every index in the index directory is known to be stale.
+    /// If `weed compact` runs without `-dir.idx`, it writes the new index next to the data file,
+    /// and the old indexes stay in the index directory. It syncs the new index before it replaces
+    /// the data file. So if the new index is complete and covers the whole data file, the old
+    /// indexes are known to be stale.
     func adoptIndexBesideData(on disk: any Disk) throws(NeedleError) {
         guard indexDirectory != directory else { return }
         let beside = VolumePaths(directory: directory, indexDirectory: directory, name: name)

@@ -2,7 +2,10 @@ internal import Bytes
 internal import Model
 internal import Platform
 
-/// Reads SeaweedFS's `.idx`, a log of 16- or 17-byte rows (`docs/reference/format.md`, index rows).
+/// Reads SeaweedFS's `.idx` file, an append-only list of index entries.
+///
+/// Each entry (`Row`) holds a key, an offset and a size. Its width is 16 bytes with 4-byte offsets,
+/// and 17 bytes with 5-byte offsets. See "index rows" in `docs/reference/format.md`.
 struct LegacyIndex {
     typealias Row = IndexRow
 
@@ -11,15 +14,17 @@ struct LegacyIndex {
 
     let file: any DiskFile
     let width: Int
-    /// The number of complete rows.
+    /// The number of complete entries.
     let rows: UInt64
-    /// The length of a partial row at the end of the file.
+    /// The length of a partial entry at the end of the file.
     let tornBytes: Int
 
-    /// Opens `path` and detects the row width by matching the first rows against the data file.
+    /// Opens `path`, and detects the entry width by matching the first entries against the data
+    /// file.
     ///
-    /// `declared`, the `bytesOffset` of the `.vif`, breaks ties. Returns `nil` if the file does not
-    /// exist or the width cannot be determined.
+    /// `declared` is the offset size that the volume's `.vif` file states, 4 or 5. It decides if
+    /// both widths match equally well. Returns `nil` if the file does not exist or the width cannot
+    /// be determined.
     init?(
         opening path: String, on disk: any Disk, data: DataFile, declared: Int?
     ) throws(NeedleError) {
@@ -42,10 +47,11 @@ struct LegacyIndex {
         }
     }
 
-    /// Opens an index that was received with a data file of `length` bytes.
+    /// Opens an index that was received together with a data file of `length` bytes.
     ///
-    /// The first records may be damaged, so the preferred width is the one with which all offsets
-    /// are within the file. Returns `nil` if the index is empty or the width cannot be determined.
+    /// Matching entries against the first records is only a fallback here, because those records
+    /// may be damaged. If exactly one entry width yields only offsets below `length`, that width is
+    /// used. Returns `nil` if the index is empty or the width cannot be determined.
     init?(received file: any DiskFile, data: DataFile, length: UInt64) throws(NeedleError) {
         let bytes = try disk { () throws(DiskError) in try file.length() }
         guard bytes > 0 else { return nil }
@@ -82,7 +88,7 @@ struct LegacyIndex {
         if let declared, candidates.contains(declared) {
             candidates = [declared] + candidates.filter { $0 != declared }
         }
-        // Choose the width with which the most rows point to a record with the same key.
+        // Choose the width with which the most entries point to a record with the same key.
         var best: (width: Int, hits: Int)?
         for width in candidates {
             var hits = 0
@@ -101,7 +107,7 @@ struct LegacyIndex {
         return best?.width ?? declared
     }
 
-    /// Calls `body` for every row in file order.
+    /// Calls `body` for every entry in file order.
     func forEachRow(_ body: (Row) throws(NeedleError) -> Void) throws(NeedleError) {
         let perPiece = LegacyIndex.piece / width
         var next: UInt64 = 0
@@ -119,7 +125,7 @@ struct LegacyIndex {
         }
     }
 
-    /// Appends a row of 16 or 17 bytes to a buffer.
+    /// Appends an entry of `width` bytes, 16 or 17, to a buffer.
     static func append(_ row: Row, width: Int, to buffer: inout ByteBuffer) {
         buffer.writeInteger(row.key)
         buffer.writeInteger(UInt32(truncatingIfNeeded: row.offset >> 3))

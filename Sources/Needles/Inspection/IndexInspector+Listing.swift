@@ -11,7 +11,8 @@ extension IndexInspector {
         }
 
         package let key: NeedleKey
-        /// `nil` when the record's header cannot be read.
+        /// The file's cookie, or `nil` if the record's header is unreadable or does not match the
+        /// index.
         package let cookie: UInt32?
         /// Offset and size field of the record; `nil` when the entry is damaged.
         package let offset: UInt64?, size: UInt32?
@@ -19,12 +20,17 @@ extension IndexInspector {
         package let isAboveWatermark: Bool
     }
 
-    /// Headers up to `readGap` apart are fetched with one read, which covers up to `readSpan`.
+    /// The limits for fetching several record headers with one disk read.
+    ///
+    /// `readGap` is the maximum distance between neighbouring headers, and `readSpan` is the
+    /// maximum distance between the first and the last.
     private static let readGap: UInt64 = 16 << 10, readSpan: UInt64 = 256 << 10
 
-    /// Passes the files of a key range to `body`, in batches and ascending, until it returns false.
+    /// Passes the files in `keys` to `body`, in batches and in ascending key order.
     ///
-    /// Reads the header of each record, for its cookie, but not its data.
+    /// The listing stops when `body` returns `false`. Only the header of each record is read, to
+    /// obtain the cookie.
+    ///
     /// - Returns: The problems found.
     package func list(
         keys: ClosedRange<NeedleKey>, _ body: ([Row]) -> Bool

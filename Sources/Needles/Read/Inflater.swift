@@ -5,14 +5,14 @@ internal import CGzip
 package enum InflateError: Error, Equatable, CustomStringConvertible {
     /// The data is corrupt; includes zlib's error code and the offset in the compressed data.
     case broken(code: CInt, at: UInt64)
-    /// The data ends inside a gzip member.
+    /// The data ends in the middle of a gzip stream.
     case truncated(at: UInt64)
     /// The decompressed size exceeds the limit for one request.
     case tooLarge(limit: UInt64)
     /// zlib could not allocate its state.
     case noMemory
 
-    /// What is wrong with the data, and what an HTTP client can do about it.
+    /// The ``reason``, followed by advice for the HTTP client.
     package var description: String {
         self == .noMemory ? reason : "\(reason); fetch it with Accept-Encoding: gzip"
     }
@@ -38,7 +38,7 @@ extension StoredNeedle.Body {
 
     /// Reads up to `count` bytes at `offset`.
     ///
-    /// Blocks when the body is in the file.
+    /// Blocks on the disk unless the body is in memory.
     package func read(at offset: UInt64, count: Int) throws(NeedleError) -> ByteBuffer {
         guard offset < length else { return ByteBuffer() }
         let count = Int(min(UInt64(count), length - offset))
@@ -53,7 +53,8 @@ extension StoredNeedle.Body {
 
 /// A streaming gzip decompressor that uses constant memory.
 ///
-/// Used by one thread at a time.
+/// The input may consist of several concatenated gzip streams, which RFC 1952 calls members. An
+/// instance is used by one thread at a time.
 @safe package final class Inflater {
     /// The number of compressed bytes read at a time.
     package static let inputBytes = 64 << 10
@@ -120,9 +121,9 @@ extension StoredNeedle.Body {
         taken += UInt64(input.readableBytes)
     }
 
-    /// Starts the next member of a concatenated gzip stream.
+    /// Starts the next member of concatenated gzip data.
     ///
-    /// Returns `false` if other trailing bytes follow, which are ignored.
+    /// Returns `false` if the remaining input is not gzip data; that input is ignored.
     private func startMember() throws(InflateError) -> Bool {
         guard input.getInteger(at: input.readerIndex, as: UInt8.self) == 0x1f else { return false }
         let code = unsafe weed_gzip_reset(stream)
@@ -160,9 +161,10 @@ extension StoredNeedle.Body {
 }
 
 extension StoredNeedle {
-    /// Whether the data is gzip: some clients flag data that they did not compress.
+    /// Returns whether the needle is flagged as compressed and starts with the gzip magic number.
     ///
-    /// Blocks when the body is in the file.
+    /// The flag alone is not enough, because some clients set it on uncompressed data. Blocks on
+    /// the disk unless the body is in memory.
     package func holdsGzip() throws(NeedleError) -> Bool {
         guard isCompressed else { return false }
         let front = try body.read(at: 0, count: 2)
@@ -174,7 +176,7 @@ extension Inflater {
     /// The result of decompressing a whole body.
     package enum Whole {
         case bytes(ByteBuffer)
-        /// Only the decompressed length, because it exceeds the limit.
+        /// The decompressed length of a body that is too large to keep in memory.
         case length(UInt64)
     }
 

@@ -3,10 +3,10 @@ internal import Platform
 
 /// Computes the CRC-32C of any range of a file from cached checksums of its prefixes.
 ///
-/// After damage, a scan must test every multiple of 8 as a record start. Crafted content can look
-/// like a huge record at each of them, and reading them all would take days. CRCs are linear, so a
-/// range's checksum can be derived from two prefix checksums, as in zlib's `crc32_combine`. Each
-/// query then reads only a few kilobytes.
+/// To find the next record after damage, a scan must test every 8-byte-aligned offset. Crafted
+/// content can look like the start of a huge record at every offset, and reading each candidate in
+/// full would take days. CRCs are linear, so a range's checksum can be derived from two prefix
+/// checksums, as in zlib's `crc32_combine`. Each query then reads only a few kilobytes.
 struct RangeChecksums {
     /// The distance in bytes between cached prefix checksums.
     static let block = 4096
@@ -29,7 +29,7 @@ struct RangeChecksums {
     /// The CRC remainders of the bytes from `base` to the start of each block.
     private var prefixes: [UInt32] = [0]
 
-    /// Checksums of ranges that begin at `base` or later.
+    /// Prepares to compute the checksums of ranges that begin at the offset `base` or later.
     init(_ file: any DiskFile, from base: UInt64) {
         self.file = file
         self.base = base
@@ -82,7 +82,7 @@ struct RangeChecksums {
         return result
     }
 
-    /// The product of two remainders; the highest bit is the lowest power.
+    /// Multiplies two polynomials modulo the CRC polynomial; bit 31 represents x^0.
     private static func multiply(_ a: UInt32, _ b: UInt32) -> UInt32 {
         var product: UInt32 = 0
         var factor = b

@@ -2,12 +2,13 @@ package import Model
 internal import Synchronization
 
 extension Volume {
-    /// Returns whether a key's newest record may have been in a gap, an unreadable part of the
-    /// file.
+    /// Returns whether a key's newest record may have been lost in a gap, a damaged range of the
+    /// data file.
     ///
-    /// While ``isIncomplete`` is true, this applies to unknown keys and keys last written before
-    /// the gap. A server must not serve such a key, because a read could return a stale version, a
-    /// deleted file or a false miss. Callable from any thread.
+    /// The result is `true` only while the volume ``isIncomplete``, and then for every key that is
+    /// unknown or was last written before the gap. A server must refuse to read those keys, because
+    /// it could return a stale version, a deleted file or a wrong "not found". Callable from any
+    /// thread.
     package func mayBeOutdated(_ key: NeedleKey) -> Bool {
         let end = state.withLock { $0.counts.doubtfulEnd }
         guard end > 0 else { return false }

@@ -6,9 +6,9 @@ extension Volume {
     /// The size limit of ``rawRecord(at:size:)``, in bytes.
     public static let rawRecordBytes = 512 << 20
 
-    /// Returns the cookie and size field of a key's newest record; `nil` if unknown or deleted.
+    /// Returns the cookie and size field of a key's newest record.
     ///
-    /// Blocks on the disk.
+    /// Returns `nil` if the key is unknown or its file is deleted. Blocks on the disk.
     public func cookie(
         of key: NeedleKey
     ) throws(NeedleError) -> (cookie: UInt32, size: UInt32)? {
@@ -69,8 +69,9 @@ extension Volume {
 extension Volume {
     /// Returns the cookie and append time of the key's record or tombstone at `offset`.
     ///
-    /// A SeaweedFS index has such offsets for deleted files. Blocks. Throws
-    /// ``NeedleError/damaged(_:offset:expected:found:)`` if no such record starts there.
+    /// This works for deleted files too, whose offsets a SeaweedFS index still lists. Blocks.
+    /// Throws ``NeedleError/damaged(_:offset:expected:found:)`` if no record of `key` starts at
+    /// `offset`.
     public func trace(
         of key: NeedleKey, at offset: UInt64
     ) throws(NeedleError) -> (cookie: UInt32, appendedAt: UInt64) {

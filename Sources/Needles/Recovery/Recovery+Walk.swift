@@ -16,7 +16,9 @@ extension Recovery {
         var end: UInt64
         /// Why the walk ended before the file did.
         var tailReason = ""
-        /// The number of invalid bytes after the last record, unless they are a truncated record.
+        /// The number of invalid bytes after the last record.
+        ///
+        /// It is 0 if the file merely ends in the middle of a record.
         var unexplainedTail: UInt64 = 0
         /// The number of trailing bytes that a crash cannot explain; they may hide acknowledged
         /// writes.
@@ -68,14 +70,16 @@ extension Recovery {
 
     /// A file whose record does not verify.
     struct DamagedFile: Sendable {
-        /// The `found` text for a file that was recorded as lost.
+        /// The value of `found` for a file of which no replica has an intact record.
         static let lost = "a note that no replica has an intact copy"
 
         /// The cookie, or `nil` if it was lost with the record.
         let cookie: UInt32?
         let offset: UInt64
         let found: String
-        /// Whether the page cache still has intact bytes, so that a successful read proves nothing.
+        /// Whether the record is damaged on disk but still intact in the page cache.
+        ///
+        /// A successful cached read then does not show that the file was repaired.
         var isIntactInCache = false
     }
 
@@ -96,7 +100,8 @@ extension Recovery {
         let found: String
     }
 
-    /// Returns the damaged record at which a walk ended, unless it is truncated or unrecognizable.
+    /// Returns the damaged record at which a walk ended, or `nil` if that record is truncated or
+    /// has no plausible header.
     func damagedLast(
         _ data: DataFile, _ walk: Walk, _ length: UInt64
     ) throws(NeedleError) -> DamagedLast? {
@@ -109,10 +114,11 @@ extension Recovery {
             offset: walk.end, found: walk.tailReason)
     }
 
-    /// Adds every record between two offsets to `builder`.
+    /// Adds every record from the offset `start` to the offset `length` to `builder`.
     ///
-    /// A damaged record whose key is known is indexed too, so that reading the file is an error.
-    /// Other damage is skipped if a record follows it.
+    /// A damaged record whose key is known is indexed too, so that reading the file is an error. If
+    /// `stretch` is `tail`, a record that may be torn is left out instead. The walk continues after
+    /// damage if a valid record follows, and ends otherwise.
     mutating func walk(
         _ data: DataFile, _ stretch: ScanExtent, from start: UInt64, to length: UInt64,
         hints: LegacyHints, into builder: inout IndexBuilder
@@ -175,8 +181,9 @@ extension Recovery {
                 return true
             }
         }
-        // Above the watermark, the next record must be newer than the last one. Below it there is
-        // no such bound, because compaction orders records by key.
+        // Records above the watermark are in append order, so the search for the next record can
+        // reject candidates that are older than the last record. Below the watermark, append times
+        // do not help, because compaction orders records by key.
         var since = RecordScanner.earliestTime
         if case .tail = stretch, walk.start > data.superBlock.firstRecord {
             since = builder.counts.lastAppend
@@ -253,9 +260,9 @@ extension Recovery {
         return hints
     }
 
-    /// Builds the index from the `.idx`, checking each row against its record's header.
+    /// Builds the index from the `.idx`, checking each entry against its record's header.
     ///
-    /// - Returns: The end offset of the last indexed record, or `nil` if any row is invalid.
+    /// - Returns: The end offset of the last indexed record, or `nil` if any entry is invalid.
     mutating func adopt(
         _ legacy: LegacyIndex, _ data: DataFile, _ length: UInt64, into builder: inout IndexBuilder
     ) throws(NeedleError) -> UInt64? {
@@ -307,7 +314,9 @@ struct HeaderReader {
         return index.flatMap { RecordHeader(scannerBuffer.buffer, at: $0) }
     }
 
-    /// The append time of a record, 0 before version 3; `nil` past the end.
+    /// Returns the append time of the record at `offset`, or `nil` if the file ends too early.
+    ///
+    /// Returns 0 for data files older than format version 3, which store no append times.
     mutating func appendTime(at offset: UInt64, size: UInt32) throws(NeedleError) -> UInt64? {
         guard data.version == 3 else { return 0 }
         let place = offset + UInt64(RecordHeader.length) + UInt64(size) + 4

@@ -21,8 +21,10 @@ struct ScrubPass {
 
     /// The maximum number of pending suspect ranges, and the page size of an index walk.
     private static let batchSize = 4096
-    /// The bytes to scan per index entry before suspects trigger an index walk, to amortize its
-    /// cost.
+    /// Limits how often the index is walked, because each walk reads the whole index.
+    ///
+    /// After the first suspect range, the scan continues for `bytesPerEntry` times the number of
+    /// index entries. One walk then handles all suspect ranges found so far.
     private static let bytesPerEntry: UInt64 = 256
     /// The number of deleted files whose tombstones are searched for in one scan.
     private static let searchedTombstones = 1 << 20
@@ -118,7 +120,9 @@ struct ScrubPass {
         }
     }
 
-    /// Returns whether an intact record is consistent with the index, and verifies a live file.
+    /// Returns whether an intact record is consistent with the index.
+    ///
+    /// If the record is the current version of a live file, this also verifies and counts the file.
     private mutating func accountsFor(_ record: ScannedRecord) throws(NeedleError) -> Bool {
         let (header, isSealed) = (record.header, record.seal == .own)
         guard let (generation, entry) = try volume.locateRepairing(header.id) else {

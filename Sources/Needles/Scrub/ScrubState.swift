@@ -8,14 +8,19 @@ struct ScrubState: Equatable {
     /// When the last complete pass began: every record has been read or written since.
     var completed: UInt64?
     var progress: ScrubPass.Progress?
-    /// The scrub period in seconds, or 0 if there is none; it is not persisted.
+    /// The time within which each volume should be scrubbed, in seconds, or 0 without periodic
+    /// scrubs.
+    ///
+    /// This value is not persisted.
     var period: UInt64 = 0
 
     /// The time from which the scrub age is measured.
     var uncheckedSince: UInt64? { completed ?? firstSeen }
 }
 
-/// The lines of a directory's `scrub.progress` (`docs/reference/format.md`, files).
+/// Formats and parses a directory's `scrub.progress` file, which has one line per volume.
+///
+/// The format is in `docs/reference/format.md`.
 extension ScrubState {
     func line(of id: VolumeID) -> String {
         var fields = [UInt64(id), firstSeen ?? 0, completed ?? 0]
@@ -27,7 +32,9 @@ extension ScrubState {
         return fields.map { "\($0)" }.joined(separator: " ") + "\n"
     }
 
-    /// Parses the file, skipping invalid lines, whose volumes are then scrubbed again.
+    /// Parses the file.
+    ///
+    /// Invalid lines are skipped, so their volumes are scrubbed again.
     static func parse(_ bytes: [UInt8]) -> [VolumeID: ScrubState] {
         var states: [VolumeID: ScrubState] = [:]
         for line in String(decoding: bytes, as: UTF8.self).split(separator: "\n") {

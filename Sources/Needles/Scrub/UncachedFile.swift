@@ -4,12 +4,15 @@ internal import Synchronization
 
 /// A read-only view of a file that bypasses the page cache, if `O_DIRECT` is supported.
 ///
-/// Its length is fixed. A truncated part reads as zeros and an unreadable sector as filler bytes,
-/// so both fail verification like any other damage.
+/// The view has a fixed length. If the file is shorter, the missing bytes read as zeros. An
+/// unreadable sector reads as filler bytes. In both cases, the affected records fail verification
+/// like any other damaged record.
 final class UncachedFile: DiskFile {
     /// The size of one disk read.
     private static let blockBytes: UInt64 = 256 << 10
-    /// The number of cached blocks; a scan reads a record's footer and then goes back to its data.
+    /// The number of recently read blocks kept in memory.
+    ///
+    /// They save disk reads when a scan reads a record's footer and then goes back to its data.
     private static let keptBlocks = 32
     /// The alignment that `O_DIRECT` requires of offsets, lengths and addresses.
     private static let alignment = 4096
@@ -28,7 +31,9 @@ final class UncachedFile: DiskFile {
     private let descriptor: CInt
     private let state: Mutex<State>
 
-    /// Creates a view whose reads are limited by `pacer`, and fail once `isOver` returns true.
+    /// Creates a view of the first `end` bytes of `source`.
+    ///
+    /// `pacer` limits the rate of disk reads. Disk reads fail once `isOver` returns true.
     init(_ source: any DiskFile, end: UInt64, pacer: Pacer, isOver: @escaping @Sendable () -> Bool)
     {
         (self.source, self.end, self.isOver) = (source, end, isOver)

@@ -13,7 +13,9 @@ final class SpaceGate: Sendable {
 
     init(reserve: ReserveFile? = nil) { self.reserve = reserve }
 
-    /// The reason why writes are refused, or `nil` (read without a lock) if the gate is open.
+    /// The reason why writes are refused, or `nil` if the gate is open.
+    ///
+    /// Checking an open gate takes no lock.
     var reason: String? {
         isLow.load(ordering: .relaxed) ? text.withLock { $0 } : nil
     }
@@ -61,16 +63,19 @@ final class SpaceGate: Sendable {
     /// Sets how much may be written before the next measurement.
     func allow(_ bytes: UInt64) { allowance.store(Int64(clamping: bytes), ordering: .relaxed) }
 
-    /// Charges bytes to the allowance, because a fast disk can fill between periodic measurements.
+    /// Subtracts `bytes` from the allowance, and measures the disk again if the allowance runs out.
+    ///
+    /// Periodic measurements alone are not enough, because a fast disk can fill up between them.
     func spend(_ bytes: UInt64) {
         guard allowance.wrappingSubtract(Int64(clamping: bytes), ordering: .relaxed).newValue < 0
         else { return }
         remeasure.withLock { $0 }?()
     }
 
-    /// Releases the ``ReserveFile`` if the disk lacks `bytes` for deletes or a compaction.
+    /// Makes room for deletes or a compaction by removing the ``ReserveFile``, if fewer than
+    /// `bytes` are free.
     ///
-    /// Blocks.
+    /// Blocks on the disk.
     func makeRoom(for bytes: UInt64) {
         // Measure again at once, so that the gate keeps uploads out of the released space.
         if reserve?.release(ifShortOf: bytes) == true { remeasure.withLock { $0 }?() }
@@ -103,7 +108,10 @@ struct DirectorySpace: Sendable {
         var total: UInt64 = 0
         var available: UInt64 = 0
         var isReadOnly = false
-        /// The bytes needed to compact the largest volume, and reserved by running compactions.
+        /// The space that compactions need, in bytes.
+        ///
+        /// `largest` is the space needed to compact the largest volume. `reserved` is the space
+        /// that running compactions have already reserved.
         var vacuum: (largest: UInt64, reserved: UInt64) = (0, 0)
         /// The bytes needed to restore the reserve file.
         var missingReserve: UInt64 = 0
@@ -127,9 +135,12 @@ struct DirectorySpace: Sendable {
     let gates: [SpaceGate]
     /// The startup error of each directory; `nil` for a usable one.
     let failures: [String?]
-    /// A message that a volume may be in an unusable directory; `nil` if all are usable.
+    /// The text that tells a client which unusable directories may hold a volume that was not
+    /// found.
+    ///
+    /// It is `nil` if all directories are usable.
     let outOfReach: String?
-    /// The directories that were on a read-only file system at the start.
+    /// The indexes of the directories that were on a read-only file system at startup.
     let readOnly: Set<Int>
     /// The usable directories, grouped by file system.
     let fileSystems: [[Int]]

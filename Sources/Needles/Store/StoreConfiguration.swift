@@ -9,13 +9,15 @@ public struct StoreConfiguration: Sendable {
         public var path: String
         /// The directory of the index files; `nil` means ``path``.
         public var indexPath: String?
-        /// The maximum number of volumes, or 0 or ``asNeeded`` for an automatic limit.
+        /// The maximum number of volumes in the directory.
         ///
-        /// With 0, the limit is the number of full volumes that fit on the disk. A few more volumes
-        /// are always allowed while the disk has free space.
+        /// The values 0 and ``asNeeded`` select an automatic limit. With 0, the limit is the number
+        /// of full volumes that fit on the disk, but it stays a little above the current number of
+        /// volumes while the disk has free space.
         public var maxVolumes: Int
-        /// A ``maxVolumes`` value that always allows a few more volumes, for many small
-        /// collections.
+        /// A ``maxVolumes`` value with which the limit grows as volumes are created.
+        ///
+        /// It suits stores with many small collections.
         public static let asNeeded = -1
         /// Disk type; empty for `hdd`.
         public var diskType: String
@@ -48,9 +50,11 @@ public struct StoreConfiguration: Sendable {
     public var cachedBytesPerSecond = 200 << 20
     /// The maximum number of threads per directory that write and sync.
     public var commitThreads = 8
-    /// How long opening waits for index rebuilds before they continue in the background.
+    /// How long opening the store waits for index rebuilds; unfinished ones continue in the
+    /// background.
     public var openWaitSeconds = 5.0
-    /// The size of a full volume in bytes, which determines the limit if `maxVolumes` is 0.
+    /// The size of a full volume in bytes, used to compute how many volumes fit if `maxVolumes` is
+    /// 0.
     public var volumeSizeLimit: UInt64 = 30720 << 20
     /// The free space below which a directory refuses writes and new volumes.
     ///
@@ -69,10 +73,10 @@ public struct StoreConfiguration: Sendable {
     package var keepsReserveFile = false
     /// Whether the store keeps an ``Inventory``, which detects a lost or replaced directory.
     package var keepsInventory = false
-    /// How long a call may wait for a disk before its directory counts as stalled.
+    /// How long a disk operation may take before its directory counts as stalled.
     ///
-    /// If set, statuses, capacities and cached reads never wait for a disk, so event loops can use
-    /// them.
+    /// If this is `nil`, stalls are not detected. If it is set, status and capacity queries and
+    /// cached reads never wait for a disk, and so are safe to call on an event loop.
     package var stallTimeout: Duration?
     package var settingNames = SettingNames.properties
     /// The directory contents that the masters remember for this server; see ``Inventory``.
@@ -147,7 +151,10 @@ public enum VolumeLookup: Sendable {
     case opening
     /// The volume's files cannot be used, for the given reason.
     case failed(String)
-    /// The volume may be on a missing or unusable disk, or only SeaweedFS can serve it.
+    /// The volume may exist, but this store cannot serve it, for the given reason.
+    ///
+    /// Either a disk that may hold the volume is missing or unusable, or the volume is of a kind
+    /// that only SeaweedFS supports.
     case outOfReach(String)
     /// The store does not have the volume.
     case absent

@@ -72,7 +72,9 @@ class HTTP2Stream {
         consumed(bytes.count)
     }
 
-    /// Reopens the flow-control window; subclasses defer this while their reader is behind.
+    /// Returns `count` received bytes to the peer's flow-control window.
+    ///
+    /// Subclasses delay this call while too many received messages are unread.
     func consumed(_ count: Int) { session?.consume(count, of: self) }
 
     final func endInput() {
@@ -178,7 +180,7 @@ struct OutgoingMessages {
         messages.append(bytes)
     }
 
-    /// Moves the first `wanted` bytes, at most `count`, to the end of `buffer`.
+    /// Moves the first `wanted` bytes to the end of `buffer`; `wanted` must not exceed `count`.
     mutating func take(_ wanted: Int, into buffer: inout ByteBuffer) {
         var left = wanted
         count -= wanted

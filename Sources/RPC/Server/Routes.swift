@@ -27,7 +27,7 @@ public struct RPCRoutes: Sendable {
     /// Authorizes calls; if `nil`, all calls are allowed.
     public var gate: RPCGate?
 
-    /// Sets the permission that the methods added by `register` require.
+    /// Calls `register`, and requires `permission` for the methods that it adds.
     ///
     /// If there is a ``gate``, methods that were added without a permission are always denied.
     public mutating func requiring(_ permission: Permission, _ register: (inout RPCRoutes) -> Void)
@@ -77,6 +77,8 @@ public struct RPCRoutes: Sendable {
     }
 
     /// Registers a bidirectional streaming method.
+    ///
+    /// `limit` caps the number of fields in each request message.
     public mutating func bidirectional<Request, Response>(
         _ method: BidirectionalMethod<Request, Response>, limit: FieldLimit? = nil,
         _ respond:

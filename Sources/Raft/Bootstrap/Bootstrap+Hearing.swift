@@ -68,8 +68,8 @@ extension Bootstrap {
         _ boot: UInt64, dialedAs: String, address: String?
     ) {
         guard let address else {
-            // Another boot id proves nothing on an inbound connection, which may be left over from
-            // this node's previous run.
+            // On an inbound connection, a different boot id does not prove that the directory was
+            // copied. The connection may be left over from this node's previous run.
             if boot == self.boot { isMe(dialedAs) }
             return
         }
@@ -120,8 +120,11 @@ extension Bootstrap {
         for address in known.isEmpty ? missing : known { actions.append(.dialNow(address)) }
     }
 
-    /// Reacts to a peer of another cluster, or to one that has been through a later forced
-    /// recovery.
+    /// Handles a peer whose cluster id or recovery epoch differs from this node's.
+    ///
+    /// If the peer has been through a later forced recovery of this cluster, this node stops
+    /// serving. A node that is still joining and has an empty log joins the recovered cluster
+    /// instead.
     private mutating func heed(_ hello: Hello, at address: String) {
         guard let identity, let theirs = hello.identity, persisting == nil else { return }
         if theirs.cluster != identity.cluster {
@@ -137,8 +140,9 @@ extension Bootstrap {
 
     /// Stops serving if a leader's ``Hello`` says that this node was removed.
     ///
-    /// A notice from a slower connection or a deposed leader may predate this node's joining. It is
-    /// therefore ignored if its index is already committed here or its term is stale.
+    /// A notice that was delayed or comes from a deposed leader may be older than this node's
+    /// joining. A notice is therefore ignored if its log index is already committed here, or if its
+    /// term is stale.
     mutating func checkRemovalNotice() {
         guard phase == .member, let status else { return }
         for hello in hellos where hello.phase == .member && hello.identity == identity {
@@ -171,10 +175,11 @@ extension Bootstrap {
         }.map { hello in hello.members.contains { $0.id == me } }
     }
 
-    /// Stops serving if another cluster expects one of its members at this node's address.
+    /// Stops serving if another cluster expects one of its masters at this node's address.
     ///
-    /// This applies only to a sole member that has allocated no ids and, because of `-peers=none`,
-    /// may not join the other cluster.
+    /// The check applies only if this node is alone in its cluster and has allocated no ids, as
+    /// after a start with an empty directory. It also requires `-peers=none`, because without that
+    /// flag the node may join the other cluster instead of stopping.
     private mutating func checkAddressClaim(_ hello: Hello) {
         guard phase == .member || phase == .pledged, membership.members.count == 1,
             !hasAllocated, !mayDepart, let claim = Bootstrap.claim(in: hello, against: me)
@@ -182,7 +187,9 @@ extension Bootstrap {
         stopServing(BootstrapMessages.claimed(claim, hello, mine: name, isFenced: true))
     }
 
-    /// Returns the member, other than `node`, that `hello`'s sender expected at the dialed address.
+    /// Returns the Raft member that the sender of `hello` expected at the address that it dialed.
+    ///
+    /// Returns `nil` if the sender expected no member there, or expected only `node`.
     static func claim(in hello: Hello, against node: NodeID) -> Member? {
         guard hello.phase == .member, !hello.dialedAs.isEmpty else { return nil }
         return hello.members.first { $0.address == hello.dialedAs && $0.id != node }

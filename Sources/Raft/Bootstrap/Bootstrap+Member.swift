@@ -1,6 +1,6 @@
 // Builds the status messages ("lines") of a node that is a Raft member.
 extension Bootstrap {
-    /// Returns whether there is an inbound or outbound connection to a node of this cluster.
+    /// Returns whether `node` is connected, in either direction, and belongs to this cluster.
     func isReachable(_ node: NodeID) -> Bool {
         hellos.contains { $0.node == node && $0.identity == identity }
     }
@@ -94,7 +94,7 @@ extension Bootstrap {
         }
     }
 
-    /// Warns once per set of voters if their number is even.
+    /// Logs a warning if the number of voters is even, once after each change of the voters.
     mutating func warnAboutEvenVoters(_ now: Milliseconds) {
         let voters = membership.voters
         if voters != lastVoters {

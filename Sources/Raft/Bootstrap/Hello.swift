@@ -2,8 +2,10 @@
 public enum Phase: UInt8, Sendable, Hashable {
     /// The node belongs to no cluster yet.
     case blank = 1
-    /// The node has durably and permanently agreed to found a cluster by storing its first log
-    /// entry, the ``Genesis``, and has seen no later entry committed.
+    /// The node has irrevocably agreed to found a new cluster.
+    ///
+    /// It has stored the cluster's first log entry, the ``Genesis``, but has not yet seen a later
+    /// entry committed.
     case pledged = 2
     /// The node has durably chosen an existing cluster and waits to be added.
     case joining = 3
@@ -15,7 +17,7 @@ public enum Phase: UInt8, Sendable, Hashable {
 
 /// The handshake that two masters exchange on every connection, and resend when it changes.
 ///
-/// A peer is identified by its cluster and node id; addresses are only hints.
+/// A peer is identified by its cluster and node id, never by its address.
 public struct Hello: Sendable, Hashable {
     /// The sender's node id.
     public var node: NodeID
@@ -43,8 +45,11 @@ public struct Hello: Sendable, Hashable {
     public var peers: [String]
     /// The sorted ids of nodes that the sender has found through its `-peers`.
     ///
-    /// A blank or pledged sender lists the blank or pledged nodes, including itself if it is in
-    /// `-peers`. A member lists the masters of other clusters.
+    /// The content depends on the sender's ``phase``:
+    ///
+    /// - `blank` or `pledged`: the nodes that are also in one of these two phases. The sender
+    ///   includes itself if its own address is in `-peers`.
+    /// - `member`: the masters that belong to other clusters.
     public var met: [NodeID]
     /// The first log entry, which a pledged sender offers to the other founding members.
     public var genesis: Genesis?

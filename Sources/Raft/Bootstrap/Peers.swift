@@ -43,11 +43,11 @@ public enum AdvertiseSource: Sendable, Hashable {
     case flags
     /// Set by `weed raft readdress` on `date`; it applies until flags override it.
     case readdressed(date: String)
-    /// Recorded in the directory on `date`, such as `2026-01-03`.
+    /// Stored in the master's directory by an earlier run on `date`, such as `2026-01-03`.
     case recorded(date: String)
     /// Autodetected.
     case guessed
-    /// Autodetected again, replacing a worse or outdated result.
+    /// Autodetected, replacing an earlier autodetected address that was worse or out of date.
     case guessedAnew
 
     /// Whether an address from this source overrides the one recorded in the log.
@@ -72,10 +72,10 @@ public struct Advertise: Sendable, Hashable {
         self.source = source
     }
 
-    /// Chooses the host and the port separately: from the flags, else from the recorded address,
-    /// else from `guess` and `defaultPort`.
+    /// Returns the address to advertise.
     ///
-    /// `ip` and `port` are `nil` if the flag was not given. `guess` is the autodetected host.
+    /// The host is `ip` if that flag was given, else the `recorded` host, else the autodetected
+    /// host `guess`. Likewise, the port is `port`, else the `recorded` port, else `defaultPort`.
     public static func resolve(
         ip: String?, port: Int?, recorded: (address: String, date: String)?, guess: String,
         defaultPort: Int
@@ -106,7 +106,9 @@ public struct Advertise: Sendable, Hashable {
 }
 
 extension HostPort {
-    /// Returns whether two addresses are equal, ignoring case and the spelling of `localhost`.
+    /// Returns whether two addresses are equal, ignoring case.
+    ///
+    /// The hosts `localhost`, `127.0.0.1` and `::1` count as the same.
     static func same(_ a: String, _ b: String) -> Bool {
         if a == b { return true }
         guard let a = HostPort(a), let b = HostPort(b), a.port == b.port else { return false }
@@ -118,7 +120,7 @@ extension HostPort {
     }
 }
 
-/// The two ends of a connection, as the accepting side sees them; hosts without ports.
+/// The hosts at the two ends of a connection, without ports, as the accepting side sees them.
 public struct ConnectionEnds: Sendable, Hashable {
     /// The other side's address.
     public var remoteHost: String
@@ -134,8 +136,9 @@ public struct ConnectionEnds: Sendable, Hashable {
     /// Whether both ends are on the same machine.
     public var isLocal: Bool { HostPort.isLoopback(remoteHost) || remoteHost == localHost }
 
-    /// Returns why other masters cannot dial an address advertised on this connection, or `nil` if
-    /// they can.
+    /// Checks an address that the peer advertised on this connection.
+    ///
+    /// - Returns: The reason why other masters could not dial `address`, or `nil` if it is usable.
     public func rejectionReason(to address: String) -> String? {
         guard let parts = HostPort(address) else { return "\(address) is not host:port" }
         if HostPort.isUnspecified(parts.host) {

@@ -1,6 +1,8 @@
 /// A status message that is logged repeatedly for as long as its condition lasts.
 struct RepeatedLogLine: Sendable, Hashable {
-    /// The key of the condition; a new text with the same key keeps the timers.
+    /// Identifies the condition.
+    ///
+    /// If only `text` changes, the message keeps its logging schedule.
     var subject: String
     var text: String
     var severity: BootstrapLine.Severity = .warning

@@ -15,7 +15,9 @@ public struct RaftSettings: Sendable, Hashable {
     /// A follower starts an election after one to two timeouts without contact. A leader steps down
     /// after one timeout without contact with a quorum.
     public var electionTimeout = RaftSettings.defaultTimeout
-    /// The cap on the measured write and round-trip times that extend timeouts; 0 keeps timeouts
+    /// The largest measured delay that is taken into account when timeouts are extended.
+    ///
+    /// Timeouts grow with the measured disk write and round-trip times. A limit of 0 keeps them
     /// fixed.
     public var delayLimit: Milliseconds = 5000
     /// Time between two calls of ``RaftCore/tick(now:)``.
@@ -28,21 +30,28 @@ public struct RaftSettings: Sendable, Hashable {
     public var appendsInFlight = 64
     /// The size of uncommitted entries above which a leader refuses commands.
     public var uncommittedBytes = 8 << 20
-    /// The number of applied entries that compaction retains.
+    /// The number of applied entries that log compaction retains.
     public var keptEntries = 8192
-    /// The number of applied entries beyond ``keptEntries`` that triggers compaction.
+    /// The number of applied entries beyond ``keptEntries`` that triggers log compaction.
     public var compactionInterval = 4096
-    /// The size of the applied entries that compaction retains; twice this size triggers it.
+    /// The total size of the applied entries that log compaction retains.
+    ///
+    /// The log is compacted when its applied entries reach twice this size.
     public var keptBytes = 16 << 20
     /// Bytes of entries that are applied in one step, so that a backlog does not hold up heartbeats.
     public var applyBytes = 256 << 10
-    /// Keeps the cluster from moving to a newer format; see ``FormatSupport``.
+    /// Whether this node keeps the cluster from upgrading its replicated state to a newer format.
+    ///
+    /// See ``FormatSupport``.
     public var holdsUpgrade = false
 
     /// The defaults.
     public init() {}
 
-    /// The election timeout capped at its default, for waits that do not detect leader failure.
+    /// The smaller of the configured and the default election timeout.
+    ///
+    /// It is used for waits that need not grow when an operator raises the election timeout,
+    /// because their purpose is not to detect a failed leader.
     var shortTimeout: Milliseconds { min(electionTimeout, RaftSettings.defaultTimeout) }
 }
 
@@ -69,11 +78,12 @@ public enum ProposalRefusal: Error, Sendable, Hashable {
 public enum MembershipChange: Sendable, Hashable {
     /// Adds a non-voting member, which ``promote(_:)`` later makes a voter.
     case addLearner(id: NodeID, address: String)
-    /// Makes a learner that has caught up a voter.
+    /// Turns a learner into a voter; the learner must have caught up with the log.
     case promote(NodeID)
     /// Removes a member.
     case remove(NodeID)
-    /// Removes a member, and adds the new node at its address as a learner.
+    /// Removes a member and, in the same change, adds the node that took over its address as a
+    /// learner.
     case replace(NodeID, with: NodeID, address: String)
     /// Changes a member's address; `version` must be newer than the recorded one.
     case readdress(id: NodeID, address: String, version: UInt64)

@@ -64,7 +64,8 @@ extension RaftCore {
             membership.set(
                 Member(id: id, role: .learner, address: address, addressVersion: version))
         case .replace(let gone, let id, let address):
-            // This is safe as a single change, because it affects at most one voter.
+            // Removing and adding in one log entry is safe: the new node is only a learner, so at
+            // most one voter changes.
             let rest = try changed(old, by: .remove(gone))
             return try changed(rest, by: .addLearner(id: id, address: address))
         case .promote(let id):

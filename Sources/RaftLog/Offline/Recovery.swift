@@ -5,7 +5,7 @@ import Platform
 
 /// The result of a forced recovery (`weed raft recover`) of masters that lost their quorum.
 public struct RecoveryReport: Sendable {
-    /// This directory's node.
+    /// The id of the node whose directory was recovered.
     public let node: NodeID
     /// Whether this node's log was kept; otherwise it was emptied, to be replicated again.
     public let isLogKept: Bool
@@ -24,11 +24,13 @@ public struct RecoveryReport: Sendable {
 }
 
 extension ClusterIdentity {
-    /// Returns this cluster's identity in the next epoch, or `nil` on overflow.
+    /// Returns this cluster's identity with the next recovery epoch, or `nil` on overflow.
     ///
-    /// The upper 32 bits of an epoch count recoveries. The lower 32 are `mark`, which orders two
-    /// independent recoveries with the same count, so that the masters of one of them stop. Earlier
-    /// releases stored only the count.
+    /// The upper 32 bits of a recovery epoch count the recoveries, and the lower 32 bits are
+    /// `mark`. If two groups of masters are recovered independently, their counts are equal and
+    /// `mark` breaks the tie: the group with the lower epoch stops.
+    ///
+    /// Earlier releases stored only the count, in the lower bits.
     public func next(mark: UInt32) -> ClusterIdentity? {
         let count = epoch >> 32 == 0 ? epoch : epoch >> 32
         guard count < UInt32.max else { return nil }
@@ -37,14 +39,15 @@ extension ClusterIdentity {
 }
 
 extension RaftOffline {
-    /// Restarts a cluster that has lost its quorum, in a new epoch with the members in `keep`.
+    /// Rewrites a master's log so that the nodes in `keep` can restart a cluster that has lost its
+    /// quorum, in a new recovery epoch.
     ///
     /// Run it on every node in `keep` with the same list. Different lists produce different epochs,
     /// and the nodes with the lower epoch stop.
     ///
-    /// Only the first node keeps its log, so it must be the most up-to-date (highest last term,
-    /// then highest last index), or acknowledged commands are lost. It appends an entry that starts
-    /// the epoch with itself as the only voter, followed by `commands`.
+    /// Only the first node in `keep` keeps its log. That node must be the most up-to-date (highest
+    /// last term, then highest last index), or acknowledged commands are lost. Its log gets an
+    /// entry that starts the epoch with that node as the only voter, followed by `commands`.
     ///
     /// The other nodes keep their ids, empty their logs, and are learners until they have caught
     /// up. A node that is not listed stops when it sees the new epoch, and needs `reset` to rejoin.
@@ -108,8 +111,8 @@ extension RaftOffline {
                 Entry(
                     index: LogIndex($0) + 2, term: 1, type: EntryType.command.rawValue, payload: $1)
             })
-        // Use one transaction: without the commands, the cluster would reassign ids that are in
-        // use.
+        // Store the first entry and `commands` in one transaction. If a crash lost only the
+        // commands, the cluster would reassign ids that are in use.
         try contents.transact { (txn, refuse) throws(LMDBError) in
             _ = try contents.pledge(genesis, of: node, txn, &refuse)
             _ = try contents.persist([batch], of: node, txn, &refuse)
@@ -172,10 +175,11 @@ extension RaftOffline {
 }
 
 extension Contents {
-    /// Appends `genesis`, the entry that sets the new epoch and members, followed by `commands`.
+    /// Appends `genesis`, the entry that sets the new recovery epoch and voters, followed by
+    /// `commands`.
     ///
-    /// Like any membership change, it takes effect once appended. Its term is higher than any that
-    /// this node has seen.
+    /// Like any membership change, `genesis` takes effect once appended. The new entries get a
+    /// higher term than any that this node has seen.
     fileprivate func force(
         _ genesis: Genesis, _ commands: [[UInt8]], of node: NodeID,
         _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier

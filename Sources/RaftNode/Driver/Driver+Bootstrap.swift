@@ -135,8 +135,9 @@ extension Driver {
         }
     }
 
-    /// Passes a changed Raft status to `Bootstrap` and `JoinCoordinator`; returns `false` if
-    /// unchanged.
+    /// Passes the core's status to `Bootstrap` and `JoinCoordinator` if it has changed.
+    ///
+    /// - Returns: Whether the status was passed on.
     func propagateStatus(_ time: Milliseconds) -> Bool {
         guard let current = core?.status else { return false }
         let before = status

@@ -45,7 +45,8 @@ extension Driver {
             SnapshotSplitter(message).map { startSending($0, of: message) }
             ?? transport.send(message)
         guard !isSent, !unreached.contains(message.to) else { return }
-        // Report a node at most every 50 ms. The core reacts by resending, which would loop.
+        // Report a node as unreachable at most every 50 ms. The core responds to a report by
+        // resending, so reporting every failed send would cause an endless loop.
         unreached.append(message.to)
         core?.unreachable(message.to)
     }
@@ -155,7 +156,9 @@ extension Driver {
         bootstrap?.addresses(of: id).first ?? status?.membership[id]?.address
     }
 
-    /// Returns a Raft member with the address to give to others, which may differ from its route.
+    /// Returns a Raft member with the address that clients and other servers should use.
+    ///
+    /// This node itself may reach the member at a different address; see ``route(to:)``.
     func member(_ id: NodeID) -> Member? {
         let known = status?.membership[id]
         let address = bootstrap?.told(id) ?? known?.address

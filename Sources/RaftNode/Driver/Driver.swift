@@ -60,8 +60,9 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// The limits on the entries and bytes proposed in one batch.
     static var batchEntries: Int { 128 }
     static var batchBytes: Int { 64 << 10 }
-    /// The maximum number of message groups that wait for a write; Raft resends any that are
-    /// dropped.
+    /// The maximum number of message groups in `held`, where they wait for a log write to finish.
+    ///
+    /// Further messages are dropped, and Raft resends them.
     static var heldLimit: Int { 8192 }
     /// The maximum number of passes over the pending work in one turn.
     static var roundsPerTurn: Int { 16 }
@@ -90,13 +91,13 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     var state = State()
     var applied: LogIndex = 0
     var hasCommands = false
-    /// The numbers of batches that are not yet durable.
+    /// The sequence numbers of the log write batches that are not yet durable.
     var outstanding = Queue<UInt64>()
     /// The messages to send once the batch with the given number is durable.
     var held = Queue<(number: UInt64, messages: [Message])>()
     var proposals = Queue<Proposal>()
     var opening: Opening?
-    /// The last term that began with ``opening``.
+    /// The last term in which this node proposed the ``opening`` command.
     var openedTerm: Term = 0
     var waiting = Queue<Waiting>()
     /// When the rejection of each host was last logged.
@@ -108,7 +109,9 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     var propagatedStatus: RaftStatus?
     /// When `propagatedStatus` was last passed on.
     var told: Milliseconds = 0
-    /// The index that a new leader must apply before serving; `nil` until it commits in its term.
+    /// The log index that a new leader must apply before it serves requests.
+    ///
+    /// It is `nil` until the leader has committed an entry in its term.
     var servesFrom: LogIndex?
     /// The deadline of the leadership transfer in progress.
     var handOverUntil: Milliseconds = 0
@@ -117,7 +120,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// When to fail the proposals still in `waiting` after a loss of leadership.
     var abandonWaitingAt: Milliseconds?
     var disk = DiskWarnings()
-    /// The nodes reported to the core as unreachable since the last slow tick (every 50 ms).
+    /// The nodes already reported to the core as unreachable; the list is cleared every 50 ms.
     var unreached: [NodeID] = []
     var isSaving = false
     var transfers: [SnapshotTransfer] = []
@@ -128,14 +131,14 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// The reason why this node stopped serving.
     var stopped: String?
     var isClosed = false
-    /// The leader at the time of shutdown, to which the master keeps forwarding requests.
+    /// The leader at the time this node shut down; this master keeps forwarding requests to it.
     var successor: (member: Member, route: String?)?
     var lastTick: Milliseconds = 0
     var lastSlowTick: Milliseconds = 0
     var ticker: LoopTimer?
     /// The leader's node id and boot id, if known.
     var leaderBoot: (node: NodeID, boot: UInt64)?
-    /// The recipients of pending membership responses, by request id.
+    /// The clients that wait for the result of a membership request, by request id.
     var joinClients: [UInt64: JoinClient] = [:]
     var lastJoinRequestID: UInt64 = 0
     var settling = false
@@ -250,7 +253,8 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         let gap = time - lastTick
         lastTick = time
         if gap > 2 * settings.tick {
-            // After a pause, handle the messages that arrived meanwhile before any timeout fires.
+            // The tick is late, so this process was stalled. Handle the messages that arrived in
+            // the meantime before any timeout fires.
             core?.pause(now: time)
             post(.call { $0.tick() })
         } else {

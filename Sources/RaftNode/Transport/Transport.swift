@@ -9,8 +9,10 @@ import Sockets
 final class Transport {
     /// The number of queued bytes per connection at which Raft messages are dropped.
     static let queueLimit = 8 << 20
-    /// The number of queued bytes at which an additional connection to a master no longer gets
-    /// duplicates of heartbeats and votes; see `send`.
+    /// The number of queued bytes at which a connection gets no more duplicate messages.
+    ///
+    /// If there are several connections to a master, `send` duplicates heartbeats and votes on all
+    /// of them.
     private static let duplicateQueueLimit = 64 << 10
 
     /// An open connection and its handshake state.
@@ -65,7 +67,7 @@ final class Transport {
     var redialLimit: Milliseconds = 1000
     let logger: Logger
     var actions: Actions
-    /// The state through which the driver publishes problems with other masters.
+    /// The object through which the driver reports problems with other masters.
     var watch: PeerWatch?
     private(set) var links: [Link] = []
     private var dials: [Dial] = []
@@ -140,7 +142,8 @@ final class Transport {
         return found
     }
 
-    /// The number of the connection for a node's messages.
+    /// Returns the id (`number`) of the connection that carries messages to `node`, if there is
+    /// one.
     func connection(to node: NodeID) -> UInt64? {
         route(to: node).map { links[$0].connection.number }
     }
@@ -241,8 +244,8 @@ final class Transport {
         guard let dial = dials.firstIndex(where: { $0.address == connection.dialed }) else {
             return true
         }
-        // Remember several reasons, because a rejection may arrive as a `Goodbye` or as a bare
-        // close.
+        // Remember several reasons, not just the last one. The same rejection may arrive with a
+        // `Goodbye` message on one attempt, and as a closed connection on the next.
         if dials[dial].loggedFailures.count >= 16 { dials[dial].loggedFailures = [] }
         return dials[dial].loggedFailures.insert(complaint).inserted
     }
@@ -300,8 +303,10 @@ final class Transport {
         connect(index)
     }
 
-    /// Returns the reconnect delay in milliseconds: 0, then 10, then exponential with jitter from
-    /// 50 up to `redialLimit`.
+    /// Returns the reconnect delay in milliseconds.
+    ///
+    /// The first attempt is immediate, and the second waits 10 ms. Later delays double from 50 ms
+    /// up to `redialLimit`, with jitter.
     private func delay(failures: Int) -> Int64 {
         switch failures {
         case 0: return 0

@@ -24,8 +24,10 @@ struct DifferenceCopier {
         saved = DisplacedRecords(reconciler.access.volume)
     }
 
-    /// Resolves differences; the latest version or tombstone wins if `takesLatest` is set, and
-    /// otherwise the first source.
+    /// Applies the winning version of each differing key to the local replica.
+    ///
+    /// With `takesLatest`, the latest write or delete on any replica wins. Otherwise the version on
+    /// the first source wins.
     mutating func copy(_ rows: [ReplicaDiff.Row], takesLatest: Bool) async throws(StepError) {
         var deleted: [NeedleKey] = []
         var wanted = [[Key]](repeating: [], count: sources.count)
@@ -93,8 +95,10 @@ struct DifferenceCopier {
         try await recover(damaged, from: others)
     }
 
-    /// Tolerates an unexpected record from an unfenced source, where a client may have overwritten
-    /// the file; throws if the source is fenced.
+    /// Handles a fetched record that is garbled or is not the expected version.
+    ///
+    /// If the source is not fenced, a client may have overwritten the file, so the record is
+    /// skipped. If the source is fenced, this method throws.
     private func tolerate(
         _ problem: String, _ key: NeedleKey, from peer: ReplicaPeer
     ) throws(StepError) {
@@ -105,13 +109,16 @@ struct DifferenceCopier {
                 + "not arrive intact: \(problem)")
     }
 
-    /// Looks locally and on `others` for versions that are damaged at their source, and records the
-    /// rest as lost.
+    /// Looks for intact records of file versions that are damaged on their source.
+    ///
+    /// The local replica is checked first, then `others`. A version found nowhere is recorded as
+    /// lost.
     private mutating func recover(
         _ versions: [DamagedVersion], from others: [ReplicaPeer]
     ) async throws(StepError) {
-        // Versions with a known fingerprint (file hash) were already found to differ from the local
-        // record. Only the rest may match it, so compare their checksums.
+        // Skip the versions that the local replica already has. A version with a known fingerprint
+        // was already found to differ from the local record, so checksums are compared only if the
+        // fingerprint is unknown.
         let wanted = try await access.run { volume in
             try versions.filter { version in
                 guard version.fingerprint == KeyState.unknownFingerprint,

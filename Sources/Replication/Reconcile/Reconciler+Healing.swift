@@ -20,12 +20,15 @@ struct DamagedVersion: Sendable {
 }
 
 extension Reconciler {
-    /// Replaces the records that are known to be damaged with intact ones of the same version.
+    /// Replaces the records that are known to be damaged with intact records of the same file
+    /// version from `peers`.
     ///
-    /// With `readsAll`, every record is first verified to find damage. This replica computes its
-    /// fingerprints if it has damage; the peers need not have computed theirs.
-    /// - Returns: The number of files repaired, and the number still damaged for which some peer
-    ///   did not respond.
+    /// With `readsAll`, every record is first verified to find damage. If there is damage, this
+    /// replica computes its fingerprints to identify the versions; the peers need no stored
+    /// fingerprints.
+    ///
+    /// - Returns: `files` is the number of files restored. `unresolved` is the number of files that
+    ///   are still damaged but may be intact on a peer that did not respond.
     func heal(
         from peers: [ReplicaPeer], readsAll: Bool
     ) async throws(StepError) -> (files: UInt64, unresolved: UInt64) {

@@ -11,12 +11,16 @@ internal import Glibc
     unowned let connection: Connection
     private let method: Method
     private(set) var context: TLSContext
-    /// On a server: picks the context for the ALPN list of a ClientHello; `nil` refuses the client.
+    /// On a server, chooses the context for the ALPN protocols that the client offers.
+    ///
+    /// The closure returns `nil` to refuse the client.
     var selectContext: (([UInt8]) -> TLSContext?)?
 
     /// Ciphertext that has not been written to the socket yet.
     var output = ByteBuffer()
-    /// The number of plaintext bytes in `output`; they count as sent once `output` is drained.
+    /// The number of plaintext bytes that were encrypted into `output`.
+    ///
+    /// They count as sent once `output` is drained.
     var bytesInOutput = 0
     /// Whether ``receive(into:)`` has buffered input, which epoll cannot report.
     private(set) var hasBufferedInput = false
@@ -29,13 +33,17 @@ internal import Glibc
     private var hasReceived = false
     private var hasSentClose = false
     private var hasInputEnded = false
-    /// Whether the current handshake step or `receive` call has made its one read from the socket.
+    /// Whether the current handshake step or `receive` call has read from the socket; each may read
+    /// only once.
     private var hasReadSocket = false
 
     /// The cap on ``output``, reached only if a peer provokes alerts and never reads them.
     private static let outputLimit = 1 << 20
 
-    /// A session that has not begun its handshake; a client names the `host` that it dialed.
+    /// Creates a session that has not begun its handshake.
+    ///
+    /// A client passes the `host` that it dialed. If `host` is `nil`, the session is the server
+    /// side.
     init?(_ context: TLSContext, on connection: Connection, host: String? = nil) {
         guard let ssl = unsafe context.makeSession() else { return nil }
         unsafe self.ssl = ssl
@@ -115,8 +123,9 @@ internal import Glibc
         return SSL_CLIENT_HELLO_SUCCESS
     }
 
-    /// Verifies the client against a new context and adopts it; returns false if the client is
-    /// rejected.
+    /// Verifies the client's certificate against the context `other`, and switches to that context.
+    ///
+    /// Returns `false`, without switching, if `other` rejects the client.
     func verifyAgain(with other: TLSContext) -> Bool {
         isPeerVerified = unsafe other.trustsClient(of: ssl)
         guard isPeerVerified || !other.requiresPeer else { return false }
@@ -206,10 +215,11 @@ internal import Glibc
         return -Int(EPROTO)
     }
 
-    /// Errors that indicate a plaintext peer.
+    /// The OpenSSL errors that indicate a peer without TLS.
     ///
-    /// A master's HTTP port also serves Raft. If only one of the two uses TLS, a TLS client of the
-    /// other gets the ALPN alert.
+    /// The ALPN alert is included because a master serves HTTP and Raft on one port, and may use
+    /// TLS for only one of them. It sends this alert to a client that tries TLS for the plaintext
+    /// protocol.
     private static let signsOfPlaintext = [
         SSL_R_WRONG_VERSION_NUMBER, SSL_AD_REASON_OFFSET + SSL_AD_NO_APPLICATION_PROTOCOL,
     ]

@@ -13,12 +13,16 @@ public struct TLSStatistics: Sendable {
     public private(set) var lastRefusal: (peer: String, reason: String)?
     private var peers: [String: Peer] = [:]
 
-    /// How long a peer stays listed after it disconnects, so that operators see brief connections.
+    /// How long a peer stays in ``plaintextPeers`` after it disconnects, so that operators see
+    /// brief connections.
     private static let memory = Duration.seconds(60)
     /// The number of listed peers above which a peer is forgotten as soon as it disconnects.
     private static let peerLimit = 1024
 
-    /// Open plaintext connections by address; 0 for a peer that had one within the last minute.
+    /// The number of open plaintext connections, by peer address.
+    ///
+    /// A peer whose last connection closed within the past minute is still included, with a count
+    /// of 0.
     public var plaintextPeers: [String: Int] { peers.mapValues(\.open) }
 
     mutating func opened(_ peer: String, isTLSOffered: Bool) {

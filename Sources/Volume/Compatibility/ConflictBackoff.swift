@@ -5,8 +5,8 @@ import Sockets
 /// The retry schedule for when two servers replicate changes of the same file at the same time.
 ///
 /// Each server refuses the other's change while its own is in flight. The server with the lower
-/// address has priority and keeps resending. The other server ends its attempt, pauses and starts
-/// over. Its change is thus applied last on every replica.
+/// address wins and keeps resending. The losing server ends its attempt, pauses and starts over, so
+/// every replica applies the loser's change last.
 struct ConflictBackoff {
     /// The deadline for all attempts.
     let until = ContinuousClock.now + ReplicaUpload.timeout

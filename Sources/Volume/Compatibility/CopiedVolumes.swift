@@ -2,13 +2,17 @@ import Model
 
 /// Tracks the files that change while other servers copy a volume from this one.
 ///
-/// The copying server (the target) receives writes and deletes only once the master lists it as a
-/// replica, and even later from replicas that have cached the old list. The files that change in
-/// that window get hints when the target is listed. Guarded by the lock of ``HintLog``.
+/// The copying server (the target) receives no writes or deletes until the master lists it as a
+/// location of the volume. Servers that have cached the old locations leave it out for a while
+/// longer. Once the target is listed, each file that changed in the meantime gets a hint, so that
+/// the file is sent to the target. Guarded by the lock of ``HintLog``.
 struct CopiedVolumes {
-    /// The maximum number of files tracked per copy; beyond it, the copy must be repeated.
+    /// The maximum number of changed files tracked per target.
+    ///
+    /// If more files change, the operator must copy the volume again.
     static let fileLimit = 1 << 17
-    /// How long to wait after a transfer for the target to index the data and be listed.
+    /// How long tracking continues after a transfer, while the target builds its index and the
+    /// master does not list it yet.
     static let waitTime = Duration.seconds(1800)
     /// How long tracking continues after the target is listed: the lifetime of a cached lookup,
     /// plus the timeout of a change.
@@ -56,8 +60,10 @@ struct CopiedVolumes {
         copies[volume]?[address]?.until = now + CopiedVolumes.waitTime
     }
 
-    /// Records a change of a file; `isLeader` is whether this server sends it to the other
-    /// replicas.
+    /// Records a change of a file for each target that may miss it.
+    ///
+    /// `isLeader` is whether this server is the one that sends the change to the other replicas. If
+    /// so, targets that the master already lists receive the change directly, and are skipped.
     mutating func change(_ id: FileID, isLeader: Bool) {
         // Copy the keys, or mutating the dictionary in the loop would copy all tracked files.
         guard let addresses = copies[id.volume].map({ Array($0.keys) }) else { return }
@@ -66,8 +72,10 @@ struct CopiedVolumes {
         }
     }
 
-    /// Returns the changes missed by targets that the master lists in `locations`, and stops
-    /// tracking expired copies.
+    /// Removes and returns the changes that the targets in `locations` may have missed.
+    ///
+    /// `locations` are the volume's servers according to the master. This method also forgets the
+    /// targets whose tracking period has ended.
     mutating func takeMissedChanges(
         _ locations: [String], of volume: VolumeID, now: ContinuousClock.Instant
     )

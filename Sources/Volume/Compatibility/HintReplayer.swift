@@ -14,18 +14,22 @@ final class HintReplayer: Sendable {
     static let width = 8
     /// The maximum number of hints replayed per round.
     static let roundLimit = 4096
-    /// The maximum retry delay for a volume, in seconds.
+    /// The upper bound of a volume's exponential backoff after failed replays, in seconds.
     static let longestPause = 60.0
-    /// The maximum retry delay while a replica or master is down, in seconds; short, so that replay
-    /// resumes promptly.
+    /// The bound that replaces ``longestPause`` while a replica or master is down, in seconds.
+    ///
+    /// It is short, so that replay resumes soon after that server returns.
     static let longestWait = 4.0
     /// How long to keep the hints of a missing volume in case it returns, in seconds.
     static let absentSeconds: UInt64 = 86_400
-    /// Without a catalog, a hint that is this many seconds old at startup waits as long again
-    /// before it is replayed.
+    /// The age in seconds at which a hint found at startup counts as old, and also how long after
+    /// startup old hints are held back.
     ///
-    /// The volume may have gained replicas while this server was down, and the master needs time to
-    /// compare them with the local one.
+    /// An old hint suggests a long downtime, during which the volume may have gained new replicas.
+    /// The master needs time to compare them with the local replica, which may be stale.
+    ///
+    /// The delay applies only if the masters keep no catalog. With a catalog, replay instead waits
+    /// until the leader has activated the local replica.
     static let oldSeconds: UInt64 = 60
 
     private struct Pause {
@@ -112,10 +116,10 @@ final class HintReplayer: Sendable {
         }
     }
 
-    /// Tries to replay all hints of a volume, which becomes impossible once its local replica is
-    /// deleted.
+    /// Tries to replay all hints of a volume before its local replica is deleted.
     ///
-    /// Does nothing unless the replayer is running.
+    /// A replay reads the local replica, so this is the last chance. Does nothing unless the
+    /// replayer is running.
     func replayBeforeDelete(_ volume: VolumeID) async {
         guard task.withLock({ $0 != nil }) else { return }
         await recordHintsForNewReplicas(of: volume)
@@ -189,7 +193,8 @@ final class HintReplayer: Sendable {
         absentSince.withLock { $0[volume] = nil }
         switch (replicas.masters, replicas.phase(of: local)) {
         case (.withoutCatalog, _), (_, .compatibility): break
-        // There is no other replica, or the masters have reconciled them.
+        // The hints are obsolete: either there is no other replica, or the leader has reconciled
+        // the replicas.
         case (.catalog, .single), (.catalog, .active):
             hintLog.dropHints(of: volume)
             return nil
@@ -276,7 +281,8 @@ final class HintReplayer: Sendable {
     ) async -> Problem? {
         switch await peers.send(message, to: location) {
         case .failure(let error): return Problem(text: error.description, isWaiting: true)
-        // The replica has another cookie for this key, so it does not have the deleted file.
+        // A 400 for a delete means that the replica has another cookie for this key. It therefore
+        // does not have the deleted file, and needs no change.
         case .success(let response) where isDelete && response.status == 400: return nil
         case .success(let response):
             // Remember the peer's version, so that the next replay sends a higher one.

@@ -1,8 +1,8 @@
 extension ContentType {
     /// The known MIME types and their file extensions.
     ///
-    /// Text types include a charset for browsers. Extensions built into SeaweedFS map to the same
-    /// types.
+    /// Text types include a charset for browsers. Every extension in SeaweedFS's built-in table has
+    /// the same type here as in SeaweedFS.
     static let known: [(type: String, extensions: String)] = documents + media + packages
 
     private static let documents: [(type: String, extensions: String)] = [

@@ -12,7 +12,10 @@ struct ByteRange: Sendable, Hashable {
 
 /// A `Range` header, resolved against the size of a file.
 enum RangeHeader: Sendable, Equatable {
-    /// The whole file: the header is empty, uses an unknown unit, or exceeds the limits.
+    /// The whole file is sent.
+    ///
+    /// This applies if the header is empty or has an unknown unit, and also if it asks for more
+    /// than ``maxRanges`` ranges or for more bytes than the file has.
     case whole
     case single(ByteRange)
     /// Several ranges, in request order.

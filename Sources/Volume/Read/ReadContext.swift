@@ -24,7 +24,7 @@ final class ReadContext: Sendable {
     let chunks: any ChunkFetcher
     /// The locations of volumes; `nil` on a server without a master.
     let locationCache: LocationCache?
-    /// Proxies reads to other servers; if `nil`, such reads get 404.
+    /// Proxies reads to other servers; if `nil`, a read that needs proxying gets a 404.
     let forwarder: PeerReader?
     /// Resizes images; `nil` if that is disabled.
     let images: ImageProcessor?
@@ -87,7 +87,8 @@ final class ReadFailureLog: Sendable {
         return isNew
     }
 
-    /// Returns the files that are still damaged with their errors, and forgets the repaired ones.
+    /// Returns the error message of each file that is still damaged, and forgets the repaired
+    /// files.
     func damaged(in store: VolumeStore) -> [FileID: String] {
         let all = memory.withLock { $0.damaged }
         let healed = all.filter { id, damage in

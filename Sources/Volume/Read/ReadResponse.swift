@@ -27,7 +27,7 @@ enum HeaderText: Sendable, Equatable {
     }
 }
 
-/// One piece of a composed body.
+/// One piece of the multipart body that is sent for a request with several ranges.
 enum ReadPart: Sendable {
     /// Bytes that are ready to send, such as multipart framing.
     case literal(ByteBuffer)
@@ -38,7 +38,7 @@ enum ReadPart: Sendable {
 /// A planned response to a read, independent of any connection.
 struct ReadResponse: Sendable {
     enum Body: Sendable {
-        /// No body, and no length: 304.
+        /// No body and no `Content-Length`, as in a 304 response.
         case none
         case bytes(ByteBuffer)
         /// One range of the file.
@@ -123,8 +123,8 @@ struct ReadResponse: Sendable {
 
     func write(_ headers: inout HeaderWriter, server: String, hasOrigin: Bool) {
         headers.add("Server", server)
-        // Send this even without an `Origin`, because a cache may reuse the response for a CORS
-        // request.
+        // Send `Access-Control-Allow-Origin` even if the request has no `Origin`, because a cache
+        // may reuse the response for a CORS request.
         if !pairs.contains(where: { $0.name.lowercased() == "access-control-allow-origin" }) {
             headers.add("Access-Control-Allow-Origin", "*")
             if hasOrigin { headers.add("Access-Control-Allow-Credentials", "true") }

@@ -134,8 +134,10 @@ final class PreparedUpload: Sendable {
         return mayCompress(file, head) && isCompressible(bytes, mime: mime)
     }
 
-    /// Returns whether the server may compress a file; encoded, replicated and large files are
-    /// stored as sent.
+    /// Returns whether the server may compress a file.
+    ///
+    /// A file is stored as sent if it already has a content encoding, comes from another replica,
+    /// or is large.
     private static func mayCompress(_ file: UploadedFile, _ head: UploadHead) -> Bool {
         file.headers.coding == ContentCoding() && !head.hasEncodingPair && !head.isReplicate
             && !file.isLarge
@@ -192,26 +194,28 @@ final class UploadContext: Sendable {
         self.reserved = reserved
     }
 
-    /// The maximum size of a body that is always held in memory.
+    /// The size up to which a body is always received into memory.
     ///
-    /// Larger bodies stay uncompressed, so that a range request needs one disk read.
+    /// Larger bodies are not compressed, so that a range request needs only one disk read.
     static let memoryLimit = 1 << 20
-    /// The maximum size of a body that is held in memory if the budget has room.
+    /// The size up to which a body above ``memoryLimit`` is still received into memory, provided
+    /// that the ``MemoryBudget`` has room.
     ///
-    /// This covers the chunks that SeaweedFS filers and gateways upload. Other bodies go through a
-    /// temporary file, so each byte is written twice.
+    /// The limit covers the chunks that SeaweedFS filers and gateways upload. A body that is not
+    /// held in memory goes through a spool, so each byte is written to disk twice.
     static let spareMemoryLimit = 8 << 20
-    /// The allowance for multipart overhead on top of the two memory limits.
+    /// The bytes of multipart framing by which a body may exceed ``memoryLimit`` or
+    /// ``spareMemoryLimit``.
     static let formLimit = 16 << 10
     /// Bodies larger than this are hashed and compressed on a disk thread, not on the event loop.
     static let loopWorkLimit = 64 << 10
-    /// The allowance for multipart boundaries and headers on top of the file size limit.
+    /// The bytes of multipart framing by which a body may exceed the server's file size limit.
     static let envelopeLimit: UInt64 = 1 << 20
 
     /// Releases the reserved memory; called once, when the upload ends.
     func release() { handler.budget(for: head, in: volume).release(reserved) }
 
-    /// Stores a file and responds; called on the event loop.
+    /// Validates and prepares a received file, stores it and responds; called on the event loop.
     ///
     /// `client` tracks how long the client has waited; by default the wait starts now.
     func store(_ file: UploadedFile, for client: ChangeClient? = nil) {

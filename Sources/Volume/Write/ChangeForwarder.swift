@@ -77,7 +77,10 @@ private struct ForwardAttempt {
     /// The time after which no further server is tried.
     let deadline = ContinuousClock.now + ReplicaHost.changeTimeout
 
-    /// Returns the first definite outcome, or `nil` if every server was unreachable or returned 5xx.
+    /// Sends the change to the untried `addresses` in random order, until one responds with a
+    /// status below 500.
+    ///
+    /// - Returns: The outcome, or `nil` if every server failed or the deadline passed.
     mutating func send(to addresses: [String], _ forwarder: ChangeForwarder) async -> Mutation
         .Outcome?
     {

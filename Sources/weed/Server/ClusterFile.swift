@@ -19,7 +19,9 @@ struct ClusterFile: Sendable {
     private struct Content: Codable {
         var topologyID: String
         var masters: [String]
-        /// Grows with each forced recovery of the masters; absent from files of earlier releases.
+        /// The cluster's recovery epoch, which increases with each forced recovery of the masters.
+        ///
+        /// Earlier releases did not store it.
         var epoch: UInt64?
     }
 

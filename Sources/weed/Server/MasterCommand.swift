@@ -32,7 +32,7 @@ struct MasterCommand: Runnable, ServerRunnable {
 
     func check() throws { _ = try settings() }
 
-    /// Validates the flags.
+    /// Validates the flags, and returns the settings that they specify.
     func settings() throws -> (ProcessSettings, MasterSettings) {
         let process = try ProcessSettings(process, idleTimeout: 30)
         let directory = master.dir ?? PosixDisk.temporaryDirectory

@@ -22,13 +22,19 @@ struct VolumePart: Sendable {
     /// Finds out whether the cluster's SeaweedFS servers use 4- or 5-byte offsets, so that they can
     /// read the `.idx` files written at shutdown.
     private let offsetWidthProbe: Task<Void, Never>
-    /// Repeats the ``DirectoryHistoryQuery`` after joining, in case no master responded earlier.
+    /// Asks the masters again which volumes the directories used to hold, once this server has
+    /// joined.
+    ///
+    /// At startup, no master may have been available for that ``DirectoryHistoryQuery``.
     private let recall: Task<Void, Never>
 
     /// The maximum number of recovery lines in the start-up report; the debug log has them all.
     static let recoveryLineLimit = 10
 
     /// Starts the volume server, and returns once it is serving requests.
+    ///
+    /// `prefix` precedes flag names in error messages. `volumeSizeLimit`, if given, overrides the
+    /// store's default size of a full volume.
     static func start(
         _ settings: VolumeSettings, _ process: ProcessSettings, _ context: ServerProcess.Context,
         prefix: String, volumeSizeLimit: UInt64? = nil
@@ -138,6 +144,8 @@ struct VolumePart: Sendable {
     func joined(within limit: Duration) async -> Bool { await link.joined(within: limit) }
 
     /// Leaves the cluster and starts failing health checks, but keeps serving requests.
+    ///
+    /// - Returns: Whether the server had joined the cluster.
     @discardableResult
     func leave() async -> Bool {
         service.drain()
