@@ -25,6 +25,9 @@ struct IndexBuilder {
         indexHasEntries = checkpoint != nil
     }
 
+    /// Whether this builder has written entries to the index.
+    var hasFlushed: Bool { flushedMaxKey != nil }
+
     /// The newest entry of a key.
     func entry(_ key: NeedleKey) throws(NeedleError) -> IndexEntry? {
         if let entry = pending[key] { return entry }

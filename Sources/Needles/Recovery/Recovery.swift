@@ -253,8 +253,7 @@ struct Recovery {
             opening: paths.foundLegacyIndex(disk), on: disk, data: data, declared: info?.bytesOffset
         )
         for old in generations where old != outdated?.number { paths.removeIndex(old) }
-        let index = try NeedleIndex(volume: volume, path: paths.index(number))
-        let generation = Volume.Generation(number: number, data: data, index: index)
+        var index = try NeedleIndex(volume: volume, path: paths.index(number))
         var builder = IndexBuilder(index: index, data: data, from: nil)
         var walk: Walk
         var isWholeFile = false
@@ -264,6 +263,12 @@ struct Recovery {
                 data, .tail(isOwn: false), from: end, to: length, hints: LegacyHints(),
                 into: &builder)
         } else {
+            if builder.hasFlushed {
+                // The scan would count the entries from the rejected `.idx` as overwritten files.
+                index.close()
+                paths.removeIndex(number)
+                index = try NeedleIndex(volume: volume, path: paths.index(number))
+            }
             builder = IndexBuilder(index: index, data: data, from: nil)
             walk = try self.walk(
                 data, .wholeFile, from: data.superBlock.firstRecord, to: length,
@@ -272,6 +277,7 @@ struct Recovery {
             report.notes.append("index built from the data file")
             isWholeFile = true
         }
+        let generation = Volume.Generation(number: number, data: data, index: index)
         report.scannedBytes += length - min(walk.start, length) - walk.zeros
         builder.counts.damagedBytes = walk.gapBytes() + (isWholeFile ? walk.unexplainedTail : 0)
         // Record the damage in the checkpoint, because the next startup will not rescan the file.
