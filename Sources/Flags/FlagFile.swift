@@ -17,7 +17,7 @@ struct FlagFile {
     let path: String
     /// Whether the file is TOML, in which an unknown name is an error.
     private(set) var isStrict = false
-    /// The settings by lowercased name; the first occurrence of a name wins.
+    /// The settings by lowercased name.
     private(set) var values: [String: Value] = [:]
     /// Warnings about ambiguous lines, each shown only if `name` is a declared flag.
     private(set) var warnings: [(name: String, text: String)] = []

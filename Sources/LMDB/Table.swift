@@ -27,6 +27,6 @@ public struct EnvironmentStatistics: Sendable, Equatable {
     public let usedBytes: Int
     /// Number of the last committed write transaction.
     public let lastTransaction: Int
-    /// The number of reader slots in use, and their limit.
+    /// The largest number of reader slots that were in use at once, and their limit.
     public let readers, maxReaders: Int
 }

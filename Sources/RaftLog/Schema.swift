@@ -3,7 +3,7 @@ import Raft
 import LMDB
 import Platform
 
-/// The record formats of the Raft database, with field sizes in bytes.
+/// The record formats of the Raft database, where the number after a field is its size in bytes.
 ///
 /// All numbers are big-endian; every value carries a CRC-32C, because LMDB checks nothing.
 ///
@@ -11,8 +11,8 @@ import Platform
 /// |--------|--------------|-------|
 /// | `meta` | name         | crc 4, fields; the CRC covers name and fields |
 /// | `log`  | index 8      | crc 4, version 1, type 1, term 8, previous crc 4, payload |
-/// | `sm`   | `snapshot`   | crc 4, version 1, index 8, term 8, identity, members, state; in version 2 the pages |
-/// | `sm`   | page key 8   | crc 4, bytes; the CRC covers the page's number too; see ``PageReference`` |
+/// | `sm`   | `snapshot`   | crc 4, version 1, index 8, term 8, identity, members, state; page keys if version = 2 |
+/// | `sm`   | page key 8   | crc 4, bytes; the CRC covers the key too; see ``PageReference`` |
 /// | `addr` | node id 8    | crc 4, address hints; the CRC covers the key too |
 ///
 /// An entry's CRC covers its index and the rest of its value. That includes the previous entry's

@@ -49,10 +49,11 @@ final class KeyQueues: Sendable {
 
 /// The newest version of each recently changed key, so a late change never replaces a newer one.
 ///
-/// The table is bounded. If a key is not in the table, its change must have a version above
-/// `floor`, an upper bound of all evicted versions. A refused change is retried with a higher
-/// version. Versions follow the wall clock only to make retries rare; correctness does not depend
-/// on the clock.
+/// The table is bounded, and no evicted version exceeds `floor`. A change of a key that is not in
+/// the table therefore needs a version above `floor`.
+///
+/// A refused change is retried with a higher version. Versions follow the wall clock only to make
+/// retries rare; correctness does not depend on the clock.
 struct VersionTable {
     /// Versions at or above this limit are rejected, because they could soon overflow.
     static let versionLimit: UInt64 = 1 << 63

@@ -60,8 +60,8 @@ struct ClusterIdentity {
             }
             let replica = SourceReplica(node: node, epoch: nil, status: status, cluster: source)
             if try await replica.continues(end) { return .continues }
-            // A status without `gapBytes` comes from SeaweedFS, which cannot send a byte range. If
-            // its data file has grown, the file therefore cannot be compared with the backup.
+            // Only SeaweedFS omits `gapBytes`. It cannot send a byte range, so once its data file
+            // has grown, the last backed-up record can no longer be fetched for comparison.
             let hasGrownUnseen =
                 !status.hasGapBytes && node.http == end.node && status.datFileSize > end.length
             let wasVacuumed = status.compactionRevision > end.revision

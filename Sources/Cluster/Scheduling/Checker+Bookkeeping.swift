@@ -9,7 +9,9 @@ internal import ReplicaControl
 extension Checker {
     /// How long adoption stays open after enough replicas appeared, so that all servers can report.
     private static var adoptionTime: Duration { .seconds(40) }
-    /// How long a request to create a replica may still be in flight after its job has ended.
+    /// How long a replica stays listed as joining after its job has ended.
+    ///
+    /// The request that creates the replica may still be in flight.
     private static var joiningTime: Duration { .seconds(30) }
 
     /// Returns the catalog change that the volume's row needs, if any.
@@ -63,14 +65,13 @@ extension Checker {
 
     /// Removes *foreign* replicas from the row, so that they become unlisted replicas.
     ///
-    /// A replica is foreign if it accepted unreplicated changes or if its files were replaced. The
-    /// catalog must be updated now, because a replica stops reporting either condition after a
-    /// restart or a standby directive.
+    /// A replica is foreign if it accepted unreplicated changes, if its data file was swapped for
+    /// another, or if it has a deleted volume's id but another collection. The catalog must record
+    /// this now, because a restart or a later directive can end the replica's own report of it.
     private func unlistForeignReplicas(_ row: inout VolumeRow) {
         for replica in set.replicas {
             guard let observed = replica.observed else { continue }
-            // While the server was disconnected, the id of a deleted volume may have come to name a
-            // volume of another collection.
+            // A server that was disconnected may have another volume with the deleted one's id.
             let isForeign =
                 row.stage == .deleted
                 ? running == nil && !observed.info.collection.isExactly(row.collection)

@@ -15,11 +15,11 @@ internal import ReplicaControl
 /// A volume is checked for needed jobs when it is marked dirty: by a change, by a timer, by the
 /// sweep (one fast pass over the catalog per term) or by the patrol (a slow, endless pass).
 package struct Scheduler: Sendable {
-    /// The maximum number of queued requests.
+    /// The maximum number of queued requests, which are jobs that a caller asked for.
     package static let waitingLimit = 10_000
     /// The maximum number of ended jobs kept for listings.
     package static let endedLimit = 1000
-    /// The maximum number of rows, timers or blocked requests examined in one batch.
+    /// The maximum number of rows, timers or waiting requests examined in one batch.
     static let pageLimit = 512
     /// The maximum number of volumes checked per call of `next`, because assigns wait during the
     /// call.
@@ -43,7 +43,9 @@ package struct Scheduler: Sendable {
     package internal(set) var notes = VolumeTable<VolumeSchedulingState>()
 
     private(set) var controlling: [VolumeID: Job] = [:]
-    /// Results of jobs that a caller awaits, by job id; the caller removes its entry.
+    /// The jobs that a caller awaits, by id: `nil` until the job ends.
+    ///
+    /// The caller removes its entry.
     var awaited: [Int: Job?] = [:]
     private var dirty = VolumeQueue()
     /// The volumes whose next job is waiting for a free slot or the admin lock.

@@ -1,7 +1,7 @@
 public import Raft
 
 extension MasterService {
-    /// Registers a non-blocking callback for when this master has stopped to join another cluster.
+    /// Registers a non-blocking callback for when this master leaves its cluster for another one.
     ///
     /// A master leaves its cluster only if it is the sole master and has allocated no ids. After
     /// the callback, the caller must shut the master down, reset its Raft directory and start a new

@@ -7,14 +7,16 @@ struct Leadership: Sendable {
     /// The total size of the uncommitted entries.
     var uncommittedBytes = 0
     var heartbeatDue: Milliseconds = 0
-    /// Whether the heartbeat interval is capped at its default, because a follower has timed out.
+    /// Whether heartbeats are sent at least at the default rate.
+    ///
+    /// This starts when a follower's election timer expires, as the configured rate may be too low.
     var isHeartbeatCapped = false
     /// The end of the grace period in which a new leader does not step down for lack of responses.
     var quorumDue: Milliseconds = 0
     /// The append times of uncommitted entries, at most one per millisecond, for measuring commit
     /// latency.
     var proposed: [(index: LogIndex, at: Milliseconds)] = []
-    /// Whether the followers commit entries much faster than this node writes them.
+    /// Whether the followers store entries much faster than this leader's own disk does.
     var isOutpaced = false
 
     /// The rounds (one heartbeat to each follower) that a quorum has yet to acknowledge.

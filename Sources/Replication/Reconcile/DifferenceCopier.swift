@@ -48,7 +48,8 @@ struct DifferenceCopier {
     /// Returns the index of the source with the latest version, or `nil` if the local version is
     /// the latest.
     ///
-    /// Ties are broken by content, so that every replica makes the same choice.
+    /// A tie goes to a delete, then to the larger content hash, so every replica makes the same
+    /// choice.
     private static func latest(_ row: ReplicaDiff.Row) -> Int? {
         func rank(_ state: Key) -> (UInt64, Int, UInt64) {
             (state.stamp, state.isDeleted ? 1 : 0, state.content ?? 0)
@@ -116,9 +117,8 @@ struct DifferenceCopier {
     private mutating func recover(
         _ versions: [DamagedVersion], from others: [ReplicaPeer]
     ) async throws(StepError) {
-        // Skip the versions that the local replica already has. A version with a known fingerprint
-        // was already found to differ from the local record, so checksums are compared only if the
-        // fingerprint is unknown.
+        // Skip the versions that the local replica already has. ``ReplicaDiff`` has ruled that out
+        // wherever it knew the fingerprint; for the rest, the data checksum decides.
         let wanted = try await access.run { volume in
             try versions.filter { version in
                 guard version.fingerprint == KeyState.unknownFingerprint,

@@ -60,8 +60,8 @@ final class WritePath: Sendable {
         case .replica, .tool: compatibility.follow(mutation, in: volume, finish)
         case .client where mutation.isAbandoned: finish(.failure(ChangeClient.refusal))
         case .client:
-            // With one replica, leave the modification time unset, so that the volume can recognize
-            // and skip an upload that is identical to the stored file.
+            // With one replica, the mutation is applied without being given a modification time, so
+            // that the volume can skip an upload that is identical to the stored file.
             if let admission = replicas.admitAlone(volume) {
                 return applyAlone(mutation, to: volume, admission, finish)
             }
@@ -116,8 +116,8 @@ final class WritePath: Sendable {
             return await submit(mutation)
         }
         let outcome = await forwarder.forward(mutation, through: first)
-        // SeaweedFS does not replicate the delete of a file that it lacks, so repeat the delete
-        // here if the local replica still has the file.
+        // The first replica may run SeaweedFS, which does not replicate the delete of a file that
+        // it lacks. The delete is then repeated here if the local replica still has the file.
         guard case .success(let receipt) = outcome, receipt.deletedSize == nil,
             (try? await directories[volume].disk.run({ try volume.isLive(id.key) })) != false
         else { return outcome }
