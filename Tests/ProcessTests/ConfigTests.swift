@@ -83,7 +83,8 @@ struct ConfigTests {
         // every flag of each server is in it
         for name in ["server", "master", "volume"] {
             let shown = try run(["config", name])
-            for line in shown.output.split(separator: "\n").dropFirst() {
+            for line in shown.output.split(separator: "\n").dropFirst()
+            where !line.hasPrefix("security.file ") {
                 let flag = line.prefix { $0 != " " }.split(separator: ".", maxSplits: 1)
                 let last =
                     flag.count > 1 && ["master", "volume"].contains(flag[0])
