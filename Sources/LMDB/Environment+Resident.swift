@@ -11,6 +11,10 @@ extension Environment {
         for key: UInt64, in table: Table
     ) throws(LMDBError) -> (UInt64, UInt64)?? {
         guard gate.tryEnter() else { return .none }
+        if let value = restingValue16(for: key, in: table) {
+            gate.leave()
+            return .some(value)
+        }
         let (entered, trees) = opening.withLock { ($0.enter(), $0.trees) }
         let isResident = isResident(key, prefix: nil, in: table, trees)
         if isResident, let reader = entered.idle, options.role != .guest,
@@ -22,6 +26,18 @@ extension Environment {
         leave(entered.number, returning: entered.idle)
         guard isResident else { return .none }
         return .some(try value16(for: key, in: table))
+    }
+
+    /// Reads a value of the first table from a resting file, with one walk and no transaction.
+    ///
+    /// No transaction is needed because a write waits for the registered readers of a resting file.
+    /// If the result is `nil`, the caller must ask LMDB. The caller holds the ``Gate``.
+    func restingValue16(for key: UInt64, in table: Table) -> (UInt64, UInt64)? {
+        guard table.dbi == dbis.first, table.owner == main.owner, !options.readOnly,
+            let (trees, number) = opening.withLock({ $0.enterIfResting() })
+        else { return nil }
+        defer { opening.withLock { $0.leave(number) } }
+        return trees.unchangedValue16(for: key)
     }
 
     /// Returns whether the pages needed to look up `key` are in memory.

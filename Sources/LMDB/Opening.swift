@@ -32,6 +32,13 @@ struct Opening: Sendable {
         return (idle.popLast(), handle, number)
     }
 
+    /// Registers a reader that uses no transaction, provided that the file is open read-only.
+    mutating func enterIfResting() -> (trees: MappedTrees, number: UInt32)? {
+        guard !isWritable, let trees else { return nil }
+        busy += 1
+        return (trees, number)
+    }
+
     /// Unregisters a reader and returns its transaction to the pool.
     ///
     /// Returns `false` if the transaction belongs to the previous handle. The caller must then

@@ -93,6 +93,11 @@ import Testing
             var last: UInt64 = 0
             while !isDone.load(ordering: .acquiring) {
                 let error = failure { () throws(LMDBError) in
+                    if let found = try environment.residentValue16(for: 1000, in: table),
+                        found?.1 != ~1000 || found?.0 ?? 0 < last
+                    {
+                        faults.add("a stale or wrong value after \(last)")
+                    }
                     try environment.read { txn throws(LMDBError) in
                         let first = try txn.value16(for: 0, in: table)?.0 ?? 0
                         if first < last { faults.add("\(first) after \(last)") }
