@@ -171,9 +171,7 @@ public final class Volume: Sendable {
         self.environment = environment
         self.diskID = diskID
         self.diskType = diskType
-        let data = state.generation.data
         self.state = Mutex(state)
-        observeDamage(in: data)
     }
 
     /// Whether the volume's disk has less than the minimum of free space.

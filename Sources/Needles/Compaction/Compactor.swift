@@ -94,7 +94,6 @@ struct Compactor: ~Copyable, Sendable {
         let live = volume.state.withLock { $0.end - min($0.counts.deletedBytes, $0.end) }
         let (file, block) = try createTargetFile(superBlock, live, for: volume)
         let target = DataFile(volume: volume.id, file: file, superBlock: block)
-        volume.observeDamage(in: target)
         let index = try NeedleIndex(volume: volume.id, path: volume.paths.index(number))
         var copier = makeCopier(from: source.data, to: target, index: index, for: volume)
         let now = volume.environment.now() / 1_000_000_000

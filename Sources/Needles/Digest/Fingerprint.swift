@@ -22,6 +22,12 @@ struct Mixer {
     mutating func add(text bytes: (some Collection<UInt8>)?) {
         add(UInt64(bytes?.count ?? 0))
         guard let bytes else { return }
+        // Iterating over a string's UTF-8 view costs several times as much as over its storage.
+        let isAdded: Void? = bytes.withContiguousStorageIfAvailable { unsafe add(bytes: $0) }
+        if isAdded == nil { add(bytes: bytes) }
+    }
+
+    private mutating func add(bytes: some Sequence<UInt8>) {
         var (word, filled) = (UInt64(0), 0)
         for byte in bytes {
             (word, filled) = (word << 8 | UInt64(byte), filled + 1)

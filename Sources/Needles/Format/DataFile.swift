@@ -25,7 +25,6 @@ final class DataFile: Sendable {
     /// Each entry has a checksum per block of data, so that later reads need not verify the whole
     /// needle. `blocks` is the total number of these checksums.
     private let verified = Mutex((bodies: [UInt64: VerifiedBody](), blocks: 0))
-    private let damageObserver = Mutex<(@Sendable (NeedleKey, Recovery.DamagedFile) -> Void)?>(nil)
 
     init(volume: VolumeID, file: any DiskFile, superBlock: SuperBlock) {
         self.volume = volume
@@ -48,11 +47,13 @@ final class DataFile: Sendable {
     /// Reads and verifies a needle from the page cache.
     ///
     /// Returns `nil` if the read would block, or if the needle is large and not yet verified.
-    func readCached(_ id: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> StoredNeedle? {
+    func readCached(_ id: NeedleKey, _ entry: IndexEntry, for owner: Volume? = nil)
+        throws(NeedleError) -> StoredNeedle?
+    {
         let count = Int(length(size: entry.size))
         guard entry.size <= UInt32(Volume.largeBodyBytes) else {
             guard version > 1, verifiedBody(at: entry.offset) != nil else { return nil }
-            return try readLarge(id, entry, mayBlock: false)
+            return try readLarge(id, entry, mayBlock: false, for: owner)
         }
         var buffer = ByteBuffer(capacity: count)
         guard try readAppendingCached(&buffer, file, at: entry.offset, count: count) else {
@@ -63,12 +64,13 @@ final class DataFile: Sendable {
 
     /// Reads and verifies a needle.
     ///
-    /// Blocks. The data of a large needle stays in the file unless `inMemory` is true.
+    /// Blocks. The data of a large needle stays in the file unless `inMemory` is true. If that data
+    /// later fails verification, the needle is added to the damage list of `owner`.
     func read(
-        _ id: NeedleKey, _ entry: IndexEntry, inMemory: Bool = false
+        _ id: NeedleKey, _ entry: IndexEntry, inMemory: Bool = false, for owner: Volume? = nil
     ) throws(NeedleError) -> StoredNeedle {
         if entry.size > UInt32(Volume.largeBodyBytes), version > 1, !inMemory,
-            let needle = try readLarge(id, entry, mayBlock: true)
+            let needle = try readLarge(id, entry, mayBlock: true, for: owner)
         {
             return needle
         }
@@ -137,7 +139,7 @@ final class DataFile: Sendable {
     ///
     /// If `mayBlock` is false, returns `nil` unless all required bytes are cached.
     private func readLarge(
-        _ id: NeedleKey, _ entry: IndexEntry, mayBlock: Bool
+        _ id: NeedleKey, _ entry: IndexEntry, mayBlock: Bool, for owner: Volume?
     ) throws(NeedleError) -> StoredNeedle? {
         func read(_ offset: UInt64, _ count: Int) throws(NeedleError) -> ByteBuffer? {
             guard !mayBlock else { return try readBuffer(file, at: offset, count: count) }
@@ -183,8 +185,12 @@ final class DataFile: Sendable {
         guard let body = known else { return nil }
         try body.compare(stored)
         let time = version == 3 ? rest.getInteger(at: fieldsLength + 4, as: UInt64.self) ?? 0 : 0
+        let data = FileBody(body) { [cookie = header.cookie, offset = entry.offset] found in
+            let damage = Recovery.DamagedFile(cookie: cookie, offset: offset, found: found)
+            owner?.noteDamage(id, damage, in: self)
+        }
         return StoredNeedle(
-            header: header, body: .file(FileBody(body)), fields: fields, checksum: body.checksum,
+            header: header, body: .file(data), fields: fields, checksum: body.checksum,
             appendedAt: time, seal: seal)
     }
 
@@ -197,12 +203,7 @@ final class DataFile: Sendable {
     private func verify(
         _ header: RecordHeader, record: UInt64, data: Range<UInt64>, stored: UInt32
     ) throws(NeedleError) -> VerifiedBody {
-        let body = try VerifiedBody(reading: data, of: self, id: header.id, record: record) {
-            [observer = damageObserver.withLock { $0 }] found in
-            observer?(
-                header.id, Recovery.DamagedFile(cookie: header.cookie, offset: record, found: found)
-            )
-        }
+        let body = try VerifiedBody(reading: data, of: self, id: header.id, record: record)
         try body.compare(stored)
         verified.withLock { known in
             if known.bodies.count >= DataFile.rememberedLargeNeedles
@@ -214,11 +215,6 @@ final class DataFile: Sendable {
                 body.blocks - (known.bodies.updateValue(body, forKey: record)?.blocks ?? 0)
         }
         return body
-    }
-
-    /// Sets the callback for corruption found in a previously verified large needle.
-    func onDamage(_ observer: @escaping @Sendable (NeedleKey, Recovery.DamagedFile) -> Void) {
-        damageObserver.withLock { $0 = observer }
     }
 
     /// Invalidates the verification of large needles that begin in `range`, where a scrub found

@@ -11,8 +11,11 @@ public struct FileBody: Sendable {
     public let offset: UInt64
     /// The length of the body in bytes.
     public let length: UInt64
+    /// Called with a description when a part fails verification.
+    private let onDamage: @Sendable (String) -> Void
 
-    init(_ body: VerifiedBody) {
+    init(_ body: VerifiedBody, onDamage: @escaping @Sendable (String) -> Void) {
+        self.onDamage = onDamage
         self.body = body
         offset = body.range.lowerBound
         length = UInt64(body.range.count)
@@ -40,7 +43,11 @@ public struct FileBody: Sendable {
     ///
     /// Blocks.
     package func verify(at start: UInt64, count: Int) throws(NeedleError) {
-        try body.verify(part(start, count))
+        do {
+            try body.verify(part(start, count))
+        } catch {
+            throw reporting(error)
+        }
     }
 
     /// Reads up to `count` bytes at offset `start` within the body.
@@ -49,7 +56,7 @@ public struct FileBody: Sendable {
     public func read(at start: UInt64, count: Int) throws(NeedleError) -> ByteBuffer {
         var buffer = ByteBuffer()
         guard start < length, count > 0 else { return buffer }
-        _ = try body.read(part(start, count), into: &buffer, mayBlock: true)
+        _ = try read(part(start, count), into: &buffer, mayBlock: true)
         return buffer
     }
 
@@ -61,12 +68,27 @@ public struct FileBody: Sendable {
     ) throws(NeedleError) -> Bool {
         guard count > 0, start <= length, UInt64(count) <= length - start else { return false }
         if buffer.readableBytes == 0 {
-            return try body.read(part(start, count), into: &buffer, mayBlock: false)
+            return try read(part(start, count), into: &buffer, mayBlock: false)
         }
         var piece = ByteBuffer()
-        guard try body.read(part(start, count), into: &piece, mayBlock: false) else { return false }
+        guard try read(part(start, count), into: &piece, mayBlock: false) else { return false }
         buffer.writeImmutableBuffer(piece)
         return true
+    }
+
+    private func read(
+        _ part: Range<UInt64>, into buffer: inout ByteBuffer, mayBlock: Bool
+    ) throws(NeedleError) -> Bool {
+        do {
+            return try body.read(part, into: &buffer, mayBlock: mayBlock)
+        } catch {
+            throw reporting(error)
+        }
+    }
+
+    private func reporting(_ error: NeedleError) -> NeedleError {
+        if case .damaged(_, _, _, let found) = error { onDamage(found) }
+        return error
     }
 
     private func part(_ start: UInt64, _ count: Int) -> Range<UInt64> {

@@ -23,16 +23,13 @@ final class VerifiedBody: Sendable {
     /// Each block's last verification time (``WriteWatch/beginVerifying()``), or 0 if invalidated.
     private let times: Mutex<[UInt64]>
     private let hasFailed = Atomic(false)
-    /// Called with a description when a part fails verification.
-    private let onDamage: @Sendable (String) -> Void
 
     /// Reads all of the needle's data and computes the block checksums.
     ///
     /// The checksums must not be trusted until ``compare(_:)`` has succeeded. `record` is the
     /// offset of the needle's record, for error messages.
     init(
-        reading range: Range<UInt64>, of data: DataFile, id: NeedleKey, record: UInt64,
-        onDamage: @escaping @Sendable (String) -> Void
+        reading range: Range<UInt64>, of data: DataFile, id: NeedleKey, record: UInt64
     ) throws(NeedleError) {
         var prefixes: [UInt32] = [0]
         var times: [UInt64] = []
@@ -62,7 +59,6 @@ final class VerifiedBody: Sendable {
         self.range = range
         self.id = id
         self.record = record
-        self.onDamage = onDamage
         self.prefixes = prefixes
         self.times = Mutex(times)
     }
@@ -134,7 +130,6 @@ final class VerifiedBody: Sendable {
             distrust()
             buffer.clear()
             let found = "other bytes between offsets \(offset) and \(offset + UInt64(count))"
-            onDamage(found)
             throw .damaged(
                 volume, offset: record, expected: "the data of needle \(hex(id))", found: found)
         }

@@ -52,14 +52,6 @@ extension Volume {
         }
     }
 
-    /// Registers a callback that adds a large file to the damage list if damage is found while the
-    /// file is being sent.
-    func observeDamage(in data: DataFile) {
-        data.onDamage { [weak self, weak data] key, file in
-            if let data { self?.noteDamage(key, file, in: data) }
-        }
-    }
-
     /// Removes a file from the damage list because its record was read intact.
     ///
     /// `isFromDisk` says that the read bypassed the page cache. Without it, a file that is known to

@@ -34,7 +34,7 @@ extension Volume {
         guard size <= UInt32(Int32.max) else {
             throw .invalid("volume \(id): invalid record size \(size)")
         }
-        return try data.read(key, IndexEntry(offset: offset, size: size))
+        return try data.read(key, IndexEntry(offset: offset, size: size), for: self)
     }
 
     /// Returns the stored bytes of the record at `offset`, including padding.

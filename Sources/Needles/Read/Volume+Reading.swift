@@ -23,7 +23,7 @@ extension Volume {
             return .notFound
         }
         do throws(NeedleError) {
-            guard let needle = try generation.data.readCached(key, entry),
+            guard let needle = try generation.data.readCached(key, entry, for: self),
                 needle.isSealed || isSummaryInMemory(key)
             else { return .wouldBlock }
             return try isReadable(needle, cookie, entry, in: generation.data)
@@ -46,7 +46,7 @@ extension Volume {
             includeDeleted || !entry.isDeleted
         else { return nil }
         do throws(NeedleError) {
-            let needle = try generation.data.read(key, entry)
+            let needle = try generation.data.read(key, entry, for: self)
             return try isReadable(needle, cookie, entry, in: generation.data) ? needle : nil
         } catch {
             throw recordingDamage(error, key, cookie, in: generation.data)
