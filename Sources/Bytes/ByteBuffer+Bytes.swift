@@ -109,6 +109,14 @@ extension ByteBuffer {
     /// Writes the text of a literal at the end.
     @inlinable
     public mutating func writeStaticString(_ string: StaticString) {
+        guard string.hasPointerRepresentation else { return writeScalar(string) }
+        unsafe append(
+            UnsafeRawBufferPointer(start: string.utf8Start, count: string.utf8CodeUnitCount))
+    }
+
+    /// Writes a literal that is stored as one Unicode scalar, which is too rare to inline.
+    @usableFromInline @inline(never)
+    mutating func writeScalar(_ string: StaticString) {
         string.withUTF8Buffer { unsafe append(UnsafeRawBufferPointer($0)) }
     }
 

@@ -2,7 +2,7 @@ extension ByteBuffer {
     /// The readable bytes as a raw span.
     @inlinable
     public var readableBytesSpan: RawSpan {
-        @_lifetime(borrow self)
+        @_lifetime(borrow self) @inline(__always)
         borrowing get {
             let span = unsafe RawSpan(_unsafeBytes: memory(readerIndex, readableBytes))
             return unsafe _overrideLifetime(span, borrowing: self)
@@ -12,7 +12,7 @@ extension ByteBuffer {
     /// The readable bytes as a span of `UInt8`.
     @inlinable
     public var readableBytesUInt8Span: Span<UInt8> {
-        @_lifetime(borrow self)
+        @_lifetime(borrow self) @inline(__always)
         borrowing get {
             let span = unsafe Span<UInt8>(_unsafeBytes: memory(readerIndex, readableBytes))
             return unsafe _overrideLifetime(span, borrowing: self)

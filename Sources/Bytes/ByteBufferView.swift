@@ -47,6 +47,12 @@ public struct ByteBufferView: Sendable {
         try unsafe body(buffer.memory(startIndex, count))
     }
 
+    /// Returns whether the bytes begin with `prefix`, faster than `starts(with:)`.
+    package func hasPrefix(_ prefix: ByteBufferView) -> Bool {
+        count >= prefix.count
+            && self[startIndex..<startIndex + prefix.count].hasSameBytes(as: prefix)
+    }
+
     /// Returns the first index of `byte`, faster than the generic `Collection` method.
     public func firstIndex(of byte: UInt8) -> Int? {
         unsafe withUnsafeBytes { bytes in

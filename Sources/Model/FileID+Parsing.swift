@@ -61,13 +61,13 @@ extension FileID {
         guard end > 8, end <= 24 else { throw .key(String(decoding: shown)) }
         var key: UInt64 = 0
         var cookie: UInt32 = 0
-        for i in 0..<end {
+        for i in 0..<end - 8 {
             guard let digit = hexValue(bytes[i]) else { throw .key(String(decoding: shown)) }
-            if i < end - 8 {
-                key = key << 4 | UInt64(digit)
-            } else {
-                cookie = cookie << 4 | UInt32(digit)
-            }
+            key = key << 4 | UInt64(digit)
+        }
+        for i in end - 8..<end {
+            guard let digit = hexValue(bytes[i]) else { throw .key(String(decoding: shown)) }
+            cookie = cookie << 4 | UInt32(digit)
         }
         let (sum, overflow) = key.addingReportingOverflow(delta)
         guard !overflow else { throw .key(String(decoding: shown)) }
@@ -79,7 +79,8 @@ extension FileID {
         // Cookies are random, so a branch on digit versus letter would often be mispredicted. Bit n
         // of the mask is set if the byte "0" + n is a hexadecimal digit.
         let digits: UInt64 = 0x007e_0000_007e_03ff
-        guard digits >> (byte &- 0x30) & 1 == 1 else { return nil }
+        let bit = UInt64(byte &- 0x30)
+        guard bit < 64, digits &>> bit & 1 == 1 else { return nil }
         return byte & 15 &+ 9 &* (byte >> 6)
     }
 

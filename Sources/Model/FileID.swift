@@ -26,20 +26,14 @@ public struct FileID: Sendable, Hashable {
 
     /// The key and cookie in hexadecimal, without the key's leading zero bytes.
     public var keyAndCookie: String {
-        var digits: [UInt8] = []
-        digits.reserveCapacity(24)
-        func put(_ byte: UInt8) {
-            digits.append(FileID.hexDigit(byte >> 4))
-            digits.append(FileID.hexDigit(byte & 15))
+        let keyDigits = 16 - key.leadingZeroBitCount / 8 * 2
+        return unsafe String(unsafeUninitializedCapacity: keyDigits + 8) { digits in
+            for place in 0..<keyDigits + 8 {
+                let value = place < 8 ? UInt64(cookie) &>> (4 * place) : key &>> (4 * (place - 8))
+                unsafe digits[keyDigits + 7 - place] = FileID.hexDigit(UInt8(value & 15))
+            }
+            return keyDigits + 8
         }
-        for shift in stride(from: 56, through: 0, by: -8) {
-            let byte = UInt8(truncatingIfNeeded: key >> UInt64(shift))
-            if byte != 0 || !digits.isEmpty { put(byte) }
-        }
-        for shift in stride(from: 24, through: 0, by: -8) {
-            put(UInt8(truncatingIfNeeded: cookie >> UInt32(shift)))
-        }
-        return String(decoding: digits, as: UTF8.self)
     }
 
     /// The lower-case digit of a value below 16.

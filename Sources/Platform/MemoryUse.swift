@@ -14,12 +14,12 @@ public struct MemoryUse: Sendable {
 
     /// Reads the current values.
     public init() {
-        let machine = MemoryUse.lines(of: "/proc/meminfo")
-        let process = MemoryUse.lines(of: "/proc/self/status")
-        all = (machine["MemTotal"] ?? 0) << 10
-        available = (machine["MemAvailable"] ?? 0) << 10
-        own = (process["VmRSS"] ?? 0) << 10
-        threads = Int(clamping: process["Threads"] ?? 0)
+        let machine = MemoryUse.text(of: "/proc/meminfo")
+        let process = MemoryUse.text(of: "/proc/self/status")
+        all = MemoryUse.number("MemTotal", in: machine) << 10
+        available = MemoryUse.number("MemAvailable", in: machine) << 10
+        own = MemoryUse.number("VmRSS", in: process) << 10
+        threads = Int(clamping: MemoryUse.number("Threads", in: process))
     }
 
     /// Returns free heap pages to the kernel; `malloc` does so only for the top of the heap.
@@ -27,20 +27,21 @@ public struct MemoryUse: Sendable {
     /// Blocks, and meanwhile delays threads that allocate.
     package static func trimHeap() { _ = malloc_trim(0) }
 
-    /// Parses a file whose lines have the form `name: number unit`.
-    private static func lines(of path: String) -> [Substring: UInt64] {
-        guard let file = try? PosixDisk().open(path, .read) else { return [:] }
-        var bytes = [UInt8](repeating: 0, count: 16 << 10)
-        let count =
-            unsafe bytes.withUnsafeMutableBufferPointer { buffer in
-                try? unsafe file.read(into: UnsafeMutableRawBufferPointer(buffer), at: 0)
-            } ?? 0
-        let text = String(decoding: bytes.prefix(count), as: UTF8.self)
-        var found: [Substring: UInt64] = [:]
-        for line in text.split(separator: "\n") {
-            let words = line.split(whereSeparator: { $0 == ":" || $0 == " " || $0 == "\t" })
-            if words.count > 1, let number = UInt64(words[1]) { found[words[0]] = number }
+    /// Returns the start of a file, with a line feed before its first line.
+    private static func text(of path: String) -> String {
+        guard let file = try? PosixDisk().open(path, .read) else { return "" }
+        let text = unsafe String(unsafeUninitializedCapacity: 16 << 10) { buffer in
+            (try? unsafe file.read(into: UnsafeMutableRawBufferPointer(buffer), at: 0)) ?? 0
         }
-        return found
+        return "\n" + text
+    }
+
+    /// Returns the number in the line `name: number unit`, or 0 if there is no such line.
+    private static func number(_ name: String, in text: String) -> UInt64 {
+        let label = "\n\(name):"
+        return unsafe text.withCString { text in
+            guard let line = unsafe strstr(text, label) else { return 0 }
+            return unsafe strtoull(line + label.utf8.count, nil, 10)
+        }
     }
 }
