@@ -88,7 +88,7 @@ let package = Package(
                 "Access", "Bytes", "CNGHTTP2", "Log", "Model", "ReplicaControl", "Sockets",
                 "WireMessages",
             ]),
-        library("HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
+        confined("HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
         confined("HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
         library("Access", ["Digests", "Platform", "Sockets"]),
         confined("Sockets", ["Bytes", "COpenSSL", "CPosix", "Platform"]),

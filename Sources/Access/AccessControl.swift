@@ -20,6 +20,14 @@ public final class AccessControl: Sendable {
     /// The policy in effect.
     public var policy: AccessPolicy { current.withLock { $0 } }
 
+    /// Returns whether the caller is admitted and writes use no tokens, so that it may assign and
+    /// write without further checks.
+    ///
+    /// This is cheaper than asking ``policy``, which makes a copy.
+    public func admitsWithoutToken(_ caller: Caller) -> Bool {
+        current.withLock { !$0.writeTokens.hasKey && $0.admits(caller) }
+    }
+
     /// Whether reads may need a token; lock-free, because every read checks it.
     public var guardsReads: Bool { hasReadKey.load(ordering: .relaxed) }
 

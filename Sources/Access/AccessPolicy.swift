@@ -31,9 +31,9 @@ public struct AccessPolicy: Sendable {
     /// If there is a white list, only its addresses are admitted. Without a white list, this
     /// machine and callers with a certificate are admitted, and ``isInsecure`` admits every caller.
     public func admits(_ caller: Caller) -> Bool {
-        whiteList.admits(caller.address)
+        whiteList.admits(caller.ip)
             ?? (isInsecure || caller.hasCertificate
-                || IPAddress(caller.address)?.isLoopback == true || isOwn(caller.address))
+                || caller.ip?.isLoopback == true || isOwn(caller.address))
     }
 
     /// Returns whether a caller has a permission, without checking tokens.

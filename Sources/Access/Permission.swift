@@ -1,3 +1,5 @@
+public import Sockets
+
 /// The permission that an HTTP route, a gRPC method or a Raft connection requires.
 ///
 /// A caller is "admitted" if its address or certificate is trusted; see
@@ -33,7 +35,9 @@ public enum Permission: Sendable, Hashable {
 /// The identity of a request's sender.
 public struct Caller: Sendable, Hashable {
     /// The numeric address of the TCP peer, without the port.
-    public var address: String
+    public let address: String
+    /// The same address in binary form, or `nil` if it is unknown.
+    let ip: IPAddress?
     /// Whether the caller presented a certificate issued by a configured CA.
     public var hasCertificate: Bool
     /// Whether the caller claims to forward a client's request; the claim is not verified.
@@ -41,7 +45,13 @@ public struct Caller: Sendable, Hashable {
 
     /// Creates a caller with the given address.
     public init(_ address: String, hasCertificate: Bool = false) {
+        self.init(address, ip: IPAddress(address), hasCertificate: hasCertificate)
+    }
+
+    /// Creates a caller from both forms of a connection's address, which avoids parsing the text.
+    public init(_ address: String, ip: IPAddress?, hasCertificate: Bool) {
         self.address = address
+        self.ip = ip
         self.hasCertificate = hasCertificate
     }
 }

@@ -60,14 +60,15 @@ final class ClientPool {
     /// A request that cannot be retried needs a recently used connection, which the server is
     /// unlikely to close.
     private func takeIdle(for call: ClientCall) -> ClientConnection? {
+        guard let lane = lanes.index(forKey: call.address) else { return nil }
         // Skip closed connections, which are not reported until the end of this loop iteration.
-        while let last = lanes[call.address]?.idle.last, !last.isOpen {
-            _ = lanes[call.address]?.idle.popLast()
+        while let last = lanes.values[lane].idle.last, !last.isOpen {
+            _ = lanes.values[lane].idle.popLast()
         }
-        guard let last = lanes[call.address]?.idle.last,
+        guard let last = lanes.values[lane].idle.last,
             call.mayReuse || last.idleSince + ClientPool.fresh > loop.now
         else { return nil }
-        return lanes[call.address]?.idle.popLast()
+        return lanes.values[lane].idle.popLast()
     }
 
     private func start(_ call: ClientCall, on connection: ClientConnection) {
@@ -101,12 +102,14 @@ final class ClientPool {
     func release(_ connection: ClientConnection) {
         active[ObjectIdentifier(connection)] = nil
         guard !connection.isOutdated else { return connection.close() }
-        while let call = lanes[connection.address]?.waiting.popFirst() {
+        // The lane is missing only if the pool or the connection has been closed.
+        guard let lane = lanes.index(forKey: connection.address) else { return connection.close() }
+        while let call = lanes.values[lane].waiting.popFirst() {
             if call.isOver { continue }
             return start(call, on: connection)
         }
         connection.idleSince = loop.now
-        lanes[connection.address, default: Lane()].idle.append(connection)
+        lanes.values[lane].idle.append(connection)
     }
 
     /// Removes a closed connection.

@@ -84,7 +84,8 @@ public final class HTTPClient: Sendable {
 private final class Collector: ResponseReceiver {
     let address: String
     let limit: UInt64
-    weak var call: ClientCall?
+    /// The call releases this receiver when it ends, which breaks the reference cycle.
+    var call: ClientCall?
     private var completion: ((Result<ClientResponse, ClientError>) -> Void)?
     private var head: ResponseHead?
     private var body = ByteBuffer()

@@ -18,12 +18,8 @@ public struct ResponseHead: Sendable {
     /// Calls `body` with the first value of a header; `name` must be lowercase.
     public func withHeader<R>(_ name: StaticString, _ body: (Span<UInt8>?) -> R) -> R {
         let bytes = lines.readableBytesUInt8Span
-        var start = 0
-        while let line = HeaderLine(bytes, from: start) {
-            if line.isNamed(name, bytes) { return body(bytes.extracting(line.value)) }
-            start = line.next
-        }
-        return body(nil)
+        guard let value = findHeader(name, bytes, bytes.indices) else { return body(nil) }
+        return body(bytes.extracting(value))
     }
 
     /// Returns the first value of a header; `name` must be lowercase.
@@ -129,19 +125,17 @@ struct HeaderLine {
     /// Parses the line at `start`; a line without a colon has an empty name.
     init?(_ bytes: borrowing Span<UInt8>, from start: Int) {
         guard start < bytes.count else { return nil }
-        var end = start
-        while end < bytes.count, bytes[end] != 0x0a { end += 1 }
+        var end = bytes.position(of: 0x0a, in: start..<bytes.count)
         next = end + 1
         if end > start, bytes[end - 1] == 0x0d { end -= 1 }
-        var colon = start
-        while colon < end, bytes[colon] != 0x3a { colon += 1 }
+        let colon = bytes.position(of: 0x3a, in: start..<end)
         name = colon < end ? start..<colon : start..<start
         value = trimmed(bytes, min(colon + 1, end)..<end)
     }
 
     /// Returns whether the header's name matches the lowercase `text`.
     func isNamed(_ text: StaticString, _ bytes: borrowing Span<UInt8>) -> Bool {
-        matches(bytes, name, text)
+        name.count == text.utf8CodeUnitCount && matches(bytes, name, text)
     }
 
     /// Parses a decimal number of at most 18 digits.

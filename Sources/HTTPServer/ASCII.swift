@@ -43,15 +43,26 @@ package func matches(
 ) -> Bool {
     guard range.count == text.utf8CodeUnitCount, text.hasPointerRepresentation else { return false }
     let expected = unsafe text.utf8Start
-    var offset = 0
-    while offset < range.count {
-        // In bounds: `offset` is below the literal's length, checked above.
-        guard unsafe bytes[range.lowerBound + offset].lowered == expected[offset] else {
+    let actual = bytes.extracting(range)
+    let count = actual.count
+    // All reads below are in bounds, because both texts have `count` bytes.
+    guard count >= 8 else {
+        for index in 0..<count where unsafe actual[unchecked: index].lowered != expected[index] {
             return false
         }
-        offset += 1
+        return true
     }
-    return true
+    var index = 0
+    while true {
+        // The last word may overlap the previous one.
+        let start = min(index, count &- 8)
+        let wanted = unsafe UnsafeRawPointer(expected + start).loadUnaligned(as: UInt64.self)
+        guard unsafe EightBytes(actual, unchecked: start).lowered == wanted.littleEndian else {
+            return false
+        }
+        index &+= 8
+        if index >= count { return true }
+    }
 }
 
 /// Returns `range` without leading and trailing spaces and tabs.
@@ -130,22 +141,6 @@ extension String {
         return decodingPercents(bytes.span, 0..<bytes.count, plusIsBlank: false)
     }
 }
-
-/// Returns whether any of the eight bytes is a control character, including tab and DEL.
-@inline(__always)
-func hasControlByte(_ eight: UInt64) -> Bool {
-    let deleted = eight ^ (eachByte &* 0x7f)
-    return hasByteBelowBlank(eight)
-        || (deleted &- eachByte) & ~deleted & (eachByte &* 0x80) != 0
-}
-
-/// Returns whether any of the eight bytes is below 0x20 (space).
-@inline(__always)
-func hasByteBelowBlank(_ eight: UInt64) -> Bool {
-    (eight &- eachByte &* 0x20) & ~eight & (eachByte &* 0x80) != 0
-}
-
-private let eachByte: UInt64 = 0x0101_0101_0101_0101
 
 /// Formats decimal numbers without allocating.
 enum Decimal {

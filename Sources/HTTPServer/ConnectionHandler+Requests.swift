@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Log
+internal import Platform
 internal import Sockets
 
 /// Parses request heads (request line and headers), starts requests and enforces timeouts.
@@ -27,16 +28,18 @@ extension ConnectionHandler {
     }
 
     private func take(_ parser: inout HTTPHeadParser, isFirstPart: Bool) -> Bool {
-        let request: HTTPRequest?
+        let received = pending
+        let bytes = received.readableBytesUInt8Span
         do throws(HeadError) {
-            request = try parse(&parser)
+            if try parser.isComplete(bytes) {
+                // The head is copied, so that a retained request does not pin the receive buffer.
+                let request = parser.request(bytes, head: shared.copyHead(bytes, parser.index))
+                pending.moveReaderIndex(forwardBy: parser.index)
+                begin(request)
+                return true
+            }
         } catch {
             refuse(error)
-            return true
-        }
-        if let request {
-            pending.moveReaderIndex(forwardBy: parser.index)
-            begin(request)
             return true
         }
         if hasInputEnded {
@@ -46,16 +49,6 @@ extension ConnectionHandler {
         if isFirstPart { headStart = shared.clock }
         self.parser = parser
         return false
-    }
-
-    /// Parses the request in `pending`; returns `nil` if its head is incomplete.
-    ///
-    /// The head is copied, so that a retained request does not pin the loop's receive buffer.
-    private func parse(_ parser: inout HTTPHeadParser) throws(HeadError) -> HTTPRequest? {
-        let received = pending
-        let bytes = received.readableBytesUInt8Span
-        guard try parser.isComplete(bytes) else { return nil }
-        return parser.request(bytes, head: shared.copyHead(bytes, parser.index))
     }
 
     private func begin(_ request: HTTPRequest) {
@@ -86,7 +79,7 @@ extension ConnectionHandler {
         subject = 0
         isHead = false
         method = .other
-        if shared.counter != nil { began = .now }
+        if shared.counter != nil { began = Stopwatch() }
         isHTTP10 = false
         keepAlive = false
         clientRequestID = nil

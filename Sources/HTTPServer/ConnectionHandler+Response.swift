@@ -197,6 +197,9 @@ extension ConnectionHandler {
         buffer = ByteBuffer()
         if status.code == 200, !isHTTP10 {
             writer.buffer.writeBytes(shared.okLines)
+        } else if status.code == 201, !isHTTP10 {
+            writer.buffer.writeStaticString("HTTP/1.1 201 Created\r\n")
+            writer.buffer.writeBytes(shared.dateLine)
         } else {
             writer.buffer.writeStaticString(isHTTP10 ? "HTTP/1.0 " : "HTTP/1.1 ")
             writer.buffer.writeDecimal(UInt64(min(max(status.code, 100), 999)))

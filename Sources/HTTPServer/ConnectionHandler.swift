@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Log
+internal import Platform
 internal import Sockets
 
 /// The HTTP/1.1 state machine of one connection.
@@ -53,7 +54,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     var isHead = false
     var method = MethodCode.other
     /// The start time of the request, recorded only for ``LoopContext/traffic``.
-    var began = ContinuousClock.Instant?.none
+    var began = Stopwatch?.none
     var isHTTP10 = false
     var keepAlive = true
     /// The `X-Amz-Request-Id` sent by the client.

@@ -17,6 +17,7 @@ public final class Exchange: @unchecked Sendable {
     init(connection: ConnectionHandler, id: UInt64) {
         self.connection = connection
         self.id = id
+        loop = connection.loop
     }
 
     deinit {
@@ -25,7 +26,7 @@ public final class Exchange: @unchecked Sendable {
         connection.loop.execute { connection.abandon(id) }
     }
 
-    /// Resets the exchange for a new request; no request handler may still retain it.
+    /// Resets the exchange for a new request on its loop; no request handler may still retain it.
     func begin(_ connection: ConnectionHandler, _ id: UInt64) {
         if connection !== self.connection { self.connection = connection }
         self.id = id
@@ -39,7 +40,7 @@ public final class Exchange: @unchecked Sendable {
     }
 
     /// The event loop of the exchange; safe to read on any thread.
-    public var loop: Loop { connection.loop }
+    public let loop: Loop
 
     /// Runs `work` on the event loop, in submission order.
     ///
@@ -50,6 +51,9 @@ public final class Exchange: @unchecked Sendable {
 
     /// The client's IP address, or an empty string if it is unknown.
     public var remoteAddress: String { connection.remoteAddress }
+
+    /// The client's IP address in binary form, or `nil` if it is unknown.
+    public var remoteIP: IPAddress? { connection.connection.remoteIP }
 
     /// Whether the client has a loopback address.
     public var isFromLoopback: Bool { connection.connection.isFromLoopback }

@@ -2,23 +2,19 @@
 extension HTTPHeadParser {
     /// Parses as far as `bytes` allows, and returns whether the head is complete.
     mutating func advance(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
-        while true {
-            let goesOn =
-                switch phase {
-                case .start: try skipEmptyLines(bytes)
-                case .method: try takeMethod(bytes)
-                case .target: try takeTarget(bytes)
-                case .version: try takeVersion(bytes)
-                case .line: try beginLine(bytes)
-                case .name: try takeName(bytes)
-                case .value: try takeValue(bytes)
-                case .lineFeed: try endLine(bytes)
-                case .end: try endHead(bytes)
-                case .done: false
-                }
-            if phase == .done { return true }
-            guard goesOn else { return false }
+        // Each step sets the next phase, so a complete head passes through these tests in order.
+        if phase == .start, try !skipEmptyLines(bytes) { return false }
+        if phase == .method, try !takeMethod(bytes) { return false }
+        if phase == .target, try !takeTarget(bytes) { return false }
+        if phase == .version, try !takeVersion(bytes) { return false }
+        while phase != .end, phase != .done {
+            if phase == .line, try !beginLine(bytes) { return false }
+            if phase == .name, try !takeName(bytes) { return false }
+            if phase == .value, try !takeValue(bytes) { return false }
+            if phase == .lineFeed, try !endLine(bytes) { return false }
         }
+        if phase == .end { return try endHead(bytes) }
+        return true
     }
 
     /// Empty lines before a request line are ignored, as RFC 9112 section 2.2 asks.
@@ -53,7 +49,11 @@ extension HTTPHeadParser {
     private mutating func takeTarget(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
         var position = index
         var question = self.question
-        while position < bytes.count {
+        while true {
+            position = EightBytes.skip(bytes, from: position) {
+                $0.below(blank + 1) | $0.equal(to: 0x7f) | $0.equal(to: 0x3f)
+            }
+            guard position < bytes.count else { break }
             let byte = bytes[position]
             guard byte > blank, byte != 0x7f else { break }
             if byte == 0x3f, question == nil { question = position }
@@ -124,7 +124,10 @@ extension HTTPHeadParser {
 
     private mutating func takeName(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
         var position = index
-        while position < bytes.count, bytes[position].isTokenByte { position += 1 }
+        // The subscript is in bounds, because `index` is never negative.
+        while position < bytes.count, unsafe bytes[unchecked: position].isTokenByte {
+            position &+= 1
+        }
         index = position
         guard position < bytes.count else { return false }
         guard bytes[position] == 0x3a, position > lineStart else { throw .malformed(.headerName) }
@@ -136,14 +139,8 @@ extension HTTPHeadParser {
     }
 
     private mutating func takeValue(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
-        var position = index
+        var position = EightBytes.skip(bytes, from: index) { $0.below(blank) | $0.equal(to: 0x7f) }
         let count = bytes.count
-        while position + 8 <= count {
-            let eight = unsafe bytes.bytes.unsafeLoadUnaligned(
-                fromByteOffset: position, as: UInt64.self)
-            guard !hasControlByte(eight) else { break }
-            position += 8
-        }
         while position < count, bytes[position].isFieldByte { position += 1 }
         index = position
         guard position < count else { return false }
@@ -184,6 +181,6 @@ extension HTTPHeadParser {
         guard bytes[index] == lineFeed else { throw .malformed(.lineEnd) }
         index += 1
         phase = .done
-        return false
+        return true
     }
 }

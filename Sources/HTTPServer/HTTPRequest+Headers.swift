@@ -98,11 +98,7 @@ extension HTTPRequest {
     @usableFromInline
     func find(_ name: StaticString) -> Range<Int>? {
         let bytes = head.readableBytesUInt8Span
-        var lines = HeaderLines(layout.headersRange)
-        while let line = lines.next(bytes) {
-            if matches(bytes, line.name, name) { return line.value }
-        }
-        return nil
+        return findHeader(name, bytes, layout.headersRange)
     }
 
     @usableFromInline
@@ -138,6 +134,24 @@ extension HTTPRequest {
     }
 }
 
+/// Returns the range of the trimmed first value of a header within the header `lines`.
+///
+/// `name` must be lower case. Lines end in LF or CRLF.
+package func findHeader(
+    _ name: StaticString, _ bytes: borrowing Span<UInt8>, _ lines: Range<Int>
+) -> Range<Int>? {
+    var start = lines.lowerBound
+    while start < lines.upperBound {
+        let end = bytes.position(of: lineFeed, in: start..<lines.upperBound)
+        let colon = start + name.utf8CodeUnitCount
+        if colon < end, bytes[colon] == 0x3a, matches(bytes, start..<colon, name) {
+            return trimmed(bytes, colon + 1..<(bytes[end - 1] == carriageReturn ? end - 1 : end))
+        }
+        start = end + 1
+    }
+    return nil
+}
+
 /// Walks over header lines that the parser has accepted.
 struct HeaderLines {
     private var index: Int
@@ -154,10 +168,8 @@ struct HeaderLines {
     ) -> (name: Range<Int>, value: Range<Int>)? {
         guard index < end else { return nil }
         let start = index
-        var colon = start
-        while colon < end, bytes[colon] != 0x3a { colon += 1 }
-        var stop = colon
-        while stop < end, bytes[stop] != carriageReturn { stop += 1 }
+        let colon = bytes.position(of: 0x3a, in: start..<end)
+        let stop = bytes.position(of: carriageReturn, in: colon..<end)
         guard colon < stop else { return nil }
         index = stop + 2
         return (start..<colon, trimmed(bytes, colon + 1..<stop))

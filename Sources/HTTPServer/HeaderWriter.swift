@@ -46,6 +46,11 @@ public struct HeaderWriter {
     /// Adds a header with a raw byte value.
     public mutating func add(_ name: StaticString, bytes: Span<UInt8>) {
         guard !Self.mayBreakLine(bytes) else { return addFiltered(name, bytes) }
+        add(name, formatted: bytes)
+    }
+
+    /// Adds a header whose value the server has formatted, so that it has no control characters.
+    package mutating func add(_ name: StaticString, formatted bytes: Span<UInt8>) {
         unsafe bytes.withUnsafeBytes { bytes in
             unsafe writeLine(name, valueCount: bytes.count) { memory in
                 if let first = bytes.baseAddress {
@@ -105,19 +110,8 @@ public struct HeaderWriter {
 
     /// Returns whether any byte is below 0x20, in which case the value needs filtering.
     private static func mayBreakLine(_ bytes: borrowing Span<UInt8>) -> Bool {
-        let count = bytes.count
-        guard count >= 8 else {
-            for index in bytes.indices where bytes[index] < blank { return true }
-            return false
-        }
-        var index = 0
-        while index < count {
-            // The last load may overlap the previous one.
-            let eight = unsafe bytes.bytes.unsafeLoadUnaligned(
-                fromByteOffset: min(index, count - 8), as: UInt64.self)
-            if hasByteBelowBlank(eight) { return true }
-            index += 8
-        }
+        let rest = EightBytes.skip(bytes, from: 0) { $0.below(blank) }
+        for index in rest..<bytes.count where bytes[index] < blank { return true }
         return false
     }
 }

@@ -107,6 +107,11 @@ extension Connection {
     /// The peer's IP address, with an IPv4-mapped address formatted as IPv4.
     public var remoteAddress: String { peer.text }
 
+    /// The peer's IP address in binary form, or `nil` if it is unknown.
+    public var remoteIP: IPAddress? {
+        peer.address == IPAddress(high: 0, low: 0) ? nil : peer.address
+    }
+
     /// Whether the peer has a loopback address.
     public var isFromLoopback: Bool { peer.address.isLoopback }
 

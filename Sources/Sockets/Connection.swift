@@ -26,6 +26,7 @@ public final class Connection {
     var handshake: (any Handshake)?
     /// The endpoint whose TLS policy applies to this connection.
     var endpoint: TLSEndpoint?
+    var isRegisteredWithEndpoint = false
     var isCountedAsPlaintext = false
     /// Whether the TLS settings have changed since this outgoing connection was opened.
     public internal(set) var isOutdated = false

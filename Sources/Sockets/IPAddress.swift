@@ -13,7 +13,7 @@ public struct IPAddress: Sendable, Hashable {
 
     /// Parses an address, ignoring a zone suffix as in `fe80::1%eth0`.
     public init?(_ text: some StringProtocol) {
-        // Convert to `String` first: this runs for every write, and a generic search is slow.
+        // Convert to `String` first, because a generic search is slow.
         var bare = String(text)
         if let zone = bare.utf8.firstIndex(of: 0x25) { bare = String(bare[..<zone]) }
         if bare.utf8.contains(0x3a) {

@@ -88,13 +88,15 @@ extension Loop {
             laterWork.reserveCapacity(32)
             for work in works { work() }
         }
-        let jobs = inbox.withLock { inbox in
+        var jobs: [Job] = []
+        swap(&jobs, &spareJobs)
+        inbox.withLock { inbox in
             inbox.isAwake = true
-            var jobs: [Job] = []
             swap(&jobs, &inbox.jobs)
-            return jobs
         }
         for job in jobs { perform(job) }
+        if !jobs.isEmpty { jobs.removeAll(keepingCapacity: jobs.count <= Loop.eventsAtOnce) }
+        swap(&jobs, &spareJobs)
         sendAll()
         if !ended.isEmpty {
             let connections = ended
@@ -104,6 +106,7 @@ extension Loop {
     }
 
     private func sendAll() {
+        guard !unsent.isEmpty else { return }
         var index = 0
         // `unsent` can grow here, because a callback may write to other connections.
         while index < unsent.count {

@@ -51,6 +51,8 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
     private var timerNumber: UInt64 = 0
     /// The work queued by `later`.
     var laterWork: [() -> Void] = []
+    /// An empty array that is swapped with the inbox's jobs, so that neither is reallocated.
+    var spareJobs: [Job] = []
     /// Nanoseconds since the loop began, read once a turn.
     var clock: Int64 = 0
     private let birth = ContinuousClock.now

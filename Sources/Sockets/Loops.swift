@@ -59,7 +59,7 @@ public final class Loops: Sendable {
 /// One value per event loop, each accessible only on its own loop.
 public struct PerLoop<Value>: @unchecked Sendable {
     // `@unchecked`: the table is constant; each value is handed out on its own loop only.
-    private let values: [ObjectIdentifier: Value]
+    @usableFromInline let values: [ObjectIdentifier: Value]
 
     /// Makes a value for each loop.
     public init(_ loops: Loops, _ make: (Loop) -> Value) {
@@ -68,6 +68,7 @@ public struct PerLoop<Value>: @unchecked Sendable {
     }
 
     /// The value of the loop that the caller runs on.
+    @inlinable
     public subscript(loop: Loop) -> Value {
         loop.preconditionCurrent()
         guard let value = values[ObjectIdentifier(loop)] else {

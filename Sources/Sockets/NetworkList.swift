@@ -1,24 +1,17 @@
-internal import Synchronization
-
-/// A thread-safe allowlist of IP networks that can be replaced at run time.
-public final class NetworkList: Sendable {
-    private let networks: Mutex<[IPNetwork]>
+/// An allow list of IP networks.
+public struct NetworkList: Sendable {
+    private let networks: [IPNetwork]
 
     /// Creates a list that allows `networks`.
-    public init(_ networks: [IPNetwork]) { self.networks = Mutex(networks) }
+    public init(_ networks: [IPNetwork]) { self.networks = networks }
 
     /// Whether the list has no entries.
-    public var isEmpty: Bool { networks.withLock(\.isEmpty) }
+    public var isEmpty: Bool { networks.isEmpty }
 
-    /// Returns whether the list allows the address `text`, or `nil` if the list is empty.
-    public func admits(_ text: String) -> Bool? {
-        networks.withLock { networks in
-            guard !networks.isEmpty else { return nil }
-            guard let address = IPAddress(text) else { return false }
-            return networks.contains { $0.contains(address) || $0.isLocalhost(as: address) }
-        }
+    /// Returns whether the list allows `address`, or `nil` if the list is empty.
+    public func admits(_ address: IPAddress?) -> Bool? {
+        guard !networks.isEmpty else { return nil }
+        guard let address else { return false }
+        return networks.contains { $0.contains(address) || $0.isLocalhost(as: address) }
     }
-
-    /// Replaces all entries atomically.
-    public func replace(with networks: [IPNetwork]) { self.networks.withLock { $0 = networks } }
 }

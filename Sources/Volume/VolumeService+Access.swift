@@ -2,6 +2,7 @@ import Access
 import HTTPServer
 import Log
 import Model
+import Sockets
 
 /// How a volume server applies the access policy to HTTP requests.
 extension VolumeService {
@@ -15,7 +16,9 @@ extension VolumeService {
         fileID: String? = nil
     ) -> Bool {
         if permission == .read, !configuration.access.guardsReads { return true }
-        let (policy, caller) = (policy, Caller(exchange))
+        let caller = Caller(exchange)
+        if permission == .write, configuration.access.admitsWithoutToken(caller) { return true }
+        let policy = policy
         guard policy.grants(permission, to: caller) else {
             return refuse(caller, policy, request, exchange)
         }
@@ -69,7 +72,8 @@ extension AccessControl {
 
 extension Caller {
     fileprivate init(_ exchange: Exchange) {
-        self.init(exchange.remoteAddress, hasCertificate: exchange.isPeerVerified)
+        self.init(
+            exchange.remoteAddress, ip: exchange.remoteIP, hasCertificate: exchange.isPeerVerified)
     }
 }
 

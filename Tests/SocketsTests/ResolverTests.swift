@@ -136,7 +136,9 @@ import Testing
         for (entry, admits) in [
             ("127.0.0.1", true), ("127.0.0.0/8", true), ("127.0.0.2", false), ("0.0.0.0/0", false),
         ] {
-            #expect(NetworkList([IPNetwork(entry)].compactMap(\.self)).admits("::1") == admits)
+            #expect(
+                NetworkList([IPNetwork(entry)].compactMap(\.self)).admits(IPAddress("::1"))
+                    == admits)
         }
     }
 }

@@ -112,7 +112,8 @@ struct MasterHandler: RequestHandler {
         _ permission: Permission, _ request: HTTPRequest, _ exchange: Exchange
     ) -> Reply? {
         let policy = core.policy
-        let caller = Caller(exchange.remoteAddress, hasCertificate: exchange.isPeerVerified)
+        let caller = Caller(
+            exchange.remoteAddress, ip: exchange.remoteIP, hasCertificate: exchange.isPeerVerified)
         if policy.grants(permission, to: caller) { return nil }
         if let mark = request.header("x-weed-forwarded"),
             core.masters.isMember(mark, at: caller.address)

@@ -34,16 +34,14 @@ public final class TLSEndpoint: Sendable {
         }
     }
 
-    private struct WeakLoop {
-        weak var loop: Loop?
-    }
-
     private struct State {
         var policy: Policy
         /// A deferred loader, called once to set `policy` when the policy is first needed.
         var load: (@Sendable () -> Policy)?
-        /// The loops that may have connections of this endpoint.
-        var loops: [WeakLoop] = []
+        /// The loops that have connections of this endpoint, and the number of those connections.
+        ///
+        /// Weak references would need no count, but would slow down every retain of a loop.
+        var loops: [ObjectIdentifier: (loop: Loop, connections: Int)] = [:]
         var statistics = TLSStatistics()
 
         mutating func loadedPolicy() -> Policy {
@@ -92,7 +90,7 @@ public final class TLSEndpoint: Sendable {
     public func apply(_ policy: Policy) {
         let loops = state.withLock { state in
             (state.policy, state.load) = (policy, nil)
-            return state.loops.compactMap(\.loop)
+            return state.loops.values.map(\.loop)
         }
         for loop in loops {
             loop.execute {
@@ -108,10 +106,10 @@ public final class TLSEndpoint: Sendable {
     func adopt(_ connection: Connection) -> Policy {
         release(connection)
         connection.endpoint = self
+        guard !connection.isClosed else { return policy }
+        connection.isRegisteredWithEndpoint = true
         return state.withLock { [loop = connection.loop] state in
-            if !state.loops.contains(where: { $0.loop === loop }) {
-                state.loops = state.loops.filter { $0.loop != nil } + [WeakLoop(loop: loop)]
-            }
+            state.loops[ObjectIdentifier(loop), default: (loop, 0)].connections += 1
             return state.loadedPolicy()
         }
     }
@@ -129,8 +127,15 @@ public final class TLSEndpoint: Sendable {
         return true
     }
 
-    /// Removes a connection from its endpoint's count of plaintext connections.
+    /// Removes a connection from its endpoint's counts.
     func release(_ connection: Connection) {
+        if connection.isRegisteredWithEndpoint {
+            connection.isRegisteredWithEndpoint = false
+            connection.endpoint?.state.withLock { [loop = ObjectIdentifier(connection.loop)] in
+                $0.loops[loop]?.connections -= 1
+                if $0.loops[loop]?.connections == 0 { $0.loops[loop] = nil }
+            }
+        }
         guard connection.isCountedAsPlaintext else { return }
         connection.isCountedAsPlaintext = false
         connection.endpoint?.state.withLock { [peer = connection.remoteAddress] in
