@@ -7,8 +7,6 @@ package import ReplicaControl
 /// Its methods may be called on any thread and more than once, since a change is retried until
 /// every member has it. Each completion is called exactly once, on any thread.
 package protocol Change: Sendable {
-    associatedtype Receipt: Sendable
-
     var key: NeedleKey { get }
     /// Whether the change must succeed locally before it is sent to other members.
     var isConditional: Bool { get }
@@ -20,7 +18,8 @@ package protocol Change: Sendable {
     /// If `isRepeated` is set, an earlier attempt may have taken effect. A conditional change must
     /// not fail because of its own earlier attempt.
     func apply(
-        isRepeated: Bool, _ completion: @escaping @Sendable (Result<Receipt, NeedleError>) -> Void)
+        isRepeated: Bool,
+        _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void)
     /// Sends the change to the member at `peer` (`host:port`), with a timeout.
     func send(
         to peer: String, _ stamp: ChangeStamp,
@@ -30,6 +29,19 @@ package protocol Change: Sendable {
     func probe(
         _ peer: String, _ stamp: ChangeStamp,
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void)
+}
+
+/// The result of a change that a replica has applied.
+package struct ChangeReceipt: Sendable {
+    /// CRC-32C of the data that a put stored.
+    package var checksum: UInt32
+    /// The size that a delete removed; `nil` if the file was not there.
+    package var deletedSize: UInt64?
+
+    package init(checksum: UInt32 = 0, deletedSize: UInt64? = nil) {
+        self.checksum = checksum
+        self.deletedSize = deletedSize
+    }
 }
 
 /// The epoch and version that order a change on all members.

@@ -8,8 +8,8 @@ internal import Synchronization
 /// The change is acknowledged when all members have applied it with the same stamp (epoch and
 /// version). Any outcome that may leave members different suspends the epoch: writes stop until the
 /// leader reconciles the members. Callbacks arrive on any thread; `progress` guards the state.
-final class Coordination<C: Change>: Sendable {
-    typealias Outcome = ChangeOutcome<C.Receipt>
+final class Coordination: Sendable {
+    typealias Outcome = ChangeOutcome<ChangeReceipt>
 
     private enum Step {
         case alone, compatibility
@@ -48,7 +48,7 @@ final class Coordination<C: Change>: Sendable {
 
     private let host: ReplicaHost
     private let replica: Replica
-    private let change: C
+    private let change: any Change
     private let inCompatibilityMode: @Sendable (Admission) -> Void
     private let completion: @Sendable (Outcome) -> Void
     private let progress = Mutex(Progress())
@@ -56,7 +56,7 @@ final class Coordination<C: Change>: Sendable {
     private var ref: KeyRef { KeyRef(volume: replica.volume.id, key: change.key) }
 
     init(
-        _ host: ReplicaHost, _ replica: Replica, _ change: C,
+        _ host: ReplicaHost, _ replica: Replica, _ change: any Change,
         inCompatibilityMode: @escaping @Sendable (Admission) -> Void,
         _ completion: @escaping @Sendable (Outcome) -> Void
     ) {
@@ -321,8 +321,9 @@ private struct Tally {
     var text = ""
 
     /// Combines the local result, which is `nil` for a probe, with the peers' responses.
-    init<Receipt>(
-        _ local: ChangeOutcome<Receipt>?, _ replies: [(peer: String, reply: ChangeOutcome<Void>)]
+    init(
+        _ local: ChangeOutcome<ChangeReceipt>?,
+        _ replies: [(peer: String, reply: ChangeOutcome<Void>)]
     ) {
         switch local {
         case nil: break

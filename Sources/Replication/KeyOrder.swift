@@ -5,6 +5,9 @@ internal import Synchronization
 struct KeyRef: Hashable, Sendable {
     let volume: VolumeID
     let key: NeedleKey
+
+    /// Hashes one word instead of two, because each change looks up its key several times.
+    func hash(into hasher: inout Hasher) { hasher.combine(key ^ UInt64(volume) << 32) }
 }
 
 /// Per-key locks that run the changes of each key in FIFO order.

@@ -167,10 +167,10 @@ package final class ReplicaHost: Sendable {
     /// the outcome. If the volume is in compatibility mode, `inCompatibilityMode` receives an
     /// ``Admission`` (permission to write) instead. That closure must replicate the change itself,
     /// and then end the admission.
-    package func submit<C: Change>(
-        _ change: C, to volume: Volume,
+    package func submit(
+        _ change: any Change, to volume: Volume,
         inCompatibilityMode: @escaping @Sendable (Admission) -> Void,
-        completion: @escaping @Sendable (ChangeOutcome<C.Receipt>) -> Void
+        completion: @escaping @Sendable (ChangeOutcome<ChangeReceipt>) -> Void
     ) {
         guard let replica = replica(volume) else {
             return completion(.failure(.notMember(volume.id, members: [])))
@@ -228,12 +228,13 @@ package final class ReplicaHost: Sendable {
     ///
     /// If the local replica is about to be activated in the change's epoch, this waits for the
     /// activation first.
-    package func receive<Receipt: Sendable>(
+    package func receive(
         _ key: NeedleKey, _ stamp: ChangeStamp, in volume: Volume,
         apply:
-            @escaping @Sendable (@escaping @Sendable (Result<Receipt, NeedleError>) -> Void) ->
+            @escaping @Sendable (@escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void)
+            ->
             Void,
-        _ completion: @escaping @Sendable (ChangeOutcome<Receipt>) -> Void
+        _ completion: @escaping @Sendable (ChangeOutcome<ChangeReceipt>) -> Void
     ) {
         guard let replica = replica(volume) else {
             return completion(.failure(.wrongEpoch(volume.id)))
@@ -264,12 +265,13 @@ package final class ReplicaHost: Sendable {
     }
 
     /// Checks a change's epoch and version, and applies it to the local replica.
-    func apply<Receipt: Sendable>(
+    func apply(
         _ key: NeedleKey, _ stamp: ChangeStamp, to replica: Replica,
         _ apply:
-            @escaping @Sendable (@escaping @Sendable (Result<Receipt, NeedleError>) -> Void) ->
+            @escaping @Sendable (@escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void)
+            ->
             Void,
-        _ completion: @escaping @Sendable (ChangeOutcome<Receipt>) -> Void
+        _ completion: @escaping @Sendable (ChangeOutcome<ChangeReceipt>) -> Void
     ) {
         let ref = KeyRef(volume: replica.volume.id, key: key)
         let isQueued = applying.enter(ref) { [self] in
@@ -280,7 +282,7 @@ package final class ReplicaHost: Sendable {
                 state.admitted += 1
                 return true
             }
-            let finish = { @Sendable (result: ChangeOutcome<Receipt>) in
+            let finish = { @Sendable (result: ChangeOutcome<ChangeReceipt>) in
                 if isAdmitted { replica.leave() }
                 self.applying.leave(ref, self.environment)
                 completion(result)

@@ -25,7 +25,8 @@ struct ClientChange: Change {
     var isAbandoned: Bool { givesUp && wasSent.value }
 
     func apply(
-        isRepeated: Bool, _ completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void
+        isRepeated: Bool,
+        _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void
     ) {
         let own = Content.file(operation.fileNumber)
         let condition = expected.map { expected -> NeedleCondition in
@@ -91,13 +92,13 @@ extension Server {
     /// Makes a change in one replica, when the disk gets to it.
     func apply(
         _ operation: Operation, to volume: Volume, condition: NeedleCondition? = nil,
-        _ completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void
+        _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void
     ) {
         let (id, key) = (volume.id, NeedleKey(operation.key + 1))
         world.oracle.volumes[id]?.pending += 1
         let finish = { @Sendable [self] (result: Result<Void, NeedleError>) in
             world.oracle.volumes[id]?.pending -= 1
-            completion(result)
+            completion(result.map { ChangeReceipt() })
         }
         after(diskTime, orElse: { finish(.failure(.closed(id))) }) { [self] in
             // The engine's pools run inline, so it has answered when the call returns.
@@ -135,15 +136,15 @@ extension Server {
         }
         host.receive(NeedleKey(operation.key + 1), stamp, in: volume) { done in
             guard isProbe else { return self.apply(operation, to: volume, done) }
-            done(volume.refusal().map { .failure($0) } ?? .success(()))
-        } _: { (result: ChangeOutcome<Void>) in
+            done(volume.refusal().map { .failure($0) } ?? .success(ChangeReceipt()))
+        } _: { result in
             switch result {
             case .failure(.local(.closed)), .failure(.local(.moving)):
                 reply(.success(.failure(.wrongEpoch(volume.id))))
             case .failure(.local(let error)):
                 let text = "\(error)"
                 reply(.success(.failure(error.isRefusal ? .refused(text) : .indeterminate(text))))
-            default: reply(.success(result))
+            default: reply(.success(result.map { _ in }))
             }
         }
     }
@@ -168,7 +169,7 @@ extension Server {
             world.oracle.volumes[operation.volume]?.excuse(operation.key, at: world.now)
             world.losses.noteUnordered(operation)
             admission.end()
-            reply(result.mapError { StepError($0) })
+            reply(result.map { _ in }.mapError { StepError($0) })
         }
     }
 }

@@ -97,7 +97,7 @@ final class HostNetwork: Sendable {
             admission.end()
             result.outcomes.withLock { $0.append(nil) }
         } completion: { outcome in
-            result.outcomes.withLock { $0.append(outcome) }
+            result.outcomes.withLock { $0.append(outcome.map { _ in }) }
         }
         return result
     }
@@ -174,7 +174,8 @@ private struct HostChange: Change {
     var isAbandoned: Bool { end.map { $0 <= network.now } ?? false }
 
     func apply(
-        isRepeated: Bool, _ completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void
+        isRepeated: Bool,
+        _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void
     ) {
         network.after(node.diskDelay.withLock { $0 } + .microseconds(network.random() % 1000)) {
             if node.isFull.withLock({ $0 }) {
@@ -187,7 +188,7 @@ private struct HostChange: Change {
                 files[key] = text
                 return true
             }
-            completion(isAllowed ? .success(()) : .failure(.conditionFailed(1, key)))
+            completion(isAllowed ? .success(ChangeReceipt()) : .failure(.conditionFailed(1, key)))
         }
     }
 
@@ -204,11 +205,11 @@ private struct HostChange: Change {
             }
             target.host.receive(key, stamp, in: target.volume) {
                 copy.apply(isRepeated: false, $0)
-            } _: { (result: ChangeOutcome<Void>) in
+            } _: { result in
                 let reply = result.mapError { error -> ChangeError in
                     if case .local = error { .indeterminate("\(error)") } else { error }
                 }
-                network.soon { completion(reply) }
+                network.soon { completion(reply.map { _ in }) }
             }
         }
     }

@@ -5,9 +5,11 @@ import Testing
 @Suite("Content-Disposition")
 struct DispositionTests {
     private static func text(_ name: [UInt8], isAttachment: Bool = false) -> String {
-        Disposition(name: name.span, isAttachment: isAttachment).withSpan { span in
-            String(decoding: (0..<span.count).map { span[$0] }, as: UTF8.self)
+        var text = ""
+        Disposition.withValue(name: name.span, isAttachment: isAttachment) { span in
+            text = String(decoding: (0..<span.count).map { span[$0] }, as: UTF8.self)
         }
+        return text
     }
 
     @Test(

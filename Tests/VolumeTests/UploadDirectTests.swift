@@ -4,9 +4,9 @@ import Testing
 
 @testable import Volume
 
-@Suite("The short way of usual uploads")
+@Suite("The fast path for uploads")
 struct UploadDirectTests {
-    /// Runs `body` with a server and the address of one that takes only the short way to its volumes.
+    /// Runs `body` with a server and the address of one that takes only the fast path to its volumes.
     private func run(
         _ body: (ServiceFixture, _ port: Int) async throws -> Void
     ) async throws {
@@ -36,7 +36,7 @@ struct UploadDirectTests {
         return try await connection.response()
     }
 
-    @Test("files and answers are those of the long way", arguments: [1, 1000, 60_000])
+    @Test("files and responses are those of the general path", arguments: [1, 1000, 60_000])
     func equal(size: Int) async throws {
         var generator = ReadNoise(seed: 41)
         let data = generator.bytes(size)
@@ -50,7 +50,7 @@ struct UploadDirectTests {
                 #expect(direct.status == 201, "\(type)")
                 func stored() async throws -> TestResponse { try await server.send("GET", path) }
                 let first = try await stored()
-                // a parameter, whatever it says, takes the long way; the time to live has it written anew
+                // Any parameter selects the general path, and the TTL forces a new record.
                 let long = try await send(
                     method, path + "?ttl=1d", headers, data, to: server.service.port)
                 let second = try await stored()
@@ -69,26 +69,38 @@ struct UploadDirectTests {
         }
     }
 
-    @Test("whatever is said beside goes the long way")
+    @Test("further options select the general path")
     func more() async throws {
         try await run { server, port in
             let png = ("Content-Type", "image/png")
             for (path, headers) in [
                 ("/3,01637037d6?ts=1", [png]), ("/3,01637037d6", []),
                 ("/3,01637037d6", [("Content-Type", "text/plain")]),
-                ("/3,01637037d6", [("Content-Type", "multipart/form-data; boundary=x")]),
-                ("/3,01637037d6", [("Content-Type", "x/\"y\"")]),
+                ("/3,01637037d6", [("Content-Type", "multipart/form-data")]),
                 ("/3%2C01637037d6", [png]), ("/3,01637037d6", [png, ("Seaweed-A", "b")]),
                 ("/3,01637037d6", [png, ("Content-MD5", "AAAA")]),
                 ("/3,01637037d6", [png, ("Content-Encoding", "gzip")]),
                 ("/3,01637037d6", [png, ("Content-Disposition", "inline; filename=a")]),
-                ("/3,01637037d6", [png, ("Origin", "http://a")]), ("/9,01637037d6", [png]),
+                ("/3,01637037d6", [png, ("If-Match", "*")]), ("/9,01637037d6", [png]),
                 ("/3,0000000000", [png]),
             ] {
                 let response = try await send("POST", path, headers, [1], to: port)
                 #expect(response.status == 599, "\(path) \(headers)")
             }
             #expect(try await send("POST", "/3,01637037d6", [png], [], to: port).status == 599)
+        }
+    }
+
+    @Test("a browser's form takes the fast path")
+    func form() async throws {
+        try await run { _, port in
+            let headers = [("Content-Type", "multipart/form-data; boundary=x"), ("Origin", "null")]
+            let body = "--x\r\nContent-Disposition: form-data; filename=a.png\r\n\r\n1\r\n--x--"
+            let response = try await send(
+                "POST", "/3,01637037d6", headers, Array(body.utf8), to: port)
+            #expect(
+                response.text == #"{"name":"a.png","size":1,"eTag":"90f599e3","mime":"image/png"}"#)
+            #expect(response["access-control-allow-origin"] == "*")
         }
     }
 

@@ -18,11 +18,11 @@ import Testing
         ("form-data ; filename = spaced ; x=y", "spaced"),
     ])
     func finds(_ header: String, _ filename: String) {
-        #expect(MediaParameters(header)["filename"] == filename)
+        #expect(value(of: "filename", in: header) == filename)
     }
 
     @Test(arguments: ["", ";", "form-data", "form-data; name=x", "form-data; filename"])
-    func findsNothing(_ header: String) { #expect(MediaParameters(header)["filename"] == nil) }
+    func findsNothing(_ header: String) { #expect(value(of: "filename", in: header) == nil) }
 
     @Test("noise is some text or none, never a crash", arguments: [42, 43] as [UInt64])
     func noise(seed: UInt64) {
@@ -34,16 +34,18 @@ import Testing
         for _ in 0..<5000 {
             let text = generator.text(of: pieces, upTo: 12)
             let limit = text.utf8.count
-            #expect(MediaParameters(text)["filename"].map { $0.utf8.count <= limit } ?? true)
+            #expect(value(of: "filename", in: text).map { $0.utf8.count <= limit } ?? true)
             let block = ByteBuffer(string: "content-disposition:" + text)
-            #expect(MultipartHeaders(block: block.readableBytesView).filename.utf8.count <= limit)
+            #expect(MultipartHeaders(block: block).filename.utf8.count <= limit)
         }
     }
 
-    @Test func valueIsLowerCase() {
-        let type = MediaParameters("Multipart/Form-Data; boundary=\"a=b\"")
-        #expect(type.value == "multipart/form-data")
-        #expect(type["boundary"] == "a=b")
+    @Test func aQuotedValueMayContainAnEqualsSign() {
+        #expect(value(of: "boundary", in: "Multipart/Form-Data; boundary=\"a=b\"") == "a=b")
+    }
+
+    private func value(of name: StaticString, in header: String) -> String? {
+        MediaParameters.value(of: name, in: header.utf8.span)
     }
 }
 
@@ -53,7 +55,7 @@ import Testing
             string:
                 "content-TYPE:  text/plain \r\nContent-Disposition: form-data;\r\n filename=a.txt\r\n"
                 + "Content-Encoding: gzip\r\nContent-MD5: AAAA\r\nnonsense\r\n\r\n")
-        let headers = MultipartHeaders(block: block.readableBytesView)
+        let headers = MultipartHeaders(block: block)
         #expect(headers.contentType == "text/plain")
         #expect(headers.filename == "a.txt")
         #expect(headers.coding.isGzip)

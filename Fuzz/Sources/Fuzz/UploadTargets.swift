@@ -9,6 +9,7 @@ enum UploadTargets {
     static let all = [
         FuzzTarget(name: "multipart", run: multipart), FuzzTarget(name: "range", run: range),
         FuzzTarget(name: "manifest", run: manifest), FuzzTarget(name: "etag", run: conditional),
+        FuzzTarget(name: "filename", run: filename),
     ]
 
     /// A multipart body in pieces: the same parts however it is cut.
@@ -48,6 +49,20 @@ enum UploadTargets {
         }
         precondition(data.count <= bytes.count, "more than came in")
         return seen
+    }
+
+    /// Any part headers are parsed, and a formatted `Content-Disposition` yields its name again.
+    static func filename(_ input: ByteInput) {
+        let bytes = input.all
+        _ = UploadRules.baseName(MultipartHeaders(block: ByteBuffer(bytes: bytes)).filename)
+        _ = UploadHead.boundary(in: bytes.span)
+        Disposition.withValue(name: bytes.span, isAttachment: true) { header in
+            for index in header.indices {
+                precondition(header[index] >= 0x20 || header[index] == 9, "a control character")
+            }
+            let name = MediaParameters.value(of: "filename", in: header)
+            precondition(name == String(decoding: bytes, as: UTF8.self), "the name has changed")
+        }
     }
 
     static func range(_ input: ByteInput) {

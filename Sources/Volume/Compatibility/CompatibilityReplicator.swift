@@ -92,7 +92,7 @@ final class CompatibilityReplicator: Sendable {
     /// instead.
     private func applyFollowed(
         _ mutation: Mutation, to volume: Volume,
-        _ completion: @escaping @Sendable (Result<Mutation.Receipt, NeedleError>) -> Void
+        _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void
     ) {
         guard let stamp = mutation.appendedAt, case .put(let content) = mutation.kind,
             case .catalog = replicas.masters, volume.readOnlyReason == nil, volume.refusal() == nil
@@ -112,7 +112,7 @@ final class CompatibilityReplicator: Sendable {
             guard let checksum else {
                 return mutation.apply(to: volume, measuredBy: instruments, completion)
             }
-            completion(.success(Mutation.Receipt(checksum: checksum)))
+            completion(.success(ChangeReceipt(checksum: checksum)))
         }
     }
 

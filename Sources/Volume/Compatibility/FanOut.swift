@@ -10,7 +10,7 @@ import Sockets
 /// It locks the key, sends the change to the replicas that the master lists, records a hint if they
 /// may differ, and unlocks the key. Its methods are called on the change's event loop.
 struct FanOut: Sendable {
-    private typealias Outcome = FanOutRound<Mutation.Receipt>.Outcome
+    private typealias Outcome = FanOutRound<ChangeReceipt>.Outcome
 
     let replicator: CompatibilityReplicator
     let change: ReplicatedWrite
@@ -62,7 +62,7 @@ struct FanOut: Sendable {
         let replicas = locationCache.newest(id.volume, since: known)
         let (mutation, loop) = (change.mutation, change.loop)
         let pool = replicator.directories[change.volume].disk
-        let round = FanOutRound<Mutation.Receipt>(
+        let round = FanOutRound<ChangeReceipt>(
             id, replicator, peerCount: replicas.count, backoff
         ) { outcome in
             guard backoff.mustRepeat(outcome) else { return unlock(slot, outcome, replicas) }

@@ -1,6 +1,7 @@
 import HTTPClient
 import Metrics
 import Needles
+import Platform
 import Replication
 import Synchronization
 
@@ -13,14 +14,14 @@ final class Instruments: Sendable {
         let durations = SharedDurations()
         let inFlight = Atomic(0)
 
-        fileprivate func begin() -> ContinuousClock.Instant {
+        fileprivate func begin() -> Stopwatch {
             inFlight.add(1, ordering: .relaxed)
-            return .now
+            return Stopwatch()
         }
 
-        fileprivate func end(_ start: ContinuousClock.Instant) {
+        fileprivate func end(_ start: Stopwatch) {
             inFlight.subtract(1, ordering: .relaxed)
-            durations.add(since: start)
+            durations.add(nanoseconds: start.nanoseconds)
         }
     }
 
@@ -54,12 +55,12 @@ final class Instruments: Sendable {
     let scrubTimes = Mutex<[String: UInt64]>([:])
 
     /// Starts timing a stage, and returns the start time, or `nil` if metrics are disabled.
-    func begin(_ stage: Stage) -> ContinuousClock.Instant? {
+    func begin(_ stage: Stage) -> Stopwatch? {
         isEnabled.load(ordering: .relaxed) ? stage.begin() : nil
     }
 
     func endLocalWrite<Value>(
-        _ start: ContinuousClock.Instant?, _ result: Result<Value, NeedleError>
+        _ start: Stopwatch?, _ result: Result<Value, NeedleError>
     ) {
         guard let start else { return }
         localWrites.end(start)
@@ -74,10 +75,9 @@ final class Instruments: Sendable {
 
     /// Records a finished replication; a change that was rejected locally is not counted.
     func endReplication(
-        of mutation: Mutation, _ start: ContinuousClock.Instant?, targets count: Int,
+        of mutation: Mutation, _ start: Stopwatch, targets count: Int,
         _ outcome: Mutation.Outcome
     ) {
-        guard let start else { return }
         replication(of: mutation).end(start)
         let hasFailed =
             switch outcome {
@@ -142,7 +142,7 @@ extension Mutation {
     /// Applies the change to the local replica, and times it if it is a put.
     func apply(
         to volume: Volume, isRepeated: Bool = false, measuredBy instruments: Instruments,
-        _ completion: @escaping @Sendable (Result<Receipt, NeedleError>) -> Void
+        _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void
     ) {
         guard isPut, let start = instruments.begin(instruments.localWrites) else {
             return apply(to: volume, isRepeated: isRepeated, completion)

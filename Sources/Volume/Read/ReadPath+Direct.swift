@@ -69,8 +69,8 @@ extension ReadPath {
         let base = record.readerIndex
         let name = bytes.extracting(found.name.lowerBound - base..<found.name.upperBound - base)
         if !name.isEmpty {
-            Disposition(name: name, isAttachment: false).withSpan {
-                headers.add("Content-Disposition", bytes: $0)
+            Disposition.withValue(name: name, isAttachment: false) {
+                headers.add("Content-Disposition", formatted: $0)
             }
         }
         let mime = bytes.extracting(found.mime.lowerBound - base..<found.mime.upperBound - base)
@@ -83,10 +83,10 @@ extension ReadPath {
                 found.data.lowerBound - base..<found.data.upperBound - base)
             headers.add("Content-Type", ContentType.sniff(data))
         }
-        EntityTag(found.checksum).withSpan { headers.add("Etag", bytes: $0) }
+        EntityTag(found.checksum).withSpan { headers.add("Etag", formatted: $0) }
         if found.lastModified > 0 {
             LastModified(min(found.lastModified, headers.second)).withSpan {
-                headers.add("Last-Modified", bytes: $0)
+                headers.add("Last-Modified", formatted: $0)
             }
         }
     }

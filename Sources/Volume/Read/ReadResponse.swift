@@ -159,8 +159,11 @@ struct ReadResponse: Sendable {
         case .none: return
         case .verbatim(let text): headers.add("Content-Disposition", text)
         case .named(let name, let isAttachment):
-            let disposition = name.withSpan { Disposition(name: $0, isAttachment: isAttachment) }
-            disposition.withSpan { headers.add("Content-Disposition", bytes: $0) }
+            name.withSpan { name in
+                Disposition.withValue(name: name, isAttachment: isAttachment) {
+                    headers.add("Content-Disposition", formatted: $0)
+                }
+            }
         }
     }
 }

@@ -38,8 +38,10 @@ public struct MultipartParser: Sendable {
         case preamble, headers, bodyStart, body, delimiter, boundaryLine, closing, epilogue
     }
 
-    private let dashBoundary: [UInt8]
-    private var delimiter: [UInt8]
+    /// The boundary with its two leading dashes.
+    private let dashBoundary: ByteBufferView
+    /// A line ending followed by `dashBoundary`.
+    private var delimiter: ByteBufferView
     private var input = ByteBuffer()
     private var state = State.preamble
     private var preambleBytes = 0
@@ -50,8 +52,11 @@ public struct MultipartParser: Sendable {
     /// Creates a parser for the `boundary` parameter of the content type, without the leading
     /// dashes.
     public init(boundary: String) {
-        dashBoundary = Array("--\(boundary)".utf8)
-        delimiter = Array("\r\n--\(boundary)".utf8)
+        var text = ByteBuffer(capacity: boundary.utf8.count + 4)
+        text.writeStaticString("\r\n--")
+        text.writeString(boundary)
+        delimiter = text.readableBytesView
+        dashBoundary = delimiter[2..<text.writerIndex]
     }
 
     /// Adds the next piece of the body.
@@ -110,8 +115,8 @@ public struct MultipartParser: Sendable {
         case .preamble:
             let rest = input.readableBytesView
             let isClosing =
-                rest.starts(with: dashBoundary)
-                && rest.dropFirst(dashBoundary.count).starts(with: [0x2d, 0x2d])
+                rest.hasPrefix(dashBoundary)
+                && rest.dropFirst(dashBoundary.count).startsWithDashes
             throw isClosing ? .noParts : .nextPart
         case .headers, .boundaryLine: throw .nextPart
         case .bodyStart, .body, .delimiter: throw .unexpectedEnd
@@ -124,19 +129,19 @@ extension MultipartParser {
     /// Consumes a preamble line or the first boundary line; returns `false` if more input is
     /// needed.
     private mutating func skipPreambleLine() throws(MultipartError) -> Bool {
-        guard let line = takeLine(limit: MultipartParser.preambleLimit) else {
+        guard let line = takeLine() else {
             guard input.readableBytes <= MultipartParser.preambleLimit else { throw .nextPart }
             return false
         }
         preambleBytes += line.readableBytes
         guard preambleBytes <= MultipartParser.preambleLimit else { throw .nextPart }
         let view = line.readableBytesView
-        guard view.starts(with: dashBoundary) else { return true }
+        guard view.hasPrefix(dashBoundary) else { return true }
         let rest = view.dropFirst(dashBoundary.count)
-        if rest.starts(with: [0x2d, 0x2d]) {
+        if rest.startsWithDashes {
             state = .closing
         } else if MultipartParser.isBlank(rest) {
-            if rest.elementsEqual([0x0a]) { delimiter.removeFirst() }
+            if rest.count == 1 { delimiter.removeFirst() }
             state = .headers
         }
         return true
@@ -144,26 +149,24 @@ extension MultipartParser {
 
     /// Consumes the header lines and the empty line after them.
     private mutating func takeHeaders() throws(MultipartError) -> MultipartHeaders? {
-        let view = input.readableBytesView
-        var lineStart = scanned
-        while let end = view.dropFirst(lineStart).firstIndex(of: 0x0a) {
-            let line = view[(view.startIndex + lineStart)..<end]
-            lineStart = end - view.startIndex + 1
-            guard lineStart <= MultipartParser.headersLimit else { throw .headersTooLong }
-            guard line.isEmpty || line.elementsEqual([0x0d]) else {
-                scanned = lineStart
-                continue
-            }
-            scanned = 0
-            guard let block = input.readSlice(length: lineStart) else { return nil }
-            return MultipartHeaders(block: block.readableBytesView)
+        let received = input
+        let bytes = received.readableBytesUInt8Span
+        while case let end = bytes.position(of: 0x0a, in: scanned..<bytes.count), end < bytes.count
+        {
+            guard end < MultipartParser.headersLimit else { throw .headersTooLong }
+            let isEmpty = end == scanned || end == scanned + 1 && bytes[scanned] == 0x0d
+            scanned = isEmpty ? 0 : end + 1
+            if isEmpty { return input.readSlice(length: end + 1).map(MultipartHeaders.init) }
         }
-        guard view.count <= MultipartParser.headersLimit else { throw .headersTooLong }
+        guard bytes.count <= MultipartParser.headersLimit else { throw .headersTooLong }
         return nil
     }
 
     /// Returns whether a boundary is next, making the part empty, or `nil` if more input is needed.
     private func startsWithBoundary() -> Bool? {
+        guard input.getInteger(at: input.readerIndex, as: UInt8.self) ?? 0x2d == 0x2d else {
+            return false
+        }
         let view = input.readableBytesView
         let shared = min(view.count, dashBoundary.count)
         guard view.prefix(shared).elementsEqual(dashBoundary.prefix(shared)) else { return false }
@@ -196,16 +199,18 @@ extension MultipartParser {
     /// Consumes the boundary line after a part; returns `false` if more input is needed.
     private mutating func takeBoundaryLine() throws(MultipartError) -> Bool {
         let rest = input.readableBytesView.dropFirst(dashBoundary.count)
-        if rest.starts(with: [0x2d, 0x2d]) {
+        if rest.startsWithDashes {
             state = .closing
             return true
         }
         let limit = dashBoundary.count + MultipartParser.boundaryLimit
-        guard let line = takeLine(limit: limit) else {
+        guard let line = takeLine() else {
             guard input.readableBytes <= limit else { throw .boundaryLine }
             return false
         }
-        guard MultipartParser.isBlank(line.readableBytesView.dropFirst(dashBoundary.count)) else {
+        guard line.readableBytes <= limit + 1,
+            MultipartParser.isBlank(line.readableBytesView.dropFirst(dashBoundary.count))
+        else {
             throw .boundaryLine
         }
         state = .headers
@@ -213,7 +218,7 @@ extension MultipartParser {
     }
 
     /// Consumes the next line, including its line feed.
-    private mutating func takeLine(limit: Int) -> ByteBuffer? {
+    private mutating func takeLine() -> ByteBuffer? {
         let view = input.readableBytesView
         guard let end = view.dropFirst(scanned).firstIndex(of: 0x0a) else {
             scanned = view.count
@@ -224,7 +229,7 @@ extension MultipartParser {
     }
 
     /// Returns the offset of `pattern` from the input's reader index.
-    private func find(_ pattern: [UInt8], from: Int) -> Int? {
+    private func find(_ pattern: ByteBufferView, from: Int) -> Int? {
         unsafe input.withUnsafeReadableBytes { bytes -> Int? in
             guard let base = bytes.baseAddress else { return nil }
             return unsafe pattern.withUnsafeBytes { pattern -> Int? in
@@ -274,6 +279,13 @@ extension MultipartParser {
     /// Returns whether a line contains only whitespace.
     private static func isBlank(_ line: ByteBufferView.SubSequence) -> Bool {
         line.allSatisfy { $0 == 0x20 || $0 == 0x09 || $0 == 0x0d || $0 == 0x0a }
+    }
+}
+
+extension ByteBufferView {
+    /// Whether the bytes begin with `--`, which follows the closing boundary.
+    fileprivate var startsWithDashes: Bool {
+        count >= 2 && self[startIndex] == 0x2d && self[startIndex + 1] == 0x2d
     }
 }
 

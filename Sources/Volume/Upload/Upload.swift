@@ -1,11 +1,10 @@
-import Replication
 import Bytes
 import HTTPServer
 import Model
 import Needles
 import Platform
+import Replication
 import Sockets
-import ReplicaControl
 
 /// The file extracted from a request body.
 struct UploadedFile: Sendable {
@@ -143,26 +142,14 @@ final class PreparedUpload: Sendable {
             && !file.isLarge
     }
 
-    private static func isCompressible(_ bytes: ByteBuffer, mime: String) -> Bool {
+    /// Returns whether a body is worth compressing; without a content type, its bytes decide.
+    static func isCompressible(_ bytes: ByteBuffer, mime: String) -> Bool {
         guard bytes.readableBytes > 0 else { return false }
         guard mime.isEmpty else { return UploadRules.isCompressible(mime: mime) }
         let sniffed = unsafe bytes.withUnsafeReadableBytes { bytes in
             ContentType.sniff(unsafe Span(_unsafeBytes: bytes))
         }
         return UploadRules.isCompressible(mime: sniffed)
-    }
-
-    /// Returns the JSON body of the response.
-    func json(eTag: String, pretty: Bool) -> JSONWriter {
-        var json = JSONWriter(pretty: pretty)
-        json.object {
-            if !name.isEmpty { $0.field("name", name) }
-            if size > 0 { $0.field("size", size) }
-            $0.field("eTag", eTag)
-            if !mime.isEmpty { $0.field("mime", mime) }
-            if !contentMD5.isEmpty { $0.field("contentMd5", contentMD5) }
-        }
-        return json
     }
 
     /// Formats a checksum as an ETag: eight lower-case hexadecimal digits.
@@ -244,7 +231,8 @@ final class UploadContext: Sendable {
     /// Responds to an upload that failed in the volume; called on the event loop.
     func fail(_ error: NeedleError) { fail(ChangeError.local(error).recognizingStall(of: volume)) }
 
-    private func fail(_ error: ChangeError) {
+    /// Responds to an upload that the write path has failed; called on the event loop.
+    func fail(_ error: ChangeError) {
         handler.counters.count(handler.counters.failures)
         let text = error.description
         switch error {
@@ -289,14 +277,11 @@ final class UploadContext: Sendable {
     }
 
     /// Tells the client that the file is stored; called on the event loop.
-    private func respond(_ upload: PreparedUpload, _ receipt: Mutation.Receipt) {
-        let eTag = PreparedUpload.eTag(receipt.checksum)
-        let json = upload.json(eTag: eTag, pretty: request.wantsPretty)
-        handler.counters.count(handler.counters.writes)
-        handler.respond(exchange, to: request, 201, json: json) {
-            $0.add("Etag", "\"\(eTag)\"")
-            $0.add("Content-Md5", upload.contentMD5)
-        }
+    private func respond(_ upload: PreparedUpload, _ receipt: ChangeReceipt) {
+        UploadResponse(
+            name: upload.name, mime: upload.mime, size: upload.size, checksum: receipt.checksum,
+            contentMD5: upload.contentMD5
+        ).send(to: request, exchange, from: handler)
         release()
     }
 }

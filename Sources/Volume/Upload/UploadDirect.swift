@@ -2,186 +2,186 @@ import Bytes
 import HTTPServer
 import Model
 import Needles
+import Platform
+import ReplicaControl
 import Replication
 import Sockets
 
-/// An upload that qualifies for the fast path: a small raw body with an incompressible content type
-/// and no other metadata.
-struct PlainUpload: Sendable {
-    let fileID: FileID
-    /// The file name, taken from the request path.
-    let name: String
-    let mime: String
-    /// The body length in bytes.
-    let length: Int
-
-    /// Returns `nil` if the request does not qualify, or if its name or content type would need
-    /// escaping in JSON.
-    init?(_ request: HTTPRequest, _ fileID: FileID) {
-        guard !request.hasQuery, let length = request.contentLength, length > 0,
-            length <= UInt64(UploadContext.loopWorkLimit), fileID.key > 0 || fileID.cookie > 0,
-            !request.hasHeader("content-md5"), !request.hasHeader("content-encoding"),
-            !request.hasHeader("content-disposition"), !request.hasHeader("content-range"),
-            !request.hasHeader("origin"), !request.hasHeader(prefix: "if-"),
-            let mime = request.withHeader("content-type", PlainUpload.type),
-            let name = request.withPath(PlainUpload.name), !request.hasHeader(prefix: "seaweed-")
-        else { return nil }
-        self.fileID = fileID
-        self.name = name
-        self.mime = mime
-        self.length = Int(length)
-    }
-
-    private static func type(_ value: Span<UInt8>?) -> String? {
-        guard let value, isPlain(value), !UploadHead.isForm(value),
-            !UploadRules.isCompressible(mime: value)
-        else { return nil }
-        return text(value)
-    }
-
-    private static func name(_ path: Span<UInt8>) -> String? {
-        let name = path.extracting(min(1, path.count)..<path.count)
-        guard isPlain(name) else { return nil }
-        for i in name.indices where name[i] == 0x2f || name[i] == 0x25 { return nil }
-        return text(name)
-    }
-
-    /// Returns whether a string is short enough to store and needs no escaping in JSON.
-    private static func isPlain(_ text: Span<UInt8>) -> Bool {
-        guard text.count > 0, text.count <= UploadRules.textLimit else { return false }
-        for i in text.indices {
-            switch text[i] {
-            case 0x22, 0x26, 0x3c, 0x3e, 0x5c: return false
-            case 0x20...0x7e: continue
-            default: return false
-            }
-        }
-        return true
-    }
-
-    private static func text(_ bytes: Span<UInt8>) -> String {
-        unsafe bytes.withUnsafeBufferPointer { unsafe String(decoding: $0, as: UTF8.self) }
-    }
-
-    func content(_ body: consuming ByteBuffer) -> NeedleContent {
-        NeedleContent(body: .bytes(body), name: name, mime: mime)
-    }
-
-    /// Writes the JSON body of the response; `tag` is the ETag with its quotation marks.
-    func respond(tag: Span<UInt8>, into json: inout ByteBuffer) {
-        json.writeStaticString("{\"name\":\"")
-        json.writeString(name)
-        json.writeStaticString("\",\"size\":")
-        json.writeDecimal(UInt64(length))
-        json.writeStaticString(",\"eTag\":")
-        unsafe json.writeBytes(tag.bytes)
-        json.writeStaticString(",\"mime\":\"")
-        json.writeString(mime)
-        json.writeStaticString("\"}")
-    }
-}
-
 extension WriteHandler {
-    /// Stores a ``PlainUpload`` in an unreplicated volume by the fast path.
+    /// Starts a ``DirectUpload`` if the request and its volume qualify.
     ///
     /// Returns `false`, without side effects, if the caller must use ``upload(_:_:_:)`` instead.
-    /// Both paths store the same content and send the same response.
     func uploadDirectly(
         _ request: HTTPRequest, _ exchange: Exchange, _ fileID: FileID
     ) -> Bool {
-        guard let upload = PlainUpload(request, fileID),
-            upload.length <= configuration.fileSizeLimit, let volume = store.volume(fileID.volume),
-            volume.readOnlyReason == nil, volume.replication.copies == 1, volume.hold == .none,
-            !configuration.fixesOrientation
-                || !UploadRules.isJPEG(name: upload.name, mime: upload.mime),
-            directories[volume].budget.take(upload.length)
+        guard let length = request.contentLength, length > 0,
+            length <= min(UInt64(UploadContext.loopWorkLimit), configuration.fileSizeLimit),
+            fileID.key > 0 || fileID.cookie > 0, let form = DirectUpload.Form(request),
+            let volume = store.volume(fileID.volume), volume.readOnlyReason == nil,
+            volume.hold == .none,
+            volume.replication.copies == 1 || replicas.phase(of: volume) != .compatibility,
+            directories[volume].budget.take(Int(length))
         else { return false }
         exchange.subject = UInt64(fileID.volume)
-        let direct = DirectUpload(self, upload, request, exchange, volume)
+        let upload = DirectUpload(self, request, exchange, fileID, volume, reserved: Int(length))
         if let body = exchange.takeArrivedBody() {
-            direct.store(body)
+            upload.take(body, form)
         } else {
-            exchange.readBody(limit: UInt64(upload.length)) { direct.arrived($0) }
+            exchange.readBody(limit: length) { upload.take($0, form) }
         }
         return true
     }
 }
 
-/// The state of a ``PlainUpload`` in progress.
+/// The fast path for a small upload that is stored as sent, with only a name and a content type.
 ///
-/// It is a class because a closure that captures a single reference needs no allocation.
+/// It stores the same content and sends the same response as ``UploadContext``, to which it hands
+/// over whatever turns out to need more: compression, an MD5 check, rotation or an error response.
+/// Its methods are called on the request's event loop.
 final class DirectUpload: Sendable {
+    /// The format of the request body.
+    enum Form {
+        /// The body is the file, which is named after the request path.
+        case raw(name: String, mime: String)
+        case multipart(boundary: String)
+
+        /// Flags the bytes of a path that make the file's name differ from that path.
+        private static let special = ByteFlags { "%/\\".utf8.contains($0) ? 1 : 0 }
+
+        /// Returns `nil` if the request has a query or a header that affects the stored file.
+        init?(_ request: HTTPRequest) {
+            guard !request.hasQuery, !request.hasHeader("content-md5"),
+                !request.hasHeader("content-encoding"), !request.hasHeader("content-disposition"),
+                !request.hasHeader("content-range"), !request.hasHeader(prefix: "if-"),
+                !request.hasHeader(prefix: "seaweed-"),
+                let form = request.withHeader("content-type", { Form.of($0, request) })
+            else { return nil }
+            self = form
+        }
+
+        private static func of(_ type: Span<UInt8>?, _ request: HTTPRequest) -> Form? {
+            guard let type, !type.isEmpty else { return nil }
+            if UploadHead.isForm(type) { return UploadHead.boundary(in: type).map(multipart) }
+            guard !UploadRules.isCompressible(mime: type) else { return nil }
+            let mime = text(type, type.indices)
+            return request.withPath { path in
+                guard special.union(of: path.extracting(1..<path.count)) == 0 else { return nil }
+                return .raw(name: text(path, 1..<path.count), mime: mime)
+            }
+        }
+    }
+
     private let handler: WriteHandler
-    private let upload: PlainUpload
     private let request: HTTPRequest
     private let exchange: Exchange
+    private let fileID: FileID
     private let volume: Volume
+    /// The bytes reserved from the ``MemoryBudget`` until the response is sent.
+    private let reserved: Int
 
     init(
-        _ handler: WriteHandler, _ upload: PlainUpload, _ request: HTTPRequest,
-        _ exchange: Exchange, _ volume: Volume
+        _ handler: WriteHandler, _ request: HTTPRequest, _ exchange: Exchange, _ fileID: FileID,
+        _ volume: Volume, reserved: Int
     ) {
         self.handler = handler
-        self.upload = upload
         self.request = request
         self.exchange = exchange
+        self.fileID = fileID
         self.volume = volume
+        self.reserved = reserved
     }
 
     /// Stores a body that was read asynchronously, or reports the read error.
-    func arrived(_ result: Result<ByteBuffer, BodyError>) {
-        guard case .success(let body) = result else {
-            context?.take(result)
-            return
+    func take(_ result: Result<ByteBuffer, BodyError>, _ form: Form) {
+        switch result {
+        case .success(let body): take(body, form)
+        case .failure(let error): general?.bodyFailed(error)
         }
-        store(body)
     }
 
-    func store(_ body: ByteBuffer) {
-        // Fall back to the general path if the volume may be about to get a second replica.
-        guard let admission = handler.replicas.admitAlone(volume) else {
-            context?.take(.success(body))
-            return
+    /// Stores the file in a complete body.
+    func take(_ body: ByteBuffer, _ form: Form) {
+        switch form {
+        case .raw(let name, let mime) where isStoredAsSent(name: name, mime: mime):
+            store(body, name: name, mime: mime)
+        case .raw: general?.take(.success(body))
+        case .multipart(let boundary):
+            do {
+                take(try WholePart.find(in: body, boundary: boundary))
+            } catch {
+                general?.refuse(.multipart(error))
+            }
         }
-        let id = upload.fileID
+    }
+
+    private func take(_ part: WholePart) {
+        let name = UploadRules.baseName(part.headers.filename)
+        let mime = UploadRules.mime(sent: part.headers.contentType, name: name, isRaw: false)
+        if part.headers.coding == ContentCoding(), part.headers.contentMD5.isEmpty,
+            isStoredAsSent(name: name, mime: mime),
+            !PreparedUpload.isCompressible(part.data, mime: mime)
+        {
+            store(part.data, name: name, mime: mime)
+        } else {
+            general?.store(UploadedFile(headers: part.headers, body: .bytes(part.data)))
+        }
+    }
+
+    private func isStoredAsSent(name: String, mime: String) -> Bool {
+        max(name.utf8.count, mime.utf8.count) <= UploadRules.textLimit
+            && !(handler.configuration.fixesOrientation
+                && UploadRules.isJPEG(name: name, mime: mime))
+    }
+
+    private func store(_ data: ByteBuffer, name: String, mime: String) {
+        let size = UInt64(data.readableBytes)
+        guard let admission = handler.replicas.admitAlone(volume) else {
+            var mutation = Mutation(
+                .put(NeedleContent(body: .bytes(data), name: name, mime: mime)), fileID)
+            (mutation.sentName, mutation.sentMime) = (name, mime)
+            mutation.client = ChangeClient(exchange)
+            return handler.path.submit(mutation, to: volume, on: exchange.loop) { [self] outcome in
+                switch outcome {
+                case .success(let receipt):
+                    send(.init(name: name, mime: mime, size: size, checksum: receipt.checksum))
+                case .failure(let error): general?.fail(error)
+                }
+            }
+        }
         let start = handler.path.instruments.begin(handler.path.instruments.localWrites)
-        let mustCommit = volume.gather(id.key, cookie: id.cookie, upload.content(body)) { result in
-            self.handler.path.instruments.endLocalWrite(start, result)
+        let mustCommit = volume.gather(
+            fileID.key, cookie: fileID.cookie,
+            NeedleContent(body: .bytes(data), name: name, mime: mime)
+        ) { [self] result in
+            handler.path.instruments.endLocalWrite(start, result)
             if case .success = result {
-                self.handler.path.compatibility.changedAlone(id, in: self.volume)
+                handler.path.compatibility.changedAlone(fileID, in: volume)
             }
             admission.end()
-            self.finish(result)
+            switch result {
+            case .success(let receipt):
+                let response = UploadResponse(
+                    name: name, mime: mime, size: size, checksum: receipt.checksum)
+                if exchange.loop.isCurrent { return send(response) }
+                exchange.loop.execute { self.send(response) }
+            case .failure(let error): exchange.hop { self.general?.fail(error) }
+            }
         }
         if mustCommit { exchange.loop.later(volume.commitGathered) }
     }
 
-    private func finish(_ result: Result<WriteReceipt, NeedleError>) {
-        guard exchange.loop.isCurrent else {
-            return exchange.loop.execute { self.finish(result) }
-        }
-        switch result {
-        case .success(let receipt):
-            handler.counters.count(handler.counters.writes)
-            let tag = EntityTag(receipt.checksum)
-            var json = exchange.takeRecordBuffer(capacity: 256)
-            tag.withSpan { upload.respond(tag: $0, into: &json) }
-            let body = json.readerIndex..<json.writerIndex
-            exchange.respond(201, record: consume json, body: body) { headers, _ in
-                headers.add(lines: handler.directLines)
-                tag.withSpan { headers.add("Etag", bytes: $0) }
-                headers.add("Content-Md5", "")
-            }
-            handler.directories[volume].budget.release(upload.length)
-        case .failure(let error): context?.fail(error)
-        }
+    private func send(_ response: UploadResponse) {
+        response.send(to: request, exchange, from: handler)
+        handler.directories[volume].budget.release(reserved)
     }
 
-    /// The equivalent context for the general upload path, which handles errors and replication.
-    private var context: UploadContext? {
-        guard let head = try? UploadHead(request, fileID: upload.fileID) else { return nil }
+    /// The equivalent context of the general path, which takes over the reserved memory.
+    ///
+    /// It is never `nil`, because ``Form`` accepts no request that ``UploadHead`` refuses.
+    private var general: UploadContext? {
+        guard let head = try? UploadHead(request, fileID: fileID) else { return nil }
         return UploadContext(
             handler: handler, request: request, exchange: exchange, head: head, volume: volume,
-            reserved: upload.length)
+            reserved: reserved)
     }
 }

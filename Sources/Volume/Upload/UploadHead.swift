@@ -5,7 +5,9 @@ import Replication
 import ReplicaControl
 
 /// The parameters of an upload, parsed from the request's headers and query.
-struct UploadHead: Sendable {
+///
+/// It is a class because several closures capture it, and copying its fields would be slow.
+final class UploadHead: Sendable {
     /// The format of the request body.
     enum Form: Sendable, Equatable {
         /// The body is the file.
@@ -22,11 +24,11 @@ struct UploadHead: Sendable {
     let raw: MultipartHeaders
     /// The request's `Content-MD5` header, used for a multipart part that has none of its own.
     let contentMD5: String
-    var lastModified: UInt64?
-    var ttl = TimeToLive.none
-    var isChunkManifest = false
+    let lastModified: UInt64?
+    let ttl: TimeToLive
+    let isChunkManifest: Bool
     /// The write to submit; its content is filled in once the body has arrived.
-    private(set) var mutation: Mutation
+    let mutation: Mutation
     let pairs: String?
     /// Whether the request has a `Seaweed-Content-Encoding` header.
     let hasEncodingPair: Bool
@@ -41,8 +43,10 @@ struct UploadHead: Sendable {
         form = .member(stamp, fieldBytes: fieldBytes)
         raw = MultipartHeaders()
         contentMD5 = ""
-        mutation = Mutation(.check, fileID)
+        (lastModified, ttl, isChunkManifest) = (nil, .none, false)
+        var mutation = Mutation(.check, fileID)
         mutation.origin = .member(stamp)
+        self.mutation = mutation
         pairs = nil
         hasEncodingPair = false
     }
@@ -52,23 +56,24 @@ struct UploadHead: Sendable {
         if let range = request.header("content-range"), !UploadHead.isWhole(range, request) {
             throw .partOfFile(range)
         }
-        let query = request.hasQuery ? request.query : Query(parsing: "")
-        mutation = Mutation(.check, fileID, request, request.hasQuery ? query : nil)
+        let query = request.hasQuery ? request.query : nil
+        var mutation = Mutation(.check, fileID, request, query)
         form = try UploadHead.form(of: request, isReplicate: !mutation.isFromClient)
         contentMD5 = request.header("content-md5") ?? ""
         raw = form == .raw ? UploadHead.rawHeaders(request) : MultipartHeaders()
         pairs = Pairs.json(of: request)
         hasEncodingPair = request.hasHeader("seaweed-content-encoding")
-        if let text = query["ts"], let seconds = UInt64(text), seconds > 0 {
-            lastModified = seconds
-        }
-        if let text = query["ttl"], !text.isEmpty {
+        lastModified = query?["ts"].flatMap { UInt64($0) }.flatMap { $0 > 0 ? $0 : nil }
+        if let text = query?["ttl"], !text.isEmpty {
             // SeaweedFS ignores an invalid TTL. Reject it, or a typo would keep the file forever.
             guard let parsed = try? TimeToLive(parsing: text) else { throw .timeToLive(text) }
             ttl = parsed
+        } else {
+            ttl = .none
         }
-        isChunkManifest = UploadHead.isTrue(query["cm"])
-        mutation.forcesSync = UploadHead.isTrue(query["fsync"])
+        isChunkManifest = UploadHead.isTrue(query?["cm"])
+        mutation.forcesSync = UploadHead.isTrue(query?["fsync"])
+        self.mutation = mutation
     }
 
     /// Returns whether a `Content-Range` covers the whole file.
@@ -95,21 +100,27 @@ struct UploadHead: Sendable {
         of request: HTTPRequest, isReplicate: Bool
     ) throws(MultipartError) -> Form {
         let isPost = request.method == .post
-        guard let text = request.header("content-type"), !text.isEmpty else {
-            if isPost { throw .notMultipart }
-            return .raw
+        return try request.withHeader("content-type") { type throws(MultipartError) in
+            guard let type, !type.isEmpty else {
+                if isPost { throw .notMultipart }
+                return .raw
+            }
+            guard isPost || !isReplicate, isForm(type) else { return .raw }
+            guard let boundary = boundary(in: type) else { throw .noBoundary }
+            return .multipart(boundary: boundary)
         }
-        guard isPost || !isReplicate, isForm(text.utf8.span) else { return .raw }
-        guard let boundary = MediaParameters(text)["boundary"], !boundary.isEmpty,
-            boundary.utf8.count <= MultipartParser.boundaryLimit
-        else { throw .noBoundary }
-        return .multipart(boundary: boundary)
+    }
+
+    /// Returns the boundary that a content type names, or `nil` if it is missing or unusable.
+    static func boundary(in type: Span<UInt8>) -> String? {
+        MediaParameters.value(of: "boundary", in: type).flatMap {
+            (1...MultipartParser.boundaryLimit).contains($0.utf8.count) ? $0 : nil
+        }
     }
 
     /// Returns whether a content type is `multipart/form-data`, ignoring case.
     static func isForm(_ type: Span<UInt8>) -> Bool {
-        var end = 0
-        while end < type.count, type[end] != 0x3b { end += 1 }
+        let end = type.position(of: 0x3b, in: type.indices)
         return matches(type, type.trimming(0..<end), "multipart/form-data")
     }
 
@@ -118,8 +129,9 @@ struct UploadHead: Sendable {
         headers.contentType = request.header("content-type") ?? ""
         if let coding = request.list("content-encoding") { headers.coding = ContentCoding(coding) }
         if let disposition = request.header("content-disposition") {
-            let parameters = MediaParameters(disposition)
-            headers.filename = parameters["filename"] ?? parameters["name"] ?? ""
+            headers.filename =
+                MediaParameters.value(of: "filename", in: disposition.utf8.span)
+                ?? MediaParameters.value(of: "name", in: disposition.utf8.span) ?? ""
         }
         if headers.filename.isEmpty {
             headers.filename = request.decodedPath

@@ -1,3 +1,4 @@
+import Bytes
 import HTTPServer
 import Model
 
@@ -11,12 +12,12 @@ enum UploadRules {
 
     /// Returns the last component of a path separated by `/` or `\`; empty if there is none.
     static func baseName(_ path: String) -> String {
-        let bytes = path.utf8
-        guard let last = bytes.lastIndex(where: { !isSeparator($0) }) else { return "" }
-        guard let before = bytes[...last].lastIndex(where: isSeparator) else {
-            return bytes.index(after: last) == bytes.endIndex ? path : String(path[...last])
-        }
-        return String(path[bytes.index(after: before)...last])
+        let bytes = path.utf8.span
+        var end = bytes.count
+        while end > 0, isSeparator(bytes[end - 1]) { end -= 1 }
+        var start = end
+        while start > 0, !isSeparator(bytes[start - 1]) { start -= 1 }
+        return end - start == bytes.count ? path : text(bytes, start..<end)
     }
 
     private static func isSeparator(_ byte: UInt8) -> Bool { byte == 0x2f || byte == 0x5c }
@@ -29,7 +30,11 @@ enum UploadRules {
     static func mime(_ headers: MultipartHeaders, name: String, head: UploadHead) -> String {
         let isRaw = head.form == .raw
         if head.isChunkManifest, !isRaw { return "" }
-        let sent = headers.contentType
+        return mime(sent: headers.contentType, name: name, isRaw: isRaw)
+    }
+
+    /// Like ``mime(_:name:head:)``, for a file that is not a manifest.
+    static func mime(sent: String, name: String, isRaw: Bool) -> String {
         if !sent.isEmpty, isRaw || sent != unknown { return sent }
         guard let implied = ContentType.forName(name.utf8.span), implied != unknown else {
             return ""
@@ -42,8 +47,7 @@ enum UploadRules {
 
     /// Returns whether a content type, given as header bytes, is worth compressing.
     static func isCompressible(mime all: Span<UInt8>) -> Bool {
-        var end = 0
-        while end < all.count, all[end] != 0x3b { end += 1 }
+        let end = all.position(of: 0x3b, in: all.indices)
         let type = all.extracting(trimmed(all, 0..<end))
         if begins(type, "text/") { return true }
         if begins(type, "application/") { return ends(type, "xml") || ends(type, "script") }

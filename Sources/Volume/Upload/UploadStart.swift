@@ -80,6 +80,7 @@ extension WriteHandler {
             return context(length).receiveWhole()
         }
         let reserved = isSmall ? length : UploadStream.reservedBytes
+        if isSmall, budget.take(length) { return context(length).receiveWhole() }
         let start = ContinuousClock.now
         budget.reserve(reserved, on: exchange.loop) { isGranted in
             guard isGranted else {
@@ -113,6 +114,7 @@ extension WriteHandler {
 extension UploadContext {
     /// Reads the whole body into memory, and stores the file that it contains.
     func receiveWhole() {
+        if let body = exchange.takeArrivedBody() { return take(.success(body)) }
         let limit = UInt64(reserved)
         guard head.form == .raw, reserved > UploadContext.loopWorkLimit else {
             return exchange.readBody(limit: limit) { self.take($0) }

@@ -1,5 +1,6 @@
-import Replication
 import HTTPServer
+import Platform
+import Replication
 
 /// Detects whether the client of a write or delete has given up.
 ///
@@ -17,7 +18,9 @@ struct ChangeClient: Sendable {
     static let refusal = ChangeError.busy("the change has waited too long, try again")
 
     private let inputEnd: InputEnd?
-    private var start = ContinuousClock.now
+    private let stopwatch = Stopwatch()
+    /// Whether the request used up its ``grace`` period before its body was read.
+    private var wasDelayed = false
 
     /// Starts timing the request's wait.
     ///
@@ -29,12 +32,12 @@ struct ChangeClient: Sendable {
     init(_ exchange: Exchange) {
         inputEnd = exchange.inputEnd
         guard exchange.wasDelayed else { return }
-        start -= ChangeClient.grace
+        wasDelayed = true
         exchange.lookForInputEnd()
     }
 
     var hasGivenUp: Bool {
-        let waited = ContinuousClock.now - start
+        let waited = stopwatch.elapsed + (wasDelayed ? ChangeClient.grace : .zero)
         return waited > ChangeClient.limit
             || waited >= ChangeClient.grace && inputEnd?.isReached == true
     }

@@ -107,10 +107,10 @@ private struct ForwardAttempt {
         switch (mutation.kind, response.status) {
         case (.put(let content), 200..<300):
             let checksum = ReplicaUpload.checksum(in: response) ?? content.body.checksum
-            return .success(Mutation.Receipt(checksum: checksum))
+            return .success(ChangeReceipt(checksum: checksum))
         case (.delete, 200..<300):
-            return .success(Mutation.Receipt(deletedSize: DeleteMessage.size(response)))
-        case (.delete, 404): return .success(Mutation.Receipt())
+            return .success(ChangeReceipt(deletedSize: DeleteMessage.size(response)))
+        case (.delete, 404): return .success(ChangeReceipt())
         case (.delete, 400): return .failure(.local(.cookieMismatch(id.volume, id.key, id.cookie)))
         default: return .failure(ChangeError(response, from: address))
         }

@@ -2,9 +2,9 @@ import HTTPServer
 import Model
 import Needles
 import Platform
+import ReplicaControl
 import Replication
 import Sockets
-import ReplicaControl
 
 extension WriteHandler {
     /// Handles DELETE of a file.
@@ -122,7 +122,7 @@ extension WriteHandler {
         case .success(let size?):
             let outcome = await path.submit(rest)
             return .success(
-                outcome.map { Mutation.Receipt(deletedSize: $0.deletedSize == nil ? nil : size) })
+                outcome.map { ChangeReceipt(deletedSize: $0.deletedSize == nil ? nil : size) })
         }
     }
 

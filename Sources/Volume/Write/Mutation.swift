@@ -24,15 +24,7 @@ struct Mutation: Sendable {
         case member(ChangeStamp)
     }
 
-    /// The result of a change that a replica has applied.
-    struct Receipt: Sendable {
-        /// CRC-32C of the data that a put stored.
-        var checksum: UInt32 = 0
-        /// The size that a delete removed; `nil` if the file was not there.
-        var deletedSize: UInt64?
-    }
-
-    typealias Outcome = ChangeOutcome<Receipt>
+    typealias Outcome = ChangeOutcome<ChangeReceipt>
 
     /// The header that carries ``isRepeated`` when a change is forwarded.
     static let repeatedHeader: StaticString = "x-change-repeated"
@@ -109,22 +101,24 @@ struct Mutation: Sendable {
     /// already stored. `completion` is called once, on any thread.
     func apply(
         to volume: Volume, isRepeated: Bool = false,
-        _ completion: @escaping @Sendable (Result<Receipt, NeedleError>) -> Void
+        _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void
     ) {
         switch kind {
         case .put(let content):
             volume.write(
                 id.key, cookie: id.cookie, content, forceSync: forcesSync,
                 condition: condition(of: content, isRepeated: isRepeated || self.isRepeated)
-            ) { completion($0.map { Receipt(checksum: $0.checksum) }) }
+            ) { completion($0.map { ChangeReceipt(checksum: $0.checksum) }) }
         case .delete:
             volume.delete(id.key, cookie: id.cookie, condition: conditions?.allowChange) { result in
-                if case .failure(.notFound) = result { return completion(.success(Receipt())) }
-                completion(result.map { Receipt(deletedSize: UInt64($0)) })
+                if case .failure(.notFound) = result {
+                    return completion(.success(ChangeReceipt()))
+                }
+                completion(result.map { ChangeReceipt(deletedSize: UInt64($0)) })
             }
         case .check:
             let refusal = volume.monitor?.stall.map { NeedleError.io($0) } ?? volume.refusal()
-            completion(refusal.map { .failure($0) } ?? .success(Receipt()))
+            completion(refusal.map { .failure($0) } ?? .success(ChangeReceipt()))
         }
     }
 

@@ -35,7 +35,7 @@ final class ReplicatedWrite: Change {
     private let completion: @Sendable (Mutation.Outcome) -> Void
     private let progress = Mutex(Progress())
     /// The start time; `nil` while metrics are off.
-    private let began: ContinuousClock.Instant?
+    private let began: Stopwatch?
 
     init(
         _ path: WritePath, _ mutation: Mutation, _ volume: Volume, on loop: Loop,
@@ -95,7 +95,7 @@ final class ReplicatedWrite: Change {
 
     func apply(
         isRepeated: Bool,
-        _ completion: @escaping @Sendable (Result<Mutation.Receipt, NeedleError>) -> Void
+        _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void
     ) {
         // The caller's `isRepeated` misses attempts made before the volume entered or left
         // compatibility mode.
@@ -197,8 +197,10 @@ final class ReplicatedWrite: Change {
     }
 
     private func finish(_ outcome: Mutation.Outcome) {
-        path.instruments.endReplication(
-            of: mutation, began, targets: progress.withLock { $0.targets.count }, outcome)
+        if let began {
+            path.instruments.endReplication(
+                of: mutation, began, targets: progress.withLock { $0.targets.count }, outcome)
+        }
         guard case .delete = mutation.kind, case .success(var receipt) = outcome else {
             return completion(outcome)
         }

@@ -18,8 +18,10 @@ final class WriteHandler: Responder, Sendable {
     /// Rotates uploaded photos; `nil` if image processing is disabled.
     let images: ImageProcessor?
     let serverHeader: String
-    /// The preformatted header lines of every ``DirectUpload`` response.
-    let directLines: [UInt8]
+    /// The preformatted header lines of an ``UploadResponse``.
+    let uploadLines: [UInt8]
+    /// The same lines for a request with an `Origin` header.
+    let crossOriginUploadLines: [UInt8]
 
     var store: VolumeStore { path.store }
     var directories: Directories { path.directories }
@@ -36,11 +38,11 @@ final class WriteHandler: Responder, Sendable {
         self.counters = counters
         self.images = images
         self.serverHeader = serverHeader
-        directLines = Array(
-            """
-            Content-Type: application/json\r\nServer: \(serverHeader)\r\n\
-            X-Content-Type-Options: nosniff\r\n
-            """.utf8)
+        let first = "Content-Type: application/json\r\nServer: \(serverHeader)\r\n"
+        let cors = "Access-Control-Allow-Origin: *\r\nAccess-Control-Allow-Credentials: true\r\n"
+        let last = "X-Content-Type-Options: nosniff\r\n"
+        uploadLines = Array((first + last).utf8)
+        crossOriginUploadLines = Array((first + cors + last).utf8)
     }
 
     /// Defers a request if a move has paused the volume's writes, and returns whether it did.

@@ -41,7 +41,7 @@ final class WritePath: Sendable {
     /// Applies a change to the local replica and, if it comes from a client, to every other member.
     ///
     /// Called on any thread; `completion` is called once, on `loop`. Deleting a file that no
-    /// replica has succeeds, with `nil` as the ``Mutation/Receipt/deletedSize``.
+    /// replica has succeeds, with `nil` as the ``ChangeReceipt/deletedSize``.
     func submit(
         _ mutation: Mutation, to volume: Volume, on loop: Loop,
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
