@@ -1,4 +1,5 @@
 """What is measured: each function runs one load against one server and returns a Sample."""
+import itertools
 import os
 import random
 import socket
@@ -6,13 +7,14 @@ import subprocess
 import time
 from dataclasses import dataclass
 
-from servers import get
+from harness import Client
+from servers import get, port
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 FILE_BYTES = 1024
 LARGE_BYTES = 64 << 20
-# More requests a second than either server reaches here: so many ids are prepared for a write.
-MOST_WRITES_A_SECOND = 60_000
+# The first round of writes gets ids for this rate, and later ones for a multiple of the best rate so far.
+FIRST_WRITES_A_SECOND, ID_HEADROOM = 40_000, 1.5
 
 
 @dataclass
@@ -24,6 +26,7 @@ class Sample:
     fault: str = ""
     # processor time of the server for one request, in microseconds
     cpu: float = 0
+    syncs_per_write: float = 0
 
 
 def wrk(server, host, script, arguments, connections, seconds):
@@ -55,19 +58,10 @@ def write_lines(path, lines):
 
 
 class Reads:
-    """Random reads of 1 KB files that were written before."""
+    """Random reads of files that were written before."""
 
-    def __init__(self, server, client, base, count):
-        listing = os.path.join(base, server.name + ".fids")
-        subprocess.run(
-            [client, "benchmark", f"-master={server.master}", f"-n={count}", "-c=16",
-             f"-size={FILE_BYTES}", "-read=false", "-collection=reads", f"-list={listing}"],
-            check=True, stdout=subprocess.DEVNULL)
-        with open(listing) as file:
-            ids = [line.strip() for line in file]
-        held = {volume for volume in {fid.split(",")[0] for fid in ids} if server.holds(volume)}
-        self.path = write_lines(
-            listing + ".paths", ["/" + fid for fid in ids if fid.split(",")[0] in held])
+    def __init__(self, server, base, count, size):
+        self.path = write_lines(os.path.join(base, f"{server.name}.{size}.paths"), server.store(count, size))
 
     def run(self, server, connections, seconds):
         return wrk(server, server.volume, "get.lua", [self.path], connections, seconds)[0]
@@ -76,42 +70,62 @@ class Reads:
 class Writes:
     """Writes of 1 KB to fresh file ids; a sample is read back and compared."""
 
-    def __init__(self, base, suffix="", replication=""):
-        self.base, self.suffix, self.number = base, suffix, 0
-        self.query = f"&replication={replication}" if replication else ""
+    collections = (f"writes{number}" for number in itertools.count())
+
+    def __init__(self, base, suffix="", query="", form="raw"):
+        """`suffix` is appended to the URL of an upload, and `query` to that of an assign."""
+        self.base, self.suffix, self.query, self.form = base, suffix, query, form
+        self.best = {}
 
     def run(self, server, connections, seconds):
-        self.number += 1
-        kind = ("f" if self.suffix else "") + ("r" if self.query else "")
-        collection = f"w{kind}{connections}x{self.number}"
+        best = self.best.get(server, 0)
+        count = int(seconds * (best * ID_HEADROOM or FIRST_WRITES_A_SECOND))
+        sample, _ = self.write(server, connections, seconds, count, 16)
+        self.best[server] = max(best, sample.rate)
+        return sample
+
+    def count_syncs(self, server, connections, seconds, count):
+        """Takes each id from an assign of its own, so that the master alone decides the order of the volumes."""
+        before = server.syncs()
+        sample, requests = self.write(server, connections, seconds, count, 1)
+        sample.syncs_per_write = (server.syncs() - before) / max(requests, 1)
+        return sample
+
+    def write(self, server, connections, seconds, count, block):
+        collection = next(self.collections)
         get(f"http://{server.master}/vol/grow?count=7&collection={collection}{self.query}")
-        ids = server.file_ids(seconds * MOST_WRITES_A_SECOND, collection, self.query)
+        ids = server.file_ids(count, collection, self.query, block)
         path = write_lines(os.path.join(self.base, "writes.paths"), ids)
         sample, requests = wrk(
-            server, server.volume, "post.lua", [path, self.suffix], connections, seconds)
-        if not sample.fault and requests <= len(ids):
-            sample.fault = self.check(server, ids[:requests], connections)
+            server, server.volume, "post.lua", [path, self.suffix, self.form], connections, seconds)
+        sample.fault = sample.fault or self.check(server, ids[:requests], connections)
         server.delete_collection(collection)
-        return sample
+        return sample, requests
 
     def check(self, server, ids, connections):
         """Reads some files back, `ids` being as many of the first as requests were answered.
 
         One for each connection may have been under way when the time was up, and be missing."""
-        some = random.sample(range(len(ids)), min(200, len(ids)))
+        # wrk builds the first request only to validate it, and never sends it.
+        sent = range(1, len(ids))
+        some = random.sample(sent, min(200, len(sent)))
         faults = self.faults(server, ids, some)
         if faults and all(fault.endswith(" 404") for fault in faults):
-            faults = self.faults(server, ids, range(len(ids)))
+            faults = self.faults(server, ids, sent)
             if len(faults) <= connections:
                 return ""
         return f"{faults[0]} ({len(faults)} files)" if faults else ""
 
     def faults(self, server, ids, indexes):
-        return [fault for fault in (self.fault(server, ids, index) for index in indexes) if fault]
+        client = Client(int(port(server.volume)))
+        faults = [fault for fault in (self.fault(client, ids, index) for index in indexes) if fault]
+        client.close()
+        return faults
 
     @staticmethod
-    def fault(server, ids, index):
-        status, body = get(f"http://{server.volume}{ids[index]}")
+    def fault(client, ids, index):
+        answer = client.request("GET", ids[index])
+        status, body = answer.status, answer.body
         if status == 200 and len(body) == FILE_BYTES and body[:16] == b"%016d" % index:
             return ""
         return f"{ids[index]} was answered but reads back as {status}" + (
