@@ -96,10 +96,11 @@ public struct Logger: Sendable {
         listener?(Event(time: time, level: level, text: Logger.text(message, metadata)))
         if isJSON {
             let time = Logger.universalTime()
-            return StandardError.write(Logger.object(at: time, level, message, metadata))
+            let object = Logger.object(at: time, level, message, metadata)
+            return StandardError.write(Journal.marked(object, level))
         }
         let line = Logger.line(at: time, level, message, metadata)
-        if let sink { sink(line) } else { StandardError.write(line) }
+        if let sink { sink(line) } else { StandardError.write(Journal.marked(line, level)) }
     }
 }
 
