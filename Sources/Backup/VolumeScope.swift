@@ -1,30 +1,50 @@
 package import ClusterClient
 package import Model
 
-/// A selection of volumes: a single volume, a collection, or all volumes.
+/// A selection of volumes: some ids, a collection, or all volumes.
 package struct VolumeScope: Sendable, Codable, Equatable, CustomStringConvertible {
-    package let volume: VolumeID?
+    /// The lowest selected id.
+    ///
+    /// The other ids are stored apart, so that a reader that knows only this field does not take a
+    /// backup of several volumes for one of the whole cluster.
+    private let volume: VolumeID?
+    private let others: Set<VolumeID>?
     /// The collection; an empty name selects the default collection, and `nil` selects any.
     package let collection: String?
 
     package init(volume: VolumeID? = nil, collection: String? = nil) {
-        (self.volume, self.collection) = (volume, collection)
+        self.init(ids: volume.map { [$0] } ?? [], collection: collection)
+    }
+
+    /// Creates a selection; an empty `ids` selects any id.
+    package init(ids: [VolumeID], collection: String?) {
+        (volume, self.collection) = (ids.min(), collection)
+        others = ids.count > 1 ? Set(ids.sorted().dropFirst()) : nil
+    }
+
+    /// The selected ids in ascending order; empty if any id is selected.
+    package var ids: [VolumeID] { volume.map { [$0] + (others ?? []).sorted() } ?? [] }
+
+    var namesVolumes: Bool { volume != nil }
+
+    private func includes(_ id: VolumeID) -> Bool {
+        id == volume ?? id || others?.contains(id) == true
     }
 
     package var isEverything: Bool { volume == nil && collection == nil }
 
     package func contains(_ name: VolumeName) -> Bool {
-        name.id == volume ?? name.id && collection?.isExactly(name.collection) ?? true
+        includes(name.id) && collection?.isExactly(name.collection) ?? true
     }
 
     /// Whether every volume of another scope is in this one.
     func covers(_ other: VolumeScope) -> Bool {
-        (volume == nil || volume == other.volume)
+        (!namesVolumes || other.namesVolumes && other.ids.allSatisfy(includes))
             && collection.map { other.collection?.isExactly($0) == true } ?? true
     }
 
     package var description: String {
-        "volume" + (volume.map { " \($0)" } ?? "")
+        (namesVolumes ? "volume\(others == nil ? "" : "s") \(ids.ranges)" : "volume")
             + (collection.map { $0.isEmpty ? " without a collection" : " in collection \"\($0)\"" }
                 ?? "")
     }

@@ -1,9 +1,5 @@
 /// The implementation of a command.
 public protocol Runnable {
-    /// Declares and reads each flag once.
-    ///
-    /// The instance is discarded if any flag is invalid.
-    init(_ flags: FlagReader)
     /// Validates the flag values, and throws a ``UsageError`` if they are unacceptable.
     func check() throws
     /// Runs the command.
@@ -43,16 +39,22 @@ public struct Command: Sendable {
     /// The name used on the command line.
     public let name: String
     /// A one-sentence description for the help.
-    let summary: String
+    private(set) var summary: String
     /// Further help text, such as examples.
     let details: String
-    /// The subcommands.
-    public let commands: [Command]
+    /// The subcommands as the help lists them, which may name one under several headings.
+    let listed: [Command]
+    /// The heading under which the help of the parent lists this command.
+    private(set) var heading = "Subcommands"
+    /// The full name of the command for which this one is an alias.
+    public private(set) var original: String?
     /// Unsupported SeaweedFS commands, each with an explanation.
     private let absent: [String: String]
     private let make: (@Sendable (FlagReader) -> any Runnable)?
 
     /// Creates a runnable command; if its first argument names a subcommand, that runs instead.
+    ///
+    /// `make` declares and reads each flag once. Its result is discarded if any flag is invalid.
     public init(
         _ name: String, _ summary: String, details: String = "", commands: [Command] = [],
         _ make: @escaping @Sendable (FlagReader) -> any Runnable
@@ -60,7 +62,7 @@ public struct Command: Sendable {
         self.name = name
         self.summary = summary
         self.details = details
-        self.commands = commands
+        self.listed = commands
         self.absent = [:]
         self.make = make
     }
@@ -73,7 +75,7 @@ public struct Command: Sendable {
         self.name = name
         self.summary = summary
         self.details = details
-        self.commands = commands
+        self.listed = commands
         self.absent = absent
         self.make = nil
     }
@@ -81,7 +83,38 @@ public struct Command: Sendable {
 
 extension Command {
     /// Whether the command requires a subcommand.
-    var isGroup: Bool { make == nil }
+    public var isGroup: Bool { make == nil }
+
+    /// The subcommands.
+    public var commands: [Command] {
+        var names: Set<String> = []
+        return listed.filter { names.insert($0.name).inserted }
+    }
+
+    subscript(name: String) -> Command? { listed.first { $0.name == name } }
+
+    /// Returns this command for a second place in the tree; `parent` is the full name of the first.
+    public func alias(from parent: String) -> Command {
+        var command = self
+        command.original = "\(parent) \(name)"
+        return command
+    }
+
+    /// Returns this command with another description in the list of commands.
+    public func summarized(as summary: String) -> Command {
+        var command = self
+        command.summary = summary
+        return command
+    }
+
+    /// Returns `commands` for the help to list under the heading "`topic` commands".
+    public static func topic(_ topic: String, _ commands: [Command]) -> [Command] {
+        commands.map { command in
+            var command = command
+            command.heading = "\(topic) commands"
+            return command
+        }
+    }
 
     /// The result of parsing a command line.
     public enum Request {
@@ -110,13 +143,13 @@ extension Command {
     private func read(
         _ arguments: [String], path: String, _ columns: Int, _ sources: FlagSources
     ) throws -> Request {
+        let (word, rest) = split(arguments)
+        if let word {
+            guard let next = self[word] else { throw unknown(word, path: path) }
+            return try next.read(rest, path: "\(path) \(word)", columns, sources)
+        }
         let flags: FlagReader
         if let make {
-            // Only the first argument can be a subcommand. A later one could be a directory name.
-            if let word = arguments.first, let next = commands.first(where: { $0.name == word }) {
-                return try next.read(
-                    Array(arguments.dropFirst()), path: "\(path) \(word)", columns, sources)
-            }
             flags = FlagReader(arguments, sources)
             let task = make(flags)
             if let problem = flags.problem { throw UsageError(problem) }
@@ -130,13 +163,6 @@ extension Command {
                 return .run(task, notes: flags.notes)
             }
         } else {
-            let (word, rest) = split(arguments)
-            if let word {
-                guard let next = commands.first(where: { $0.name == word }) else {
-                    throw unknown(word, isFirst: path == name)
-                }
-                return try next.read(rest, path: "\(path) \(word)", columns, sources)
-            }
             flags = FlagReader(rest)
             if let problem = flags.problem { throw UsageError(problem) }
         }
@@ -144,7 +170,8 @@ extension Command {
     }
 
     /// Separates the subcommand name from all other arguments, including flags that precede it.
-    private func split(_ arguments: [String]) -> (word: String?, rest: [String]) {
+    func split(_ arguments: [String]) -> (word: String?, rest: [String]) {
+        guard isGroup else { return splitOptional(arguments) }
         var place = 0
         while place < arguments.count, arguments[place].hasPrefix("-") {
             if FlagReader.isHelp(arguments[place]) { return (nil, [arguments[place]]) }
@@ -162,25 +189,50 @@ extension Command {
         return (arguments[place], Array(arguments[..<place] + arguments[(place + 1)...]))
     }
 
-    private func unknown(_ word: String, isFirst: Bool) -> UsageError {
-        guard isFirst else { return UsageError("Unexpected argument '\(word)'") }
-        let known = commands.map(\.name) + ["help"]
+    /// Like ``split(_:)``, for a command that also runs without a subcommand.
+    private func splitOptional(_ arguments: [String]) -> (word: String?, rest: [String]) {
+        guard !listed.isEmpty else { return (nil, arguments) }
+        var place = 0
+        while place < arguments.count, let flag = FlagReader.flag(arguments[place]) {
+            // The value of a flag, such as a directory, may be spelled like a subcommand.
+            guard flag.value != nil || flags.takesValue(flag.name) else { return (nil, arguments) }
+            place += flag.value == nil ? 2 : 1
+        }
+        guard place < arguments.count, arguments[place].first?.isLetter == true else {
+            return (nil, arguments)
+        }
+        return (arguments[place], Array(arguments[..<place] + arguments[(place + 1)...]))
+    }
+
+    private func unknown(_ word: String, path: String) -> UsageError {
+        let known = commands.map(\.name) + (path == name ? ["help"] : [])
+        // SeaweedFS's shell joins the words of a command with a dot, as in `volume.list`.
+        let deeper = commands.flatMap { parent in
+            parent.commands.filter {
+                $0.name == word && $0.original == nil || "\(parent.name).\($0.name)" == word
+            }.map { "\"\(parent.name) \($0.name)\"" }
+        }
         let hint =
             if let reason = absent[word] {
                 ": \(reason)"
+            } else if !deeper.isEmpty {
+                "; did you mean \(deeper.joined(separator: " or "))?"
             } else if let near = Spelling.nearest(to: word, in: known) {
                 "; did you mean \"\(near)\"?"
             } else {
                 "; available commands: \(known.joined(separator: ", "))"
             }
-        return UsageError("unknown command \"\(word)\"\(hint)")
+        return UsageError("unknown command \(word.debugDescription)\(hint)")
     }
 
     private func manual(_ words: ArraySlice<String>, path: String, _ columns: Int) -> String {
-        if let word = words.first, let next = commands.first(where: { $0.name == word }) {
+        if let word = words.first, let next = self[word] {
             return next.manual(words.dropFirst(), path: "\(path) \(word)", columns)
         }
-        return HelpText(self, path: path, flags.entries, columns: columns).text
+        let text = HelpText(self, path: path, flags.entries, columns: columns).text
+        guard let word = words.first, word.first?.isLetter == true, word != "help", !listed.isEmpty
+        else { return text }
+        return "\(text)\n\n\(unknown(word, path: path))"
     }
 
     /// The command's flag declarations, collected by parsing an empty command line.
@@ -198,8 +250,7 @@ extension Command {
             }), var command = commands.first(where: { $0.name == arguments[place] })
         else { return "usage: \(name) <command> [flags]      (`\(name) help` lists the commands)" }
         var path = command.name
-        if !command.isGroup, place + 1 < arguments.count,
-            let next = command.commands.first(where: { $0.name == arguments[place + 1] })
+        if let word = command.split(Array(arguments[(place + 1)...])).word, let next = command[word]
         {
             command = next
             path += " \(next.name)"

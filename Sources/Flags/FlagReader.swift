@@ -56,6 +56,8 @@ public final class FlagReader {
     /// `isLocal` is true while `local(_:)` runs. `isFileInherited` is true if the options file was
     /// named by an environment variable instead of on the command line.
     private var isLocal = false, isFileInherited = false
+    private var isCommandLineOnly = false
+    private var synonyms: [String: [String]] = [:]
 
     /// Creates a reader for the arguments after the command name, and loads the options file.
     init(_ arguments: [String], _ sources: FlagSources = .none) {
@@ -93,12 +95,24 @@ public final class FlagReader {
     /// The path of the `-options` file; `nil` if there is none.
     public var optionsPath: String? { file.path.isEmpty ? nil : file.path }
 
+    /// The lowercased names of the flags on the command line, as they are spelled there.
+    public var commandLineFlags: Set<String> {
+        Set(words.compactMap { $0.flag?.name.lowercased() })
+    }
+
+    /// Whether `name` is a declared flag that needs a value.
+    func takesValue(_ name: String) -> Bool {
+        entries.contains {
+            $0.section != HelpEntry.foreign && !$0.isSwitch && $0.spellings.contains(name)
+        }
+    }
+
     static func isHelp(_ word: String) -> Bool {
         ["-h", "--h", "-help", "--help"].contains(word)
     }
 
     /// Splits `-name`, `--name` or `-name=value`; returns `nil` for other words, such as `-1`.
-    private static func flag(_ word: String) -> (name: String, value: String?)? {
+    static func flag(_ word: String) -> (name: String, value: String?)? {
         guard word.hasPrefix("-") else { return nil }
         let body = word.dropFirst(word.hasPrefix("--") ? 2 : 1)
         guard let first = body.first, first.isLetter else { return nil }
@@ -138,6 +152,33 @@ extension FlagReader {
         return read(self)
     }
 
+    /// Calls `read`, ignoring the environment and the options file for the flags that it reads.
+    public func commandLineOnly<Value>(_ read: (FlagReader) -> Value) -> Value {
+        isCommandLineOnly = true
+        defer { isCommandLineOnly = false }
+        return read(self)
+    }
+
+    /// Accepts `synonym` for the flag `name`; call this before reading the flag.
+    ///
+    /// A synonym applies only to the command line, because a variable or setting of that name may
+    /// be meant for another command.
+    public func accept(_ synonym: String, for name: String) {
+        synonyms[name, default: []].append(synonym)
+    }
+
+    /// Returns this machine's own default for a flag, or `nil` if it has none.
+    ///
+    /// If the default cannot be determined, the command runs with a warning.
+    public func machineDefault<Value: FlagValue>(_ name: String) -> Value? {
+        do {
+            return try sources.machineDefault(name).flatMap { Value(argument: $0) }
+        } catch {
+            notesFound.append((.max, "\(error)"))
+            return nil
+        }
+    }
+
     /// Reads a flag that has a default; if the flag is repeated, the last value wins.
     public func value<Value: FlagValue>(
         _ name: String, or alias: String? = nil, default value: Value, _ help: String
@@ -173,7 +214,7 @@ extension FlagReader {
     ///
     /// Set `isSwitch` for a Boolean flag, which may be given without a value.
     public func ignored(_ name: String, isSwitch: Bool = false, _ reason: String) {
-        addForeign(name, "No effect: \(reason).")
+        addForeign(name, "Ignored")
         for found in take([name], alone: isSwitch ? "" : nil) {
             notesFound.append((found.place, "\(found.origin)-\(name) has no effect: \(reason)"))
         }
@@ -181,7 +222,7 @@ extension FlagReader {
 
     /// Declares a Boolean SeaweedFS flag for an unsupported feature; only `=false` is accepted.
     public func refused(_ name: String, _ reason: String) {
-        addForeign(name, "Only =false is accepted: \(reason).")
+        addForeign(name, "Unsupported")
         for found in take([name], alone: "")
         where found.value.flatMap(Bool.init(argument:)) != false {
             refusals.append((found.place, "\(found.origin)-\(name) is not supported: \(reason)"))
@@ -194,12 +235,17 @@ extension FlagReader {
     }
 
     /// Reads all positional arguments; call this after reading the flags.
-    public func arguments(_ name: String, isRequired: Bool, _ help: String) -> [String] {
+    ///
+    /// Arguments that do not satisfy `isWanted` are left for a later call.
+    public func arguments(
+        _ name: String, isRequired: Bool, _ help: String,
+        where isWanted: (String) -> Bool = { _ in true }
+    ) -> [String] {
         entries.append(
             HelpEntry(
                 names: [], value: "<\(name)> ...", help: help, section: HelpEntry.arguments,
                 isRequired: isRequired))
-        let found = takeArguments(limit: .max)
+        let found = takeArguments(limit: .max, where: isWanted)
         if found.isEmpty, isRequired { missing.append("<\(name)> ...") }
         return found
     }
@@ -235,7 +281,8 @@ extension FlagReader {
         let entry = HelpEntry(
             names: [name] + (alias.map { [$0] } ?? []),
             value: isSwitch ? "-\(name)" : "-\(name) <\(name)>", help: help,
-            choices: Value.choices, standard: standard, section: section, isRequired: isRequired)
+            choices: Value.choices, standard: standard, section: section, isRequired: isRequired,
+            synonyms: synonyms[name] ?? [], isSwitch: isSwitch)
         entries.append(entry)
         return entry
     }
@@ -286,8 +333,7 @@ extension FlagReader {
     /// and the next word is consumed only if it is `true` or `false`: in `-readonly 1`, 1 is a
     /// volume id.
     private func take(_ names: [String], alone: String?) -> [Found] {
-        let lowercased = names.map { $0.lowercased() }
-        asked.formUnion(lowercased)
+        let lowercased = (names + synonyms[names[0], default: []]).map { $0.lowercased() }
         var found: [Found] = []
         for place in words.indices {
             guard let flag = words[place].flag, !words[place].isTaken,
@@ -303,6 +349,8 @@ extension FlagReader {
             }
             found.append(Found(name: flag.name, value: value ?? alone, place: place))
         }
+        guard !isCommandLineOnly else { return found }
+        asked.formUnion(names.map { $0.lowercased() })
         let keys = isFileClosed ? [] : names.flatMap(inTable) + names
         fileNames += keys
         guard found.isEmpty else { return found }
@@ -319,9 +367,12 @@ extension FlagReader {
         return spellings.map { "\(table.name).\($0)" }
     }
 
-    private func takeArguments(limit: Int) -> [String] {
+    private func takeArguments(limit: Int, where isWanted: (String) -> Bool = { _ in true })
+        -> [String]
+    {
         var found: [String] = []
-        for place in words.indices where found.count < limit && isFreeArgument(place) {
+        for place in words.indices
+        where found.count < limit && isFreeArgument(place) && isWanted(words[place].text) {
             words[place].isTaken = true
             found.append(words[place].text)
         }
@@ -367,7 +418,7 @@ extension FlagReader {
         if let first = refusals.min(by: { $0.place < $1.place }) { return first.text }
         // Do not suggest SeaweedFS flags that are ignored or refused.
         let known =
-            entries.filter { $0.section != HelpEntry.foreign }.flatMap(\.names)
+            entries.filter { $0.section != HelpEntry.foreign }.flatMap(\.spellings)
             + ["h", "help", "options"]
         for word in words where !word.isTaken {
             if let flag = word.flag { return Spelling.hint(unknown: flag.name, known: known) }

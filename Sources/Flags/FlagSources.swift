@@ -16,6 +16,8 @@ public struct FlagSources: Sendable {
     let home: @Sendable (String) -> String?
     /// Returns whether a directory contains server data.
     let holdsStore: @Sendable (String) -> Bool
+    /// Returns the default of a flag that this machine's configuration implies.
+    let machineDefault: @Sendable (String) throws -> String?
 
     /// The commands that can share one TOML file.
     let shared: [Command]
@@ -29,7 +31,8 @@ public struct FlagSources: Sendable {
         text: @escaping @Sendable (String) throws -> String,
         names: @escaping @Sendable () -> [String] = { [] },
         home: @escaping @Sendable (String) -> String? = { _ in nil },
-        holdsStore: @escaping @Sendable (String) -> Bool = { _ in false }, shared: [Command] = []
+        holdsStore: @escaping @Sendable (String) -> Bool = { _ in false }, shared: [Command] = [],
+        machineDefault: @escaping @Sendable (String) throws -> String? = { _ in nil }
     ) {
         self.variable = variable
         self.text = text
@@ -37,6 +40,7 @@ public struct FlagSources: Sendable {
         self.home = home
         self.holdsStore = holdsStore
         self.shared = shared
+        self.machineDefault = machineDefault
     }
 
     /// The value of a variable, unless Kubernetes or Docker set it to the address of a service.
@@ -51,7 +55,7 @@ public struct FlagSources: Sendable {
     }
 
     /// The environment variable of a flag.
-    static func variableName(_ flag: String) -> String {
+    public static func variableName(_ flag: String) -> String {
         "WEED_" + flag.uppercased().map { $0 == "-" || $0 == "." ? "_" : String($0) }.joined()
     }
 }

@@ -17,13 +17,16 @@ struct HelpEntry {
     var isRequired = false
     /// The value that was set, and its origin.
     var given: (text: String, source: FlagSetting.Source)?
+    /// Further names, which are accepted only on the command line.
+    var synonyms: [String] = []
+    var isSwitch = false
+
+    /// Every name that the command line accepts.
+    var spellings: [String] { names + synonyms }
 
     fileprivate var label: String {
-        switch names.count {
-        case 0: String(value.prefix { $0 != " " })
-        case 1: value
-        default: "-\(names[0]), -\(names[1]) <\(names[0])>"
-        }
+        guard let name = names.first else { return String(value.prefix { $0 != " " }) }
+        return spellings.map { "-\($0)" }.joined(separator: ", ") + (isSwitch ? "" : " <\(name)>")
     }
 
     fileprivate var text: String {
@@ -51,6 +54,13 @@ struct HelpText {
         text = HelpText.wrap("OVERVIEW: \(command.summary)", columns)
         if !command.details.isEmpty { text += "\n\n" + HelpText.wrap(command.details, columns) }
         text += "\n\nUSAGE: \(path)\(HelpText.usage(command, entries))\n"
+        if let original = command.original { text += "\nALIAS OF: \(original)\n" }
+        var heading = ""
+        for subcommand in command.listed {
+            if subcommand.heading != heading { text += "\n\(subcommand.heading.uppercased()):\n" }
+            heading = subcommand.heading
+            add(subcommand.name, subcommand.summary)
+        }
         var sections: [String] = []
         for entry in entries where !sections.contains(entry.section) {
             sections.append(entry.section)
@@ -59,7 +69,12 @@ struct HelpText {
         let first = sections.contains(HelpEntry.arguments) ? [HelpEntry.arguments] : []
         for section in first + sections.filter({ !(first + last).contains($0) }) + last {
             text += "\n\(section.uppercased()):\n"
-            for entry in entries where entry.section == section { add(entry.label, entry.text) }
+            let members = entries.filter { $0.section == section }
+            if section == HelpEntry.foreign {
+                addForeign(members)
+            } else {
+                for entry in members { add(entry.label, entry.text) }
+            }
             guard section == HelpEntry.options else { continue }
             if sections.contains(HelpEntry.foreign) {
                 add(
@@ -73,11 +88,18 @@ struct HelpText {
             add("-h, --help", "Show help information.")
         }
         guard !command.commands.isEmpty else { return }
-        text += "\nSUBCOMMANDS:\n"
-        for command in command.commands { add(command.name, command.summary) }
         let words = path.split(separator: " ", maxSplits: 1)
         let deeper = words.count > 1 ? "\(words[1]) " : ""
         text += "\n  See '\(words[0]) help \(deeper)<subcommand>' for detailed help."
+    }
+
+    /// Lists only the names of SeaweedFS's flags, because a command explains each one that is used.
+    private mutating func addForeign(_ entries: [HelpEntry]) {
+        for treatment in Set(entries.map(\.help)).sorted() {
+            add(
+                treatment,
+                entries.filter { $0.help == treatment }.map(\.value).joined(separator: ", "))
+        }
     }
 
     private static func usage(_ command: Command, _ entries: [HelpEntry]) -> String {

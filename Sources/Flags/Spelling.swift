@@ -11,13 +11,15 @@ package enum Spelling {
         return "unknown flag -\(name); did you mean -\(near)?"
     }
 
-    /// Returns the candidate closest to `word`, if the difference is small enough to be a typo.
+    /// Returns the candidate closest to `word`, if `word` can be a typo or an abbreviation of it.
     static func nearest(to word: String, in candidates: [String]) -> String? {
         let limit = max(1, word.count / 3)
         // Reject candidates in which every letter differs, or any two one-letter names would match.
         let scored = candidates.map { (distance(word, $0), $0) }
             .filter { $0.0 <= limit && $0.0 < max(word.count, $0.1.count) }
-        return scored.min { $0.0 < $1.0 }?.1
+        if let best = scored.min(by: { $0.0 < $1.0 }) { return best.1 }
+        guard word.count >= 3 else { return nil }
+        return candidates.first { $0.lowercased().hasPrefix(word.lowercased()) }
     }
 
     /// Returns the case-insensitive edit distance, counting a swap of adjacent letters as one edit.

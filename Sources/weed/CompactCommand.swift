@@ -7,25 +7,27 @@ internal import Platform
 internal import ReplicaControl
 
 /// `weed compact`: compaction of volumes whose server is stopped.
-struct CompactCommand: Runnable {
+struct CompactCommand: Previewable {
     static let command = Command(
         "compact", "Compact a volume offline to reclaim the space of deleted files.",
         details: """
-            weed compact -dir=./data -volumeId=3
+            weed compact -dir=./data 3 5-7
             weed compact -dir=/disk1,/disk2 -dir.idx=/ssd/index
 
-            A running server compacts by itself; curl http://<master>:9333/vol/vacuum asks it to.
-            """, CompactCommand.init)
+            A running server compacts by itself; `weed volume vacuum` asks it to.
+            """, DryRun.option(CompactCommand.init))
 
-    let selection: VolumeSelection
+    private(set) var selection: VolumeSelection
     let megabytesPerSecond: Int
     let output: OutputFormat
 
     init(_ flags: FlagReader) {
         selection = VolumeSelection(flags)
+        flags.accept("limitMBps", for: "compactionMBps")
         megabytesPerSecond = flags.value(
             "compactionMBps", default: 0, "Compaction rate limit in MB/s; 0 is unlimited.")
         output = OutputFormat(flags)
+        selection.numbers.readArguments(flags)
     }
 
     func check() throws {
@@ -33,6 +35,19 @@ struct CompactCommand: Runnable {
         guard (0...1_000_000).contains(megabytesPerSecond) else {
             throw UsageError("-compactionMBps must be 0 (no limit) to 1000000")
         }
+    }
+
+    func preview(_ preview: Preview) throws {
+        let volumes = try selection.volumes(missing: CommandFailure.state)
+        for volume in volumes {
+            preview.add(volume: volume.name.id) {
+                let found = try volume.survey()
+                return "would keep \(Quantity.count(found.files, "file")), and reclaim "
+                    + Quantity.size(found.garbage)
+                    + (found.damages > 0 ? ", unless its damage prevents that" : "")
+            }
+        }
+        try volumes.checkUnused()
     }
 
     func run() throws {

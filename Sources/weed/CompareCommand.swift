@@ -21,7 +21,7 @@ struct CompareCommand: Runnable {
             """, CompareCommand.init)
 
     let collection: String?
-    let volumeID: VolumeID?
+    private var numbers: VolumeArguments
     let isCommonOnly: Bool
     let indexDirectory: String?
     let format: OutputFormat
@@ -30,8 +30,8 @@ struct CompareCommand: Runnable {
 
     init(_ flags: FlagReader) {
         collection = flags.optional(
-            "collection", "Only this collection; empty for the default collection.")
-        volumeID = flags.optional("volumeId", "Only this volume.")
+            "collection", VolumeArguments.collectionHelp)
+        numbers = VolumeArguments(flag: flags)
         isCommonOnly = flags.isOn(
             "common",
             "Only volumes present on both sides, as when comparing servers of one cluster.")
@@ -41,9 +41,11 @@ struct CompareCommand: Runnable {
         left = flags.argument(
             "left", "host:port of a volume server, or comma-separated directories.")
         right = flags.argument("right", "The other side, in the same form.")
+        numbers.readArguments(flags)
     }
 
     func check() throws {
+        _ = try numbers.ids(lowest: 0)
         for text in [left, right] where !isServer(text) {
             for directory in Checked.list(text) where !PosixDisk().exists(directory) {
                 throw UsageError("\"\(text)\" is neither host:port nor a directory")
@@ -89,6 +91,11 @@ struct CompareCommand: Runnable {
         guard !common.isEmpty else {
             throw CommandFailure("\(left.name) and \(right.name) have no matching volume in common")
         }
+        let unseen = Array(Set(try numbers.ids(lowest: 0)).subtracting(common.map(\.id)))
+        guard unseen.isEmpty || isCommonOnly else {
+            throw CommandFailure(
+                "\(what) are identical, but neither side has volume \(unseen.ranges)")
+        }
         if format == .text { Terminal.out("\(what) are identical") }
     }
 
@@ -114,10 +121,11 @@ struct CompareCommand: Runnable {
         Terminal.out(json.text)
     }
 
-    private func wanted(_ volumes: [VolumeName: UInt64]) -> [VolumeName: UInt64] {
-        volumes.filter { volume, _ in
+    private func wanted(_ volumes: [VolumeName: UInt64]) throws -> [VolumeName: UInt64] {
+        let ids = Set(try numbers.ids(lowest: 0))
+        return volumes.filter { volume, _ in
             collection?.isExactly(volume.collection) ?? true
-                && (volumeID ?? volume.id) == volume.id
+                && (ids.isEmpty || ids.contains(volume.id))
         }
     }
 

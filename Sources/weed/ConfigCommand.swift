@@ -1,43 +1,73 @@
 internal import ClusterClient
 internal import Flags
-internal import Security
+internal import FoundationEssentials
+internal import Glibc
 internal import ReplicaControl
+internal import Security
 
 /// `weed config`: shows the value and the source of each setting of a server.
 enum ConfigCommand {
     static let command = Command(
         "config", "Show the effective configuration of a server.",
         details: """
+            weed config
             weed config server -options=/etc/weed/weed.toml
 
             Insert `config` into a server's command line to print each flag's value and source \
             without starting the server. Exits with 2 for an invalid flag, and with 78 for invalid \
             security settings or a certificate that its peers would reject, so it can be used \
-            as a check before a restart.
+            as a check before a restart. On an installed machine, `weed config` alone is `weed \
+            config service`.
             """,
         commands: [
-            part(ServerCommand.self, "server"), part(MasterCommand.self, "master"),
-            part(VolumeCommand.self, "volume"),
+            Command("service", "Show the effective configuration of the installed service.") { _ in
+                ShownService()
+            },
+            part("server", ServerCommand.init), part("master", MasterCommand.init),
+            part("volume", VolumeCommand.init),
         ])
 
-    private static func part<Task: Runnable & ServerRunnable & SendableMetatype>(
-        _ task: Task.Type, _ name: String
-    )
-        -> Command
-    {
-        Command(
-            name, "Show the effective configuration of `weed \(name)`.", ShownSettings<Task>.init)
+    private static func part(
+        _ name: String, _ make: @escaping @Sendable (FlagReader) -> any Runnable & ServerRunnable
+    ) -> Command {
+        Command(name, "Show the effective configuration of `weed \(name)`.") {
+            ShownSettings(make($0), $0)
+        }
+    }
+}
+
+/// Shows the flags of the servers that systemd starts on this machine.
+private struct ShownService: Runnable {
+    func run() throws {
+        guard let service = try InstalledService() else {
+            throw UsageError(
+                "/etc/weed has no configuration: use `weed config server -options=<file>`")
+        }
+        // The service sees its own variables, and none of this shell's.
+        for name in ProcessInfo.processInfo.environment.keys where name.hasPrefix("WEED_") {
+            _ = unsafe unsetenv(name)
+        }
+        for (name, value) in service.environment { _ = unsafe setenv(name, value, 1) }
+        for command in service.commands {
+            let options = "-options=\(service.path)"
+            guard case .run(let task, let notes) = try Weed.read(["config", command, options])
+            else { continue }
+            Terminal.out(
+                "\(command == service.commands[0] ? "" : "\n")# weed \(command) \(options)")
+            for note in notes { Terminal.error("weed: \(note)") }
+            try task.run()
+        }
     }
 }
 
 /// Shows the flags of a server in place of starting it.
-private struct ShownSettings<Task: Runnable & ServerRunnable>: Runnable {
-    private let task: Task
+private struct ShownSettings: Runnable {
+    private let task: any Runnable & ServerRunnable
     private let settings: [FlagSetting]
     private let format: OutputFormat
 
-    init(_ flags: FlagReader) {
-        task = Task(flags)
+    init(_ task: any Runnable & ServerRunnable, _ flags: FlagReader) {
+        self.task = task
         settings = flags.settings()
         flags.section("Output")
         format = OutputFormat(flags)
@@ -46,6 +76,11 @@ private struct ShownSettings<Task: Runnable & ServerRunnable>: Runnable {
     func check() throws { try task.check() }
 
     func run() throws {
+        if task.process.optionsPath == nil, let service = try? InstalledService() {
+            Terminal.error(
+                "weed: these are not the settings of the installed service, which reads "
+                    + "\(service.path): `weed config` shows those")
+        }
         let security = try SecurityFile.monitor().current
         let tls = TLSConfiguration(security, for: task)
         var warnings = try AccessSettings(task.process, ownAddress: "", security: security)

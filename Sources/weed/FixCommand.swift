@@ -6,7 +6,7 @@ internal import Platform
 internal import ReplicaControl
 
 /// `weed fix`: rebuilds the indexes of volumes whose server is stopped.
-struct FixCommand: Runnable {
+struct FixCommand: Previewable {
     static let command = Command(
         "fix", "Rebuild the indexes of volumes from their data files, offline.",
         details: """
@@ -15,7 +15,7 @@ struct FixCommand: Runnable {
 
             Rebuilds weed's index and SeaweedFS's .idx. A volume with damage that no index explains \
             is left as it is, because deleted or overwritten files could come back.
-            """, FixCommand.init)
+            """, DryRun.option(FixCommand.init))
 
     private var selection: VolumeSelection
     let ignoresErrors: Bool
@@ -24,9 +24,7 @@ struct FixCommand: Runnable {
     let paths: [String]
 
     init(_ flags: FlagReader) {
-        selection = VolumeSelection(flags)
-        // In SeaweedFS, volume id 0 selects all volumes.
-        if selection.volumeID == 0 { selection.volumeID = nil }
+        selection = VolumeSelection(flags, all: "0")
         ignoresErrors = flags.isOn(
             "ignoreError",
             "Rebuild despite damage, even if deleted or overwritten files may come back.")
@@ -44,6 +42,10 @@ struct FixCommand: Runnable {
         flags.ignored("ecDataShards", noShards)
         flags.ignored("ecParityShards", noShards)
         flags.ignored("ecUnsafeIgnoreSidecar", isSwitch: true, noShards)
+        let hasDirFlag = selection.hasDirFlag
+        selection.numbers.readArguments(flags) {
+            VolumeArguments.isNumeric($0) && (hasDirFlag || !PosixDisk().exists($0))
+        }
         paths = flags.arguments("paths", isRequired: false, "Data directories or .dat files.")
     }
 
@@ -57,7 +59,21 @@ struct FixCommand: Runnable {
         }
     }
 
-    func run() throws {
+    func preview(_ preview: Preview) throws {
+        let volumes = try target().volumes
+        for volume in volumes {
+            preview.add(volume: volume.name.id) {
+                let found = try volume.survey()
+                let risk =
+                    ignoresErrors ? ", despite damage" : ", if an old index explains its damage"
+                return "the index of \(Quantity.count(found.files, "file")) would be rebuilt"
+                    + (found.damages > 0 ? risk : "")
+            }
+        }
+        try volumes.checkUnused()
+    }
+
+    private func target() throws -> (selection: VolumeSelection, volumes: [VolumeOnDisk]) {
         var selection = selection
         let places = try paths.map(FixCommand.place)
         if !places.isEmpty { selection.namedDirectories = Set(places.map(\.directory)).sorted() }
@@ -67,6 +83,11 @@ struct FixCommand: Runnable {
                     $0.directory == volume.directory && $0.name ?? volume.name == volume.name
                 }
         }
+        return (selection, volumes)
+    }
+
+    func run() throws {
+        let (selection, volumes) = try target()
         try selection.reportLocked(on: volumes, as: output) { volume, lock throws(NeedleError) in
             let report = try OfflineReindex.run(
                 in: lock, indexDirectory: volume.indexDirectory, name: volume.name,

@@ -29,12 +29,13 @@ enum IndexCommand {
             "stats", "Count the files and bytes of a volume, or of each volume in a directory.",
             Stats.init)
 
-        let selection: VolumeSelection
+        private(set) var selection: VolumeSelection
         let output: OutputFormat
 
         init(_ flags: FlagReader) {
             selection = VolumeSelection(flags)
             output = OutputFormat(flags)
+            selection.numbers.readArguments(flags)
         }
 
         func check() throws { try selection.check() }
@@ -81,15 +82,16 @@ enum IndexCommand {
             "get", "Show the location of one file in the data file.",
             details: "weed index get -dir=./data 3,01637037d6", Get.init)
 
-        let selection: VolumeSelection
+        private(set) var selection: VolumeSelection
         let output: OutputFormat
         let file: String
 
         init(_ flags: FlagReader) {
-            selection = VolumeSelection(flags, withoutID: "that of the file id")
+            selection = VolumeSelection(flags)
             output = OutputFormat(flags)
             file = flags.argument(
                 "file", "A file id (3,01637037d6), or a needle key (decimal, or hex after 0x).")
+            selection.numbers.readArguments(flags)
         }
 
         func check() throws {
@@ -159,12 +161,13 @@ enum IndexCommand {
             "verify", "Verify the index against the data file; exit with 1 on a mismatch.",
             Verify.init)
 
-        let selection: VolumeSelection
+        private(set) var selection: VolumeSelection
         let output: OutputFormat
 
         init(_ flags: FlagReader) {
             selection = VolumeSelection(flags)
             output = OutputFormat(flags)
+            selection.numbers.readArguments(flags)
         }
 
         func check() throws { try selection.check() }
@@ -195,8 +198,8 @@ extension VolumeSelection {
     /// Parses a needle key from a number or a file id; a file id also selects its volume.
     mutating func key(_ text: String) throws -> NeedleKey {
         if text.contains(","), let id = try? FileID(text) {
-            if let volumeID, id.volume != volumeID {
-                throw UsageError("\(text) is in volume \(id.volume), not in \(volumeID)")
+            if !ids.isEmpty, !ids.contains(id.volume) {
+                throw UsageError("\(text) is in volume \(id.volume), not in \(ids.ranges)")
             }
             volumeID = id.volume
             return id.key

@@ -6,7 +6,7 @@ internal import Needles
 internal import Platform
 
 /// `weed index export`: writes volume indexes in SeaweedFS's `.idx` format.
-struct IndexExport: Runnable {
+struct IndexExport: Previewable {
     static let command = Command(
         "export", "Export the .idx files that SeaweedFS needs next to each .dat file.",
         details: """
@@ -15,9 +15,9 @@ struct IndexExport: Runnable {
             A clean shutdown also writes them where possible. Without them, SeaweedFS loses the \
             empty files stored by release 0.1. Without -volumeId, the server must be stopped, and \
             each volume's .idx is written where SeaweedFS expects it.
-            """, IndexExport.init)
+            """, DryRun.option(IndexExport.init))
 
-    let selection: VolumeSelection
+    private(set) var selection: VolumeSelection
     let path: String?
     let offsetBytes: Int?
 
@@ -36,6 +36,7 @@ struct IndexExport: Runnable {
             (version starts with 30GB), 5 for large_disk (8000GB). Default: detected from the \
             volumes in the directory, else 5 for a single volume.
             """)
+        selection.numbers.readArguments(flags)
     }
 
     func check() throws {
@@ -49,8 +50,10 @@ struct IndexExport: Runnable {
                     + "an index; for a file of that name, write -o ./\(path ?? "")")
         }
         guard selection.volumeID == nil else { return }
-        guard path == nil, selection.collection.isEmpty else {
-            throw UsageError("-o and -collection require -volumeId")
+        guard path == nil else { throw UsageError("-o requires exactly one volume id") }
+        guard selection.ids.isEmpty else { return }
+        guard selection.collection.isEmpty else {
+            throw UsageError("-collection requires -volumeId")
         }
         for directory in directories where !PosixDisk().exists(directory) {
             throw UsageError("-dir=\(directory) does not exist")
@@ -59,10 +62,23 @@ struct IndexExport: Runnable {
 
     private var directories: [String] { selection.directories }
 
-    func run() throws {
-        guard selection.volumeID != nil, let volume = try selection.volumes().first else {
-            return try exportAll()
+    func preview(_ preview: Preview) throws {
+        let (volumes, isAll) = (try selection.volumes(), selection.ids.isEmpty)
+        for volume in volumes {
+            let directory = isAll ? "\(volume.indexDirectory ?? volume.directory)/" : ""
+            preview.addFile(
+                path ?? "\(directory)\(volume.name).idx",
+                content: "the index of volume \(volume.name.id)")
         }
+        if isAll { try volumes.checkUnused() }
+    }
+
+    func run() throws {
+        guard !selection.ids.isEmpty else { return try exportAll() }
+        for volume in try selection.volumes() { try export(volume) }
+    }
+
+    private func export(_ volume: VolumeOnDisk) throws {
         let path = path ?? "\(volume.name).idx"
         let rows: Int
         let width: OffsetWidth

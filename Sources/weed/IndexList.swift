@@ -19,7 +19,7 @@ struct IndexList: Runnable {
     /// The values of `-state`.
     enum Filter: String, CaseIterable, FlagValue { case all, live, deleted, damaged }
 
-    let selection: VolumeSelection
+    private(set) var selection: VolumeSelection
     let from, to: String?
     let filter: Filter
     let format: OutputFormat
@@ -30,6 +30,7 @@ struct IndexList: Runnable {
         to = flags.optional("to", "The last key, inclusive.")
         filter = flags.value("state", default: .all, "Only files in this state.")
         format = OutputFormat(flags)
+        selection.numbers.readArguments(flags)
     }
 
     func check() throws { try target.selection.check() }

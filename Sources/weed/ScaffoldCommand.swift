@@ -4,7 +4,7 @@ internal import Flags
 internal import Platform
 
 /// `weed scaffold`: prints a template configuration file.
-struct ScaffoldCommand: Runnable {
+struct ScaffoldCommand: Previewable {
     static let command = Command(
         "scaffold", "Print a configuration file with every server setting and its default.",
         details: """
@@ -13,7 +13,7 @@ struct ScaffoldCommand: Runnable {
 
             One file can configure both master and volume server, in one process or two. `weed \
             config` shows the effective configuration.
-            """, ScaffoldCommand.init)
+            """, DryRun.option(ScaffoldCommand.init))
 
     /// The file to print.
     ///
@@ -37,18 +37,34 @@ struct ScaffoldCommand: Runnable {
             "output", "Directory to write the file to. Default: standard output.")
     }
 
-    func run() throws {
+    var changesData: Bool { directory != nil }
+
+    func preview(_ preview: Preview) throws {
+        _ = try checkedText()
+        if let directory {
+            preview.addFile("\(directory)/\(name)", content: "the default settings")
+        }
+    }
+
+    private var name: String { kind == .security ? "security.toml" : "weed.toml" }
+
+    /// Returns the content of the file, or throws if it is unsupported or would replace another.
+    private func checkedText() throws -> String {
         guard let text else {
             throw CommandFailure(
                 "\(kind.rawValue).toml is not supported: weed has only masters and volume "
                     + "servers; `weed scaffold` prints their settings")
         }
-        guard let directory else { return Terminal.out(String(text.dropLast())) }
-        let name = kind == .security ? "security.toml" : "weed.toml"
-        guard !PosixDisk().exists("\(directory)/\(name)") else {
+        if let directory, PosixDisk().exists("\(directory)/\(name)") {
             throw CommandFailure(
                 "\(directory)/\(name) already exists: move it away, or choose another -output")
         }
+        return text
+    }
+
+    func run() throws {
+        let text = try checkedText()
+        guard let directory else { return Terminal.out(String(text.dropLast())) }
         do throws(ClusterError) {
             try TargetFile.prepare(directory)
             let file = try TargetFile(in: directory)

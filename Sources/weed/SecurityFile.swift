@@ -1,6 +1,7 @@
 internal import ClusterClient
 internal import Flags
 internal import FoundationEssentials
+internal import Log
 internal import Platform
 internal import Security
 
@@ -17,7 +18,7 @@ enum SecurityFile {
 
     private static let loaded = Result { () throws(SecurityError) in
         SecurityMonitor(
-            try sources.load { Terminal.error("weed: warning: \($0)") }, sources: sources)
+            try sources.load { Terminal.error("weed: warning: \($0)", .warning) }, sources: sources)
     }
 
     /// Returns the monitor that holds the current settings, and loads them on the first call.

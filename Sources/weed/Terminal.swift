@@ -27,7 +27,9 @@ enum Terminal {
     /// Once ``writeJSON()`` has been called, the line is printed as a JSON log entry with the given
     /// `level`.
     static func error(_ text: String, _ level: Logger.Level = .info) {
-        guard isJSON.load(ordering: .relaxed) else { return draw(text + "\n") }
+        guard isJSON.load(ordering: .relaxed) else {
+            return draw(Journal.marked(text, level) + "\n")
+        }
         let words = text.drop { $0 == " " }
         Logger(label: "weed", isJSON: true).log(
             level, String(words.hasPrefix("weed: ") ? words.dropFirst(6) : words))

@@ -12,17 +12,56 @@ extension VolumeOnDisk {
         json.field("collection", PathText.shown(name.collection))
         json.field("dir", PathText.shown(directory))
     }
+
+    /// Reads the volume without changing it, and counts its live files and its damaged regions.
+    func survey() throws -> (files: Int, garbage: UInt64, damages: Int) {
+        var (files, garbage, damages) = (0, UInt64(0), 0)
+        try openReadOnly().scan(includingObsolete: true) { item in
+            switch item {
+            case .file, .unreadable: files += 1
+            case .obsolete(_, let range, _): garbage += UInt64(range.count)
+            case .damage: damages += 1
+            }
+            return true
+        }
+        return (files, garbage, damages)
+    }
 }
 
-/// The flags by which offline commands select one volume, or all volumes in some directories.
+extension [VolumeOnDisk] {
+    /// Throws if a server uses the directory of a volume, without writing to the lock file.
+    func checkUnused() throws(CommandFailure) {
+        for directory in Set(map(\.directory)).sorted() {
+            do throws(DirectoryLock.Failure) {
+                _ = try DirectoryLock(sharing: directory + "/volume.lock")
+            } catch {
+                guard case .held(let pid) = error else { continue }
+                throw CommandFailure(NeedleError.inUse(directory: directory, pid: pid))
+            }
+        }
+    }
+}
+
+/// The flags by which offline commands select volumes in some directories.
 struct VolumeSelection {
     private let dir: String?
     let indexDirectory: String?
     /// The value of `-collection`, or `nil` if the flag is absent.
     var givenCollection: String?
-    var volumeID: VolumeID?
+    var numbers: VolumeArguments
+    private var chosenID: VolumeID?
 
-    init(_ flags: FlagReader, withoutID: String = "all volumes in -dir") {
+    /// The selected ids, which ``check(needsTarget:)`` validates; empty for all volumes.
+    var ids: [VolumeID] { chosenID.map { [$0] } ?? (try? numbers.ids(lowest: 0)) ?? [] }
+
+    /// The id if exactly one volume is selected; setting it narrows the selection to that volume.
+    var volumeID: VolumeID? {
+        get { ids.count == 1 ? ids.first : nil }
+        set { chosenID = newValue }
+    }
+
+    /// Reads the flags; the command reads the arguments of ``numbers`` after its own flags.
+    init(_ flags: FlagReader, all: String? = nil) {
         dir = flags.path(
             "dir", isList: true,
             "The data directory, or several with commas. Default: the current one.")
@@ -30,7 +69,7 @@ struct VolumeSelection {
             "dir.idx", "The index directory, if the server uses one."
         ).flatMap { $0.isEmpty ? nil : $0 }
         givenCollection = flags.optional("collection", "Only volumes of this collection.")
-        volumeID = flags.optional("volumeId", "The id of the volume. Default: \(withoutID).")
+        numbers = VolumeArguments(flag: flags, all: all)
     }
 
     /// Directories that override `-dir`, such as those given as positional arguments.
@@ -52,13 +91,14 @@ struct VolumeSelection {
         guard VolumeName.isValid(collection: collection) else {
             throw UsageError("-collection=\(collection) is not a collection name")
         }
-        guard !needsTarget || volumeID != nil || dir != nil else {
+        guard try !numbers.ids(lowest: 0).isEmpty || !needsTarget || chosenID != nil || dir != nil
+        else {
             throw UsageError(
-                "name a volume with -volumeId, or all volumes of a directory with -dir")
+                "name volumes by id, or all volumes of a directory with -dir")
         }
     }
 
-    /// Returns the selected volumes sorted by id, exactly one if `-volumeId` is set.
+    /// Returns the selected volumes sorted by id, exactly one for each selected id.
     ///
     /// `missing` builds the error for an id that is in none of the directories.
     func volumes(
@@ -75,18 +115,27 @@ struct VolumeSelection {
             }
         }
         let named = found.filter { $0.name.collection.utf8.elementsEqual(collection.utf8) }
-        guard let volumeID else {
+        guard !ids.isEmpty else {
             return (collection.isEmpty ? found : named).sorted { $0.name.id < $1.name.id }
         }
-        var matches = named.filter { $0.name.id == volumeID }
-        if matches.isEmpty, collection.isEmpty { matches = found.filter { $0.name.id == volumeID } }
+        let candidates = Dictionary(grouping: found, by: \.name.id)
+        return try ids.map { id throws(CommandFailure) in
+            try choose(id, from: candidates[id] ?? [], missing: missing)
+        }
+    }
+
+    private func choose(
+        _ volumeID: VolumeID, from found: [VolumeOnDisk], missing: (String) -> CommandFailure
+    ) throws(CommandFailure) -> VolumeOnDisk {
+        var matches = found.filter { $0.name.collection.utf8.elementsEqual(collection.utf8) }
+        if matches.isEmpty, collection.isEmpty { matches = found }
         guard matches.count < 2 else {
             throw CommandFailure(
                 "volume \(volumeID) exists \(matches.count) times, as "
                     + matches.map(\.dataPath).joined(separator: " and ")
                     + "; choose one with -dir or -collection")
         }
-        guard matches.isEmpty else { return matches }
+        if let match = matches.first { return match }
         let file = VolumeName(collection: collection, id: volumeID)
         throw missing(
             "volume \(volumeID) is not in \(directories.joined(separator: ", ")): there is no "
@@ -109,7 +158,7 @@ struct VolumeResult {
 extension VolumeSelection {
     /// Runs `body` on each volume and prints the results.
     ///
-    /// One volume's failure does not stop the others. If `-volumeId` is set, the JSON output is a
+    /// One volume's failure does not stop the others. If one id is selected, the JSON output is a
     /// single object. Otherwise it is an array, in which a failed volume has an `error` field.
     func report(
         on volumes: [VolumeOnDisk], as format: OutputFormat,

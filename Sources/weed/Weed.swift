@@ -18,22 +18,13 @@ enum Weed {
 
             Flags not on the command line are read from the environment (WEED_PORT for -port), \
             then from the -options file. `weed scaffold` prints such a file, and `weed config` \
-            shows the effective configuration.
+            shows the effective configuration. Without -master, commands take the addresses of the \
+            masters from /etc/weed/cluster.toml or /etc/weed/weed.toml.
 
-            Every command takes -config_dir=DIR, the first directory to search for security.toml.
+            Every command takes -config_dir=DIR, the first directory to search for security.toml. \
+            Commands that change data take -dryRun.
             """,
-        commands: [
-            ServerCommand.command, MasterCommand.command, VolumeCommand.command,
-            UploadCommand.command, DownloadCommand.command, DeleteCommand.command,
-            UndeleteCommand.command,
-            CompareCommand.command, BenchmarkCommand.command, CompactCommand.command,
-            IndexCommand.command, FixCommand.command, ExportCommand.command,
-            BackupCommand.command, RestoreCommand.command,
-            ClusterCommand.command, CollectionCommand.command, DrainCommand.command,
-            RaftCommand.command, CertsCommand.command, ConfigCommand.command,
-            ScaffoldCommand.command,
-            VersionCommand.command,
-        ],
+        commands: CommandSet.all,
         absent: [
             "filer": "the filer is not supported",
             "s3": "the S3 gateway is not supported",
@@ -81,13 +72,15 @@ enum Weed {
     static func read(_ arguments: [String]) throws -> Command.Request {
         var arguments = arguments
         if ["--version", "-version"].contains(arguments.first) { arguments[0] = "version" }
+        if arguments == ["config"], InstalledService.exists { arguments.append("service") }
         return try command.read(
             SecurityFile.configDirectory(in: arguments).rest, columns: Terminal.columns,
             sources: FlagSources(
                 variable: variable,
                 text: { try SettingsText.read($0) },
                 names: { settings }, home: home, holdsStore: StoreFiles.holdsData,
-                shared: [ServerCommand.command, MasterCommand.command, VolumeCommand.command]))
+                shared: CommandSet.servers,
+                machineDefault: { $0 == "master" ? try InstalledService.masters() : nil }))
     }
 
     /// The names of the `WEED_*` environment variables that are expected to set a flag.
@@ -103,6 +96,10 @@ enum Weed {
 
     /// Reads and runs one command line; returns the exit code.
     static func run(_ arguments: [String]) -> CInt {
+        if arguments.first == CompletionCommand.query {
+            CompletionCommand.printCandidates(for: Array(arguments.dropFirst()))
+            return 0
+        }
         TLSSetup.prepareCommand()
         do {
             switch try read(arguments) {
@@ -114,7 +111,7 @@ enum Weed {
                 if let server = task as? any ServerRunnable, server.process.isLogJSON {
                     Terminal.writeJSON()
                 }
-                for note in notes { Terminal.error("weed: \(note)") }
+                for note in notes { Terminal.error("weed: \(note)", .warning) }
                 if let server = task as? any ServerRunnable { try TLSSetup.startServer(server) }
                 try task.run()
             }
@@ -125,7 +122,7 @@ enum Weed {
             Terminal.error("weed: \(failure.description)", .error)
             return failure.exitCode
         } catch {
-            Terminal.error("weed: \(error)\n\(command.usage(arguments))")
+            Terminal.error("weed: \(error)\n\(command.usage(arguments))", .error)
             return 2
         }
     }

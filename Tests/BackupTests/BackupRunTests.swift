@@ -100,6 +100,22 @@ import Testing
         #expect(await failure { try world.verify(2) }.contains("does not have volume 2"))
     }
 
+    @Test func `a backup of several ids covers only those volumes`() async throws {
+        let world = try await makeWorld("a", "b", "c")
+        let scope = VolumeScope(ids: [1, 3], collection: nil)
+        _ = try await world.backUp(BackupOptions(scope, keeping: 2))
+        #expect(try world.directory().volumes() == [1, 3])
+        #expect(try world.directory().lastCompleteGeneration(of: VolumeScope(volume: 3)) != nil)
+        for other in [VolumeScope(), VolumeScope(ids: [1, 2], collection: nil)] {
+            #expect(try world.directory().lastCompleteGeneration(of: other) == nil)
+        }
+        let target = try ModelCluster(id: "other")
+        try await world.restore(1, scope, into: target)
+        #expect(try await target.content(of: 3).count == 1)
+        let unknown = BackupOptions(VolumeScope(ids: [1, 9], collection: nil), keeping: nil)
+        #expect(await failure { _ = try await world.backUp(unknown) }.contains("no volume 9"))
+    }
+
     @Test func `a continued run keeps the only copy of a volume that was deleted meanwhile`()
         async throws
     {

@@ -114,7 +114,7 @@ struct FlagsTests {
             ("serve a", "Unexpected argument 'a'"),
             ("serve a b", "2 unexpected arguments: 'a', 'b'"),
             ("serve -7", "Unknown option '-7'"),
-            ("look some", "Unexpected argument 'some'"),
+            ("look some", "unknown command \"some\"; available commands: one, all"),
             ("look -x=1", "unknown flag -x"),
             ("look one a", "Missing expected argument '-volume <volume>'"),
             ("look one -volume=3", "Missing expected argument '<name>'"),
@@ -231,10 +231,8 @@ struct FlagsTests {
           -h, --help              Show help information.
 
         SEAWEEDFS COMPATIBILITY FLAGS:
-          -index                  No effect: there is one kind.
-          -resume                 No effect: it always resumes.
-          -filer                  Only =false is accepted: there is
-                                  no filer.
+          Ignored                 -index, -resume
+          Unsupported             -filer
 
         """
 

@@ -97,10 +97,8 @@ struct SourceTests {
         guard case .help(let text) = try Sample.program.read(["serve", "-h"]) else {
             throw UsageError("no help")
         }
-        #expect(text.contains("\n  -index                  No effect: there is one kind.\n"))
-        #expect(
-            text.contains(
-                "\n  -filer                  Only =false is accepted: there is no filer.\n"))
+        #expect(text.contains("\n  Ignored                 -index, -resume\n"))
+        #expect(text.contains("\n  Unsupported             -filer\n"))
         #expect(!text.contains("[-index]"))
     }
 }

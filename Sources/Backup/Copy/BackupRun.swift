@@ -36,6 +36,41 @@ package struct BackupRun {
         return run.generation
     }
 
+    /// Reports what ``perform(from:to:_:report:)`` would do, without writing to the directory.
+    package static func preview(
+        from source: any BackupSource, to directory: BackupDirectory, _ options: BackupOptions,
+        report: @escaping VolumeReport
+    ) async throws {
+        try directory.checkHasOnlyBackups()
+        let run = try await BackupRun(source, directory, options, report)
+        for (id, volume) in run.planned.sorted(by: { $0.key < $1.key }) {
+            do {
+                report(id, .success(try await run.preview(volume.name, size: volume.size)))
+            } catch {
+                report(id, .failure(ClientFailure(thrown: error)))
+            }
+        }
+        if let gap = run.generation.gap { throw ClientFailure(gap) }
+    }
+
+    private func preview(_ name: VolumeName, size: UInt64) async throws -> String {
+        guard !erasureCoded.contains(name.id) else { throw ClientFailure("it is erasure-coded") }
+        let (members, history) = (
+            try await source.members(of: name.id), directory.history(of: name.id)
+        )
+        let hasExpired =
+            try members == nil && history.newestIntact().map(history.hasExpired) == true
+        let isGone = members?.isDeleted == true || hasExpired
+        guard isGone || members?.nodes.isEmpty == false else {
+            throw ClientFailure("it is on no connected server")
+        }
+        let pruned = try history.generations().filter { $0 < generation.number }
+            .dropLast(max(0, pruner.keeps(name) - 1))
+        let action = isGone ? "be recorded as deleted" : "be backed up (\(Quantity.size(size)))"
+        return "would \(action) in generation \(generation.number)"
+            + (pruned.isEmpty ? "" : "; generations to prune: \(Array(pruned).listed(50))")
+    }
+
     private init(
         _ source: any BackupSource, _ directory: BackupDirectory, _ options: BackupOptions,
         _ report: @escaping VolumeReport
@@ -85,15 +120,18 @@ package struct BackupRun {
     /// Collects the volumes: those that the leader knows, and those that earlier runs have seen.
     private mutating func plan(_ found: SourceVolumes, unfinished: [VolumeName]) async throws {
         let scope = options.scope
-        let saved = try (scope.volume.map { [$0] } ?? directory.volumes()).compactMap {
+        let saved = try (scope.namesVolumes ? scope.ids : directory.volumes()).compactMap {
             try directory.history(of: $0).newestIntact()?.name
         }
         for name in unfinished + saved + found.erasureCoded where scope.contains(name) {
             planned[name.id] = (name, 0)
         }
         for (name, size) in found.sizes { planned[name.id] = (name, size) }
-        guard !planned.isEmpty || scope.isEverything else {
-            throw ClientFailure(found.gap ?? "the cluster has no \(scope); see `weed volume list`")
+        let unknown = VolumeScope(
+            ids: scope.ids.filter { planned[$0] == nil }, collection: scope.collection)
+        guard !planned.isEmpty || scope.isEverything, !unknown.namesVolumes else {
+            throw ClientFailure(
+                found.gap ?? "the cluster has no \(unknown); see `weed volume list`")
         }
         erasureCoded = Set(found.erasureCoded.map(\.id))
         if let number = options.generations { pruner.keep(number, of: scope, with: planned.keys) }

@@ -21,7 +21,7 @@ package struct RemoteSource: BackupSource {
 
     package func volumes(in scope: VolumeScope) async throws -> SourceVolumes {
         let found = try await cluster.inventory(
-            collection: scope.collection, scope.volume.map { [$0] } ?? [], isExhaustive: true,
+            collection: scope.collection, scope.ids, isExhaustive: true,
             access: access)
         let sizes = found.volumes.map {
             (VolumeName(collection: $0.info.collection, id: $0.id), $0.info.size)

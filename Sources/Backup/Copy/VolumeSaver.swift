@@ -131,18 +131,6 @@ struct VolumeSaver {
         return .whole(kind: kind, copied: UInt64(copied.load(ordering: .relaxed)))
     }
 
-    /// Returns whether a volume's last `backup` explains why the cluster no longer has the volume.
-    ///
-    /// It does if the backup marks the volume as deleted, or if the volume has a TTL and all its
-    /// files have expired. The cluster forgets an expired volume instead of listing it as deleted.
-    private func hasExpired(_ backup: VolumeBackup, in history: VolumeHistory) -> Bool {
-        guard let content = backup.content else { return true }
-        guard !backup.ttl.isEmpty else { return false }
-        let image = try? VolumeImage(
-            history.path(of: content.file), volume: backup.volume, length: content.length)
-        return (try? image?.hasFiles()) == false
-    }
-
     /// Records the deletion of a volume that the cluster no longer has.
     ///
     /// Throws unless the volume is known to be deleted or expired, as it may just be unreachable.
@@ -152,7 +140,7 @@ struct VolumeSaver {
             try history.discardIncoming()
             return .deleted
         }
-        guard isDeleted || hasExpired(last, in: history) else {
+        guard isDeleted || history.hasExpired(last) else {
             throw ClientFailure(
                 "it is on no connected server, and its generations are kept; if it is gone for "
                     + "good, remove \(history.folder) and \(directory.path)/\(last.name).*")

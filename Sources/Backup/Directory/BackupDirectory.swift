@@ -46,18 +46,21 @@ package struct BackupDirectory: Sendable {
     }
 
     /// Creates the directory if necessary, and locks it against other backups and against servers.
-    ///
-    /// Throws if the directory holds volumes that are not backups, since a run would replace them.
     func lock() throws -> OfflineDirectory {
         try disk.makeDirectories(path)
-        if !disk.exists(folder), try !VolumeContents.volumes(in: path).isEmpty {
-            throw ClientFailure.state(
-                "\(path) has volumes that `weed backup` did not put there: choose an empty -dir")
-        }
+        try checkHasOnlyBackups()
         let lock = try OfflineDirectory(path)
         try disk.makeDirectories(volumesFolder)
         if !disk.exists(readersFile) { _ = try disk.open(readersFile, .create) }
         return lock
+    }
+
+    /// Throws if the directory holds volumes that are not backups, since a run would replace them.
+    func checkHasOnlyBackups() throws {
+        if disk.exists(path), !disk.exists(folder), try !VolumeContents.volumes(in: path).isEmpty {
+            throw ClientFailure.state(
+                "\(path) has volumes that `weed backup` did not put there: choose an empty -dir")
+        }
     }
 
     /// Takes a shared lock that prevents pruning until the returned value is released.

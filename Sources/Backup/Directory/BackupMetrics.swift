@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Metrics
 internal import Platform
 
@@ -30,11 +31,11 @@ package struct BackupMetrics {
         // The default collection has an empty name. Show it as "(none)", because Prometheus treats
         // an empty label as absent.
         let collection = scope.collection.map { $0.isEmpty ? "(none)" : PathText.shown($0) }
-        switch (scope.volume, collection) {
+        switch (scope.namesVolumes ? scope.ids.ranges : nil, collection) {
         case (nil, nil): return ["dir": path]
-        case (let id?, nil): return ["dir": path, "volume": "\(id)"]
+        case (let ids?, nil): return ["dir": path, "volume": ids]
         case (nil, let name?): return ["dir": path, "collection": name]
-        case (let id?, let name?): return ["dir": path, "volume": "\(id)", "collection": name]
+        case (let ids?, let name?): return ["dir": path, "volume": ids, "collection": name]
         }
     }
 }

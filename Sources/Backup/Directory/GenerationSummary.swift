@@ -52,7 +52,7 @@ package struct GenerationSummary: Sendable {
         throws
     {
         self.generation = generation
-        hasGap = generation.gap != nil && scope.volume == nil
+        hasGap = generation.gap != nil && !scope.namesVolumes
         let failed = Set(generation.failed ?? [])
         for name in generation.names where scope.contains(name) {
             let history = directory.history(of: name.id)

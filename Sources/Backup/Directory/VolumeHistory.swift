@@ -89,6 +89,18 @@ struct VolumeHistory: Sendable {
         try disk.syncDirectory(root)
     }
 
+    /// Returns whether a volume's last `backup` explains why the cluster no longer has the volume.
+    ///
+    /// It does if the backup marks the volume as deleted, or if the volume has a TTL and all its
+    /// files have expired. The cluster forgets an expired volume instead of listing it as deleted.
+    func hasExpired(_ backup: VolumeBackup) -> Bool {
+        guard let content = backup.content else { return true }
+        guard !backup.ttl.isEmpty else { return false }
+        let image = try? VolumeImage(
+            path(of: content.file), volume: backup.volume, length: content.length)
+        return (try? image?.hasFiles()) == false
+    }
+
     func discardIncoming() throws {
         guard disk.exists(incoming) else { return }
         // The entries may be index folders, so remove each one separately.

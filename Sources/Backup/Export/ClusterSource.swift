@@ -23,10 +23,10 @@ package final class ClusterSource: ExportSource {
         // Include volumes without a connected replica, so that the export fails instead of silently
         // omitting them.
         let found = try AdminSession.with(masters) { cluster async throws(ClientFailure) in
-            try await cluster.inventory(scope.volume.map { [$0] } ?? [], isExhaustive: true)
+            try await cluster.inventory(scope.ids, isExhaustive: true)
         }
         let listed = found.volumes.filter { volume in
-            scope.volume != nil || node == nil || volume.replicas.contains { $0.node == node }
+            scope.namesVolumes || node == nil || volume.replicas.contains { $0.node == node }
                 || volume.entry?.missing.contains { $0.node == node?.http } == true
         }
         let names = listed.map { VolumeName(collection: $0.info.collection, id: $0.id) }
@@ -35,9 +35,9 @@ package final class ClusterSource: ExportSource {
             $0.id < $1.id
         }
         gap = node == nil ? found.gap : nil
-        guard let id = scope.volume, volumes.isEmpty else { return }
+        guard let id = Set(scope.ids).subtracting(volumes.map(\.id)).min() else { return }
         throw ClientFailure(
-            names.isEmpty
+            !names.contains { $0.id == id }
                 ? "volume \(id): not on any connected server; see `weed volume list`"
                 : "volume \(id) is not in collection \(scope.collection ?? "")")
     }

@@ -38,7 +38,7 @@ struct ExpectedVolumes {
     func excludes(_ name: VolumeName) -> Bool {
         guard planned.contains(name.id) || scope.contains(name) else { return true }
         // A volume that was requested by id must be reported even if it did not exist.
-        guard scope.volume == nil, let run = runs.first(where: { $0.scope?.contains(name) ?? true })
+        guard !scope.namesVolumes, let run = runs.first(where: { $0.scope?.contains(name) ?? true })
         else { return false }
         return run.isComplete && !run.names.contains { $0.id == name.id }
     }

@@ -101,6 +101,7 @@ struct FileRestorer: Sendable {
                 return .changed
             }
             try await prepare()
+            if options.isDryRun { return .restored }
             guard try await send(file, to: node) else { return .changed }
             guard let other = try await differences(from: needle).first else { return .restored }
             return .failed("it was written, but \(other.node.http) does not return it")

@@ -38,7 +38,8 @@ package struct GenerationReader: Sendable {
     func backups(of expected: ExpectedVolumes, _ report: VolumeReport) throws -> [VolumeBackup] {
         let scope = expected.scope
         let ids =
-            try scope.volume.map { [$0] } ?? expected.required.union(directory.volumes()).sorted()
+            try scope.namesVolumes
+            ? scope.ids : expected.required.union(directory.volumes()).sorted()
         var (found, hasFailed) = ([VolumeBackup](), false)
         for id in ids {
             let history = directory.history(of: id)
@@ -67,7 +68,7 @@ package struct GenerationReader: Sendable {
         let record = try history.backup(asOf: number)
         guard let backup = record, backup.content != nil else {
             let isMissing = record == nil && expected.required.contains(id)
-            if isMissing || expected.scope.volume != nil { throw absence(of: history) }
+            if isMissing || expected.scope.namesVolumes { throw absence(of: history) }
             return nil
         }
         guard expected.scope.contains(backup.name) else { return nil }
@@ -81,7 +82,7 @@ package struct GenerationReader: Sendable {
 
     /// Throws if the generation's list of volumes is unreadable or may be incomplete.
     func checkCoverage(of expected: ExpectedVolumes) throws {
-        guard expected.scope.volume == nil else { return }
+        guard !expected.scope.namesVolumes else { return }
         _ = try directory.generation(number)
         guard let gap = expected.gap else { return }
         throw ClientFailure(

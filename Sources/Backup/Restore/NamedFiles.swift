@@ -41,6 +41,10 @@ struct NamedFiles {
             // Create the volume with the file already in it, because the leader removes an empty
             // replica of a deleted volume.
             try await installer.install(.file(file))
+            if run.options.isDryRun {
+                try await restoreChunks()
+                return true
+            }
             hasWritten = true
         } else if let before, before.awaitsReplicas, before.members[0].files == 1,
             await (try run.restorer(of: volume, before, RestoreOptions())).restore(file) == .same

@@ -6,6 +6,8 @@ package struct RestoreOptions: Sendable {
     package var addsMissing = false
     package var overwrites = false
     package var replacesLost = false
+    /// Whether the run only compares, and reports what it would write.
+    package var isDryRun = false
     /// Overrides for the settings of volumes that the restore creates.
     package var replication: ReplicaPlacement?
     package var ttl: TimeToLive?
@@ -31,6 +33,8 @@ package struct RestoreRun {
     ) {
         (self.reader, self.target, self.options) = (reader, target, options)
     }
+
+    private var restored: String { options.isDryRun ? "would be restored" : "restored" }
 
     /// Restores the volumes in a scope; one that fails is reported and does not stop the others.
     package func restore(
@@ -58,7 +62,7 @@ package struct RestoreRun {
         var files = NamedFiles(run: self)
         for id in ids.sorted(by: { $0.volume < $1.volume }) {
             do {
-                let state = try await files.restore(id) ? "restored" : "is there already"
+                let state = try await files.restore(id) ? restored : "is there already"
                 report(id.volume, .success("\(id) \(state)"))
             } catch {
                 report(id.volume, .failure(ClientFailure("\(id): \(error)")))
@@ -76,13 +80,17 @@ package struct RestoreRun {
             ids.maxFileKey += min(RestoreRun.margin.maxFileKey, .max - ids.maxFileKey)
         }
         ids.maxFileKey = min(ids.maxFileKey, RestoreRun.keyLimit - 1)
-        try await target.raise(ids)
+        try await raise(ids)
+    }
+
+    private func raise(_ ids: IssuedIDs) async throws {
+        if !options.isDryRun { try await target.raise(ids) }
     }
 
     /// Ensures that the masters never assign this volume's id or keys, and returns the volume's
     /// installer.
     func prepare(_ volume: VerifiedVolume) async throws -> VolumeInstaller {
-        try await target.raise(
+        try await raise(
             IssuedIDs(
                 maxVolumeId: volume.backup.volume,
                 maxFileKey: volume.image.largestKey(below: RestoreRun.keyLimit)))
@@ -112,6 +120,11 @@ package struct RestoreRun {
                 return "not restored: it has no files, or all have expired"
             }
             try await installer.install(.allFiles)
+            if options.isDryRun {
+                let text = "would be created with \(Quantity.count(volume.image.fileCount, "file"))"
+                if let problem = volume.problem { throw ClientFailure("\(text); \(problem)") }
+                return text
+            }
         }
         var row = try await target.requireVolume(volume.backup.volume)
         // If the volume was just created, compare without writing. Any difference comes from a
@@ -119,13 +132,14 @@ package struct RestoreRun {
         var tally = try await restorer(of: volume, row, isNew ? RestoreOptions() : options)
             .restoreAll()
         if !isNew, row.awaitsReplicas, tally[.restored] + tally[.missing] + tally[.changed] == 0 {
+            if options.isDryRun { return "would get its missing replicas" }
             try await installer.complete(row, as: row.info.replication)
             row = try await target.requireVolume(row.volume)
             tally = try await restorer(of: volume, row, RestoreOptions()).restoreAll()
         }
-        let files = Quantity.count(tally[.same] + tally[.restored], "file")
+        let files = Quantity.count(tally[.same] + (options.isDryRun ? 0 : tally[.restored]), "file")
         var text =
-            (isNew ? "created, " : tally[.restored] > 0 ? "\(tally[.restored]) restored, " : "")
+            (isNew ? "created, " : tally[.restored] > 0 ? "\(tally[.restored]) \(restored), " : "")
             + "\(files) verified on \(Quantity.count(row.members.count, "replica"))"
         if tally[.expired] > 0 { text += ", \(tally[.expired]) expired" }
         let problems = problems(tally) + [volume.problem, row.absence].compactMap(\.self)

@@ -43,6 +43,8 @@ struct VolumeInstaller {
     }
 
     /// Creates the volume, which must have no connected member.
+    ///
+    /// A dry run ends once a server has been found.
     func install(_ content: Content) async throws {
         var info = volume.backup.info
         info.replication = options.replication ?? info.replication
@@ -83,6 +85,7 @@ struct VolumeInstaller {
                 if let unfinished { unfinished } else {
                     try await chooseServer(for: info, after: failed)
                 }
+            if options.isDryRun { return }
             let row: CatalogVolume
             do {
                 row = try await send(ranges, as: info, to: node)
@@ -98,6 +101,7 @@ struct VolumeInstaller {
     func complete(
         _ row: CatalogVolume, from node: PeerAddress? = nil, as replication: ReplicaPlacement
     ) async throws {
+        if options.isDryRun { return }
         let meter = console.meter("replicating volume \(id)")
         defer { meter.finish() }
         var (row, attempts) = (row, VolumeInstaller.attempts)

@@ -8,6 +8,8 @@ package struct CatalogVolume: Sendable, Decodable {
         package var node: String
         package var role: Reported<RoleName>
         package var state: Reported<ReplicaStateName>
+        /// The path of the data directory on that server.
+        package var directory: String?
         package var grpcPort: Int?
         /// The size in bytes and the file count; `nil` unless a server has the replica open.
         package var size, files: UInt64?

@@ -1,4 +1,5 @@
 internal import HTTPClient
+internal import Model
 internal import Synchronization
 
 /// The placement options of an assign request.
@@ -159,6 +160,27 @@ extension ClusterClient {
                 what: what, address: master, status: response.status, text: response.errorMessage)
         }
         return Locations(urls: urls, token: response.head.header("authorization"))
+    }
+
+    /// Returns the response headers of a file without transferring it, or throws if it is missing.
+    package func head(_ fid: String) async throws(ClusterError) -> Response {
+        var last = ClusterError.badFileID(fid)
+        guard (try? FileID(fid)) != nil else { throw last }
+        let what = "checking \(fid)"
+        let locations = try await locate(fid, forReading: true)
+        for url in locations.urls {
+            var request = ClusterRequest(url, "/\(fid)", method: "HEAD")
+            request.authorize(locations.token)
+            do throws(ClusterError) {
+                let response = try await ask(what, request)
+                if response.status == 200 { return response }
+                let text = response.status == 404 ? "no such file" : response.errorMessage
+                last = .refused(what: what, address: url, status: response.status, text: text)
+            } catch {
+                last = error
+            }
+        }
+        throw last
     }
 
     /// Deletes a file with its chunks, and returns the size that the server reports.

@@ -30,13 +30,18 @@ package final class Downloader: Sendable {
     package func fetch(_ fid: String) async -> Result<String, ClusterError> {
         do throws(ClusterError) {
             let (file, head) = try await download(fid)
-            let name = claim(
-                DispositionName.parse(head.header("content-disposition") ?? "") ?? fid, fid)
+            let name = claim(head, fid)
             try file.finish(as: name)
             return .success("\(directory)/\(name)")
         } catch {
             return .failure(error)
         }
+    }
+
+    /// Returns the path under which ``fetch(_:)`` would save a file.
+    package func path(for fid: String) async throws(ClusterError) -> String {
+        let response = try await cluster.head(fid)
+        return "\(directory)/\(claim(response.head, fid))"
     }
 
     /// Fetches one file into an anonymous temporary file.
@@ -71,9 +76,10 @@ package final class Downloader: Sendable {
 
     /// Reserves and returns the file name under which a download is saved.
     ///
-    /// `fid` is appended to `name` if the name is too long, was used by another download, or
+    /// `fid` is appended to the stored name if that is too long, was used by another download, or
     /// conflicts with a server's files.
-    private func claim(_ name: String, _ fid: String) -> String {
+    private func claim(_ head: ResponseHead, _ fid: String) -> String {
+        let name = DispositionName.parse(head.header("content-disposition") ?? "") ?? fid
         let isUnusable =
             PathText.bytes(name).count > Downloader.nameLimit
             || isServerDirectory

@@ -40,6 +40,7 @@ package struct ClusterRequest: Sendable {
             address: address,
             head: ClientRequest.head(method, path, to: address, headers: headers))
         if let body { request.body = .source(UploadSource(body, on: loop)) }
+        request.isHead = method == "HEAD"
         request.timeout = timeout
         request.redirects = ClusterRequest.redirects
         return request

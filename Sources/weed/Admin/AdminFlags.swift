@@ -8,10 +8,9 @@ struct AdminFlags: Sendable {
     let masters: MasterList
     let format: OutputFormat
 
-    init(_ flags: FlagReader) {
-        masters = flags.value(
-            "master", default: .standard,
-            "Comma-separated host:port of one or more masters.")
+    init(_ flags: FlagReader, needsCluster: Bool = true) {
+        flags.accept("server", for: "master")
+        masters = MasterList(flags, alias: nil, isNeeded: needsCluster)
         format = OutputFormat(flags)
     }
 }
@@ -30,37 +29,6 @@ extension FlagReader {
     /// Reads an optional flag that names a volume server.
     func node(_ name: String, _ help: String) -> PeerAddress? {
         optional(name, as: GivenAddress.self, help)?.address
-    }
-}
-
-/// Positional arguments that name volume ids or ranges, such as `3` or `3-7`.
-struct VolumeArguments: Sendable {
-    /// The maximum number of volumes in one command.
-    static let limit = 100_000
-
-    private let words: [String]
-
-    /// Consumes the remaining positional arguments, so other arguments must be read first.
-    init(_ flags: FlagReader, isRequired: Bool = true) {
-        words = flags.arguments(
-            "volumes", isRequired: isRequired, "Volume ids or ranges, such as 3 or 3-7.")
-    }
-
-    /// Returns the ids in ascending order, or throws if an argument is invalid.
-    func ids() throws(UsageError) -> [VolumeID] {
-        var ids: Set<VolumeID> = []
-        for word in words {
-            let ends = word.split(separator: "-", omittingEmptySubsequences: false)
-                .map { VolumeID($0) }
-            guard ends.count <= 2, let first = ends[0], let last = ends[ends.count - 1],
-                first > 0, first <= last
-            else { throw UsageError("\"\(word)\" is not a volume id or range, such as 3 or 3-7") }
-            guard Int(last - first) + ids.count < VolumeArguments.limit else {
-                throw UsageError("at most \(VolumeArguments.limit) volumes can be given at once")
-            }
-            ids.formUnion(first...last)
-        }
-        return ids.sorted()
     }
 }
 
@@ -85,18 +53,21 @@ enum Confirmation {
 }
 
 extension MasterList: FlagValue {
-    /// Reads `-master` or its alias `-server`; `more` extends the help text.
-    init(_ flags: FlagReader, _ more: String = "") {
-        self = flags.value(
-            "master", or: "server", default: .standard,
-            "Comma-separated host:port of one or more masters\(more).")
+    /// Reads `-master`, which defaults to the masters of an installed machine if `isNeeded`.
+    init(_ flags: FlagReader, alias: String? = "server", isNeeded: Bool = true) {
+        let given: MasterList? = flags.optional(
+            "master", or: alias,
+            "Comma-separated host:port of one or more masters. Default: those in /etc/weed, else "
+                + "\(MasterList.standard.argument).")
+        self = given ?? (isNeeded ? flags.machineDefault("master") : nil) ?? .standard
     }
 }
 
 extension MoveReports {
     /// Reads `-patience`, the timeout in seconds for moves that are blocked.
     static func timeout(_ flags: FlagReader) -> Int {
-        flags.value(
+        flags.accept("timeout", for: "patience")
+        return flags.value(
             "patience", default: 60,
             "Timeout in seconds: fail if nothing can be moved for this long.")
     }

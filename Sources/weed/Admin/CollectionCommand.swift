@@ -54,7 +54,7 @@ enum CollectionCommand {
     }
 
     /// `weed collection delete`.
-    struct Delete: Runnable {
+    struct Delete: Previewable {
         static let command = Command(
             "delete", "Delete a collection and all its files.",
             details: """
@@ -62,7 +62,7 @@ enum CollectionCommand {
 
                 Shows the number of files and asks for confirmation. Without a terminal, -yes is \
                 required.
-                """, Delete.init)
+                """, DryRun.option(Delete.init))
 
         let admin: AdminFlags
         let isConfirmed: Bool
@@ -81,7 +81,15 @@ enum CollectionCommand {
             }
         }
 
-        func run() throws {
+        func preview(_ preview: Preview) throws {
+            for volume in try volumes() {
+                preview.add(volume: volume.id) {
+                    "would be deleted with collection \(name) (\(volume.contents))"
+                }
+            }
+        }
+
+        private func volumes() throws -> [ListedVolume] {
             let name = name
             let found = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) in
@@ -91,6 +99,11 @@ enum CollectionCommand {
                 throw CommandFailure(
                     "there is no collection \(name); see `weed collection list`")
             }
+            return found
+        }
+
+        func run() throws {
+            let (name, found) = (name, try volumes())
             let (files, bytes) = (
                 found.reduce(0) { $0 + $1.files }, found.reduce(0) { $0 + $1.info.size }
             )

@@ -25,6 +25,11 @@ struct DrainPlace: Sendable, Equatable {
         return nil
     }
 
+    /// Whether `path` names the same directory, with or without a trailing slash.
+    func isDirectory(_ path: String) -> Bool {
+        path.split(separator: "/") == directory.split(separator: "/")
+    }
+
     /// The query parameters that identify the drain to the master.
     var parameters: [(String, String)] {
         [("node", node)] + (directory.isEmpty ? [] : [("directory", directory)])
@@ -32,7 +37,7 @@ struct DrainPlace: Sendable, Equatable {
 }
 
 /// `weed drain`: moves all volumes off a server or a disk.
-struct DrainCommand: Runnable {
+struct DrainCommand: Previewable {
     static let command = Command(
         "drain", "Move all volumes off a volume server or disk, so that it can be removed.",
         details: """
@@ -44,7 +49,7 @@ struct DrainCommand: Runnable {
             and exits with 0. The drain continues if the command is interrupted or the leader \
             changes; rerun the command to watch progress. Without an argument it lists all drains. \
             Exits with 1 and the reason if some volumes cannot be moved.
-            """, DrainCommand.init)
+            """, DryRun.option(DrainCommand.init))
 
     let admin: AdminFlags
     let isStop: Bool
@@ -66,7 +71,44 @@ struct DrainCommand: Runnable {
         guard text != nil || !isStop else {
             throw UsageError("-stop requires a server")
         }
-        guard timeout >= 0 else { throw UsageError("-patience must not be negative") }
+        guard timeout >= 0 else { throw UsageError("-timeout or -patience must not be negative") }
+    }
+
+    var changesData: Bool { text != nil }
+
+    func preview(_ preview: Preview) throws {
+        guard let place = text.flatMap({ DrainPlace($0) }) else { return }
+        try AdminSession.reading(admin.masters) { cluster in
+            let drain = try await cluster.client.ask(MoveReports.Drains.self, "GET", "/vol/drains")
+                .drains
+                .first { $0.node == place.node && place.isDirectory($0.directory) }
+            guard !isStop else {
+                guard let drain else {
+                    throw CommandFailure("there is no such drain; see `weed drain`")
+                }
+                return preview.add(drain.name) {
+                    "the drain would be cancelled (\(drain.progress))"
+                }
+            }
+            try await cluster.requireJobs()
+            if drain == nil { try await cluster.requireServer(place.node) }
+            var count = 0
+            for volume in try await cluster.client.catalog([("node", place.node)])
+            where !volume.isDeleted {
+                for replica in volume.replicas
+                where replica.node == place.node
+                    && (place.directory.isEmpty || place.isDirectory(replica.directory ?? ""))
+                {
+                    preview.add(volume: volume.volume) {
+                        "would be moved off \(replica.node) (\(Quantity.size(replica.size ?? 0)))"
+                    }
+                    count += 1
+                }
+            }
+            preview.add(text ?? "") {
+                "would be drained of \(Quantity.count(count, "volume")), and get no new ones"
+            }
+        }
     }
 
     func run() throws {

@@ -1,7 +1,8 @@
 internal import ClusterClient
+internal import Log
 internal import Model
-internal import Synchronization
 internal import ReplicaControl
+internal import Synchronization
 
 /// Collects a command's per-volume results, and prints them as they arrive or as JSON at the end.
 final class Outcomes: Sendable {
@@ -33,7 +34,7 @@ final class Outcomes: Sendable {
         if format == .text {
             let line = "volume \(item.volume)\(item.node.map { " on \($0)" } ?? ""): \(item.text)"
             let shown = Terminal.line(line)
-            item.isDone ? Terminal.out(shown) : Terminal.error("weed: \(shown)")
+            item.isDone ? Terminal.out(shown) : Terminal.error("weed: \(shown)", .error)
         }
         items.withLock { $0.append(item) }
     }

@@ -4,17 +4,17 @@ internal import Model
 internal import ReplicaControl
 
 extension VolumeAdmin {
-    /// `weed volume balance`.
-    struct Balance: Runnable {
+    /// `weed cluster balance`.
+    struct Balance: Previewable {
         static let command = Command(
             "balance", "Show disk usage per server, or start balancing it.",
             details: """
-                weed volume balance
-                weed volume balance -now
+                weed cluster balance
+                weed cluster balance -now
 
                 Masters balance automatically when usage differs widely; -now starts at once. \
                 Balancing continues in the background.
-                """, Balance.init)
+                """, DryRun.option(Balance.init))
 
         let admin: AdminFlags
         let isNow: Bool
@@ -22,6 +22,21 @@ extension VolumeAdmin {
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             isNow = flags.isOn("now", "Start balancing now, even if the difference is small.")
+        }
+
+        var changesData: Bool { isNow }
+
+        func preview(_ preview: Preview) throws {
+            try AdminSession.reading(admin.masters) { cluster in
+                let found = try await cluster.client.ask(
+                    MoveReports.OneBalance.self, "GET", "/vol/balance")
+                for server in found.balance.servers {
+                    preview.add(server.node) {
+                        "holds \(Quantity.size(server.bytes)); whole volumes would be moved to approach "
+                            + Quantity.size(server.wanted)
+                    }
+                }
+            }
         }
 
         func run() throws {

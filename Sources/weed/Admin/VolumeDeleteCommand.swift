@@ -5,7 +5,7 @@ internal import WireMessages
 
 extension VolumeAdmin {
     /// `weed volume delete`.
-    struct Delete: Runnable {
+    struct Delete: Previewable {
         static let command = Command(
             "delete", "Delete volumes and all their files, or a single replica.",
             details: """
@@ -17,24 +17,57 @@ extension VolumeAdmin {
                 first: they must be intact and have the same version of every file. Without -node, \
                 the files are deleted permanently, after confirmation or with -yes; \
                 replicas on disconnected servers are deleted when those return.
-                """, Delete.init)
+                """, DryRun.option(Delete.init))
 
         let admin: AdminFlags
         let node: PeerAddress?
         let isConfirmed: Bool
-        let numbers: VolumeArguments
+        let selection: ClusterVolumes
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             node = flags.node("node", "Delete only the replicas on this volume server (host:port).")
             isConfirmed = Confirmation.isGiven(flags)
-            numbers = VolumeArguments(flags)
+            selection = ClusterVolumes(flags)
         }
 
-        func check() throws { _ = try numbers.ids() }
+        func check() throws {
+            try selection.check()
+            // An unset shell variable must not select the whole default collection.
+            guard selection.collection != "" else {
+                throw UsageError("-collection must not be empty here: name the volumes by id")
+            }
+        }
+
+        func preview(_ preview: Preview) throws {
+            let ids = try selection.ids(admin.masters)
+            try AdminSession.reading(admin.masters) { cluster in
+                try await cluster.checkUnlocked()
+                let volumes = try await cluster.volumes(named: ids, includingLost: true)
+                for volume in await cluster.refreshed(volumes) {
+                    preview.add(volume: volume.id) {
+                        guard let node else { return "would be deleted (\(volume.contents))" }
+                        let others = volume.replicas.map(\.node).filter { $0 != node }
+                        if isConfirmed, others.count == volume.replicas.count {
+                            return "would lose any stale or unopened replica on \(node.http)"
+                        }
+                        _ = try volume.replicas(on: node)
+                        guard !others.isEmpty else {
+                            throw CommandFailure("it is the last replica")
+                        }
+                        if let absence = volume.absence, !isConfirmed {
+                            throw CommandFailure("\(absence); pass -yes to delete it anyway")
+                        }
+                        return
+                            "would be deleted on \(node.http) and kept on \(others.map(\.http).listed())"
+                            + (isConfirmed ? "" : ", if every file is verified there")
+                    }
+                }
+            }
+        }
 
         func run() throws {
-            let (ids, node, isConfirmed) = (try numbers.ids(), node, isConfirmed)
+            let (ids, node, isConfirmed) = (try selection.ids(admin.masters), node, isConfirmed)
             if node == nil {
                 let volumes = try AdminSession.with(admin.masters) {
                     cluster async throws(CommandFailure) in

@@ -23,7 +23,7 @@ extension VolumeAdmin {
         let node: PeerAddress?
         let isDeleted: Bool
         let within: String?
-        let numbers: VolumeArguments
+        let selection: ClusterVolumes
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
@@ -32,10 +32,13 @@ extension VolumeAdmin {
                 "deleted", "List the deleted files that `weed undelete` can restore.")
             within = flags.optional(
                 "within", "With -deleted, only files deleted within this time: 30m, 2h or 7d.")
-            numbers = VolumeArguments(flags)
+            selection = ClusterVolumes(flags)
         }
 
-        func check() throws { _ = (try numbers.ids(), try withinSeconds()) }
+        func check() throws {
+            try selection.check()
+            _ = try withinSeconds()
+        }
 
         /// Returns `-within` in seconds, or 0 if it is not given.
         private func withinSeconds() throws -> UInt64 {
@@ -48,7 +51,7 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (ids, node, format) = (try numbers.ids(), node, admin.format)
+            let (ids, node, format) = (try selection.ids(admin.masters), node, admin.format)
             let (isDeleted, seconds) = (isDeleted, try withinSeconds())
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 var count = 0

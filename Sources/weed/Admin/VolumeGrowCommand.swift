@@ -5,7 +5,7 @@ internal import WireMessages
 
 extension VolumeAdmin {
     /// `weed volume grow`.
-    struct Grow: Runnable {
+    struct Grow: Previewable {
         static let command = Command(
             "grow", "Create empty volumes in advance.",
             details: """
@@ -13,7 +13,7 @@ extension VolumeAdmin {
 
                 Volumes are also created on demand. More writable volumes allow more concurrent \
                 uploads.
-                """, Grow.init)
+                """, DryRun.option(Grow.init))
 
         let admin: AdminFlags
         let count: Int
@@ -47,6 +47,22 @@ extension VolumeAdmin {
         func check() throws {
             guard (1...Grow.limit).contains(count) else {
                 throw UsageError("-count must be from 1 to \(Grow.limit)")
+            }
+        }
+
+        func preview(_ preview: Preview) throws {
+            try AdminSession.reading(admin.masters) { cluster in
+                try await cluster.checkUnlocked()
+                try await cluster.checkPlacement([
+                    ("collection", collection), ("replication", replication), ("ttl", ttl),
+                    ("disk", disk),
+                    ("dataCenter", dataCenter), ("rack", rack), ("dataNode", node),
+                ])
+                preview.add(collection.isEmpty ? "default collection" : "collection \(collection)")
+                {
+                    "would get \(Quantity.count(count, "new volume"))"
+                        + (count > 1 ? ", if there is room for all" : "")
+                }
             }
         }
 

@@ -4,37 +4,54 @@ internal import Model
 internal import ReplicaControl
 
 extension VolumeAdmin {
-    /// `weed volume jobs`.
-    struct Jobs: Runnable {
+    /// `weed jobs`.
+    struct Jobs: Previewable {
         static let command = Command(
             "jobs", "List the leader's running, waiting and recent jobs, or stop one.",
             details: """
-                weed volume jobs
-                weed volume jobs 3-7
-                weed volume jobs -stop=12
+                weed jobs
+                weed jobs 3-7
+                weed jobs -stop=12
 
                 A new leader starts with an empty list. A job that the leader began by itself, \
                 such as a repair, begins again after it is stopped.
-                """, Jobs.init)
+                """, DryRun.option(Jobs.init))
 
         let admin: AdminFlags
         let stop: Int?
-        let numbers: VolumeArguments
+        let selection: ClusterVolumes
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             stop = flags.optional("stop", as: Int.self, "Stop the job with this id.")
-            numbers = VolumeArguments(flags, isRequired: false)
+            selection = ClusterVolumes(flags, isRequired: false)
         }
 
         func check() throws {
-            guard try numbers.ids().isEmpty || stop == nil else {
+            guard try selection.isEmpty() || stop == nil else {
                 throw UsageError("specify either volumes or -stop")
             }
         }
 
+        var changesData: Bool { stop != nil }
+
+        func preview(_ preview: Preview) throws {
+            guard let stop else { return }
+            try AdminSession.reading(admin.masters) { cluster in
+                try await cluster.requireJobs()
+                let found = try await cluster.jobs([("id", "\(stop)")]).first
+                guard let job = found, job.state == .waiting || job.state == .running else {
+                    throw CommandFailure(
+                        "job \(stop) is neither waiting nor running; see `weed jobs`")
+                }
+                preview.add("job \(stop)", volume: job.volume) {
+                    "would be stopped (\(job.kind) of volume \(job.volume), \(job.state))"
+                }
+            }
+        }
+
         func run() throws {
-            let (ids, stop) = (Set(try numbers.ids()), stop)
+            let (ids, stop) = (Set(try selection.ids(admin.masters)), stop)
             let jobs = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()

@@ -7,8 +7,10 @@ internal import ReplicaControl
 enum VolumeAdmin {
     static let commands = [
         List.command, Files.command, Verify.command, Mark.command, Replication.command,
-        Grow.command, Vacuum.command, Move.command, Balance.command, Repair.command,
-        Merge.command, Accept.command, Forget.command, Jobs.command, Delete.command,
+        Grow.command, Vacuum.command, Move.command, Balance.command.alias(from: "weed cluster"),
+        Repair.command,
+        Merge.command, Accept.command, Forget.command, Jobs.command.alias(from: "weed"),
+        Delete.command,
     ]
 
     /// The values of `weed volume list -state`.
@@ -46,7 +48,7 @@ enum VolumeAdmin {
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             collection = flags.optional(
-                "collection", "Only this collection; empty for the default collection.")
+                "collection", VolumeArguments.collectionHelp)
             node = flags.node("node", "Only volumes on this volume server (host:port).")
             state = flags.value(
                 "state", default: .all,

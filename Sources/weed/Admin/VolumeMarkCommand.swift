@@ -7,7 +7,7 @@ extension VolumeAdmin {
     private typealias Server = VolumeServerPb_VolumeServer
 
     /// `weed volume mark`.
-    struct Mark: Runnable {
+    struct Mark: Previewable {
         static let command = Command(
             "mark", "Mark volumes read-only or writable. The mark persists across restarts.",
             details: """
@@ -15,31 +15,49 @@ extension VolumeAdmin {
                 weed volume mark -writable 3
 
                 A read-only volume serves reads and rejects uploads and deletes.
-                """, Mark.init)
+                """, DryRun.option(Mark.init))
 
         let admin: AdminFlags
         let isReadOnly: Bool
         let isWritable: Bool
         let node: PeerAddress?
-        let numbers: VolumeArguments
+        let selection: ClusterVolumes
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             isReadOnly = flags.isOn("readonly", "Mark the volumes read-only.")
             isWritable = flags.isOn("writable", "Mark the volumes writable.")
             node = flags.node("node", "Only the replicas on this volume server (host:port).")
-            numbers = VolumeArguments(flags)
+            selection = ClusterVolumes(flags)
         }
 
         func check() throws {
             guard isReadOnly != isWritable else {
                 throw UsageError("specify either -readonly or -writable")
             }
-            _ = try numbers.ids()
+            try selection.check()
+        }
+
+        func preview(_ preview: Preview) throws {
+            let ids = try selection.ids(admin.masters)
+            try AdminSession.reading(admin.masters) { cluster in
+                try await cluster.checkUnlocked()
+                for volume in try await cluster.volumes(named: ids, includingLost: true) {
+                    if node == nil, let absence = volume.absence {
+                        preview.add(volume: volume.id) { throw CommandFailure(absence) }
+                        if volume.replicas.isEmpty { continue }
+                    }
+                    preview.add(volume: volume.id) {
+                        let nodes = try volume.replicas(on: node).map(\.node.http).listed()
+                        return
+                            "would be marked \(isReadOnly ? "read-only" : "writable") on \(nodes)"
+                    }
+                }
+            }
         }
 
         func run() throws {
-            let (ids, isReadOnly, node) = (try numbers.ids(), isReadOnly, node)
+            let (ids, isReadOnly, node) = (try selection.ids(admin.masters), isReadOnly, node)
             let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.exclusively("weed volume mark") {

@@ -8,7 +8,7 @@ internal import Sockets
 
 extension VolumeAdmin {
     /// `weed volume merge`.
-    struct Merge: Runnable {
+    struct Merge: Previewable {
         static let command = Command(
             "merge", "Show how the replicas of volumes differ, and make them equal.",
             details: """
@@ -20,14 +20,14 @@ extension VolumeAdmin {
                 -yes, the later version or delete of each file wins, and a file that only some \
                 replicas have is kept, even if it was deleted and vacuumed away on the others. \
                 Replaced versions are saved beside the volume.
-                """, Merge.init)
+                """, DryRun.option(Merge.init))
 
         let admin: AdminFlags
         let isAll: Bool
         let node: PeerAddress?
         let isConfirmed: Bool
         let isForced: Bool
-        let numbers: VolumeArguments
+        let selection: ClusterVolumes
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
@@ -35,20 +35,39 @@ extension VolumeAdmin {
             node = flags.node("node", "Include the unlisted replica on this server (host:port).")
             isConfirmed = flags.isOn("yes", "Merge the replicas.")
             isForced = flags.isOn("force", "Merge even if different files have the same key.")
-            numbers = VolumeArguments(flags, isRequired: false)
+            selection = ClusterVolumes(flags, isRequired: false)
         }
 
         func check() throws {
-            guard try numbers.ids().isEmpty == isAll else {
+            guard try selection.isEmpty() == isAll else {
                 throw UsageError("specify volumes or -all")
             }
         }
 
-        func run() throws {
-            let (ids, node, outcomes) = (try numbers.ids(), node, Outcomes(admin.format))
+        func preview(_ preview: Preview) throws {
+            let ids = try selection.ids(admin.masters)
             let volumes = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) in
-                try await Merge.find(ids, node, cluster, outcomes)
+                try await Merge.find(ids, node, cluster) { id, error in
+                    preview.add(volume: id) { throw error }
+                }
+            }
+            let channels = PeerChannels(loops: Loops.shared)
+            for volume in volumes {
+                preview.add(volume: volume.volume) {
+                    try differs(volume, channels)
+                        ? "its replicas differ, and would be merged" : "no file would change"
+                }
+            }
+        }
+
+        func run() throws {
+            let (ids, node, outcomes) = (
+                try selection.ids(admin.masters), node, Outcomes(admin.format)
+            )
+            let volumes = try AdminSession.with(admin.masters) {
+                cluster async throws(CommandFailure) in
+                try await Merge.find(ids, node, cluster) { outcomes.failed($0, $1) }
             }
             let channels = PeerChannels(loops: Loops.shared)
             var merged: [VolumeID] = []
@@ -83,7 +102,8 @@ extension VolumeAdmin {
         }
 
         private static func find(
-            _ ids: [VolumeID], _ node: PeerAddress?, _ cluster: AdminSession, _ outcomes: Outcomes
+            _ ids: [VolumeID], _ node: PeerAddress?, _ cluster: AdminSession,
+            fail: (VolumeID, CommandFailure) -> Void
         ) async throws(CommandFailure) -> [CatalogVolume] {
             try await cluster.requireJobs()
             if ids.isEmpty {
@@ -101,7 +121,7 @@ extension VolumeAdmin {
                 do throws(CommandFailure) {
                     volumes.append(try await cluster.client.requireVolume(id))
                 } catch {
-                    outcomes.failed(id, error)
+                    fail(id, error)
                 }
             }
             return volumes

@@ -5,7 +5,7 @@ internal import ReplicaControl
 
 extension VolumeAdmin {
     /// `weed volume move`.
-    struct Move: Runnable {
+    struct Move: Previewable {
         static let command = Command(
             "move", "Move online volumes to another server.",
             details: """
@@ -14,13 +14,13 @@ extension VolumeAdmin {
 
                 Without -to, the master chooses the target. Moves continue if this command is \
                 interrupted. To empty a whole server, use `weed drain`.
-                """, Move.init)
+                """, DryRun.option(Move.init))
 
         let admin: AdminFlags
         let source: PeerAddress?
         let target: PeerAddress?
         let timeout: Int
-        let numbers: VolumeArguments
+        let selection: ClusterVolumes
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
@@ -28,16 +28,45 @@ extension VolumeAdmin {
                 "from", "Source server (host:port). Required if a volume has several replicas.")
             target = flags.node("to", "Target server (host:port).")
             timeout = MoveReports.timeout(flags)
-            numbers = VolumeArguments(flags)
+            selection = ClusterVolumes(flags)
         }
 
         func check() throws {
-            guard timeout >= 0 else { throw UsageError("-patience must not be negative") }
-            _ = try numbers.ids()
+            guard timeout >= 0 else {
+                throw UsageError("-timeout or -patience must not be negative")
+            }
+            try selection.check()
+        }
+
+        func preview(_ preview: Preview) throws {
+            let ids = try selection.ids(admin.masters)
+            try AdminSession.reading(admin.masters) { cluster in
+                if let target { try await cluster.requireServer(target.http) }
+                let volumes = Dictionary(grouping: try await cluster.volumes(ids), by: \.id)
+                for id in ids {
+                    preview.add(volume: id) {
+                        guard let volume = volumes[id]?.first else {
+                            throw CommandFailure.unknownVolume
+                        }
+                        let replicas = try volume.replicas(on: source)
+                        guard replicas.count == 1 else {
+                            throw CommandFailure(
+                                "it is on \(replicas.map(\.node.http).listed()): choose one with -from"
+                            )
+                        }
+                        if let target, volume.replicas.contains(where: { $0.node == target }) {
+                            throw CommandFailure("it is already on \(target.http)")
+                        }
+                        return "would be moved from \(replicas[0].node.http) to "
+                            + "\(target?.http ?? "a server that the leader chooses") "
+                            + "(\(Quantity.size(volume.info.size)))"
+                    }
+                }
+            }
         }
 
         func run() throws {
-            let (ids, outcomes) = (try numbers.ids(), Outcomes(admin.format))
+            let (ids, outcomes) = (try selection.ids(admin.masters), Outcomes(admin.format))
             let timeout = Duration.seconds(timeout)
             let endpoints =
                 (source.map { [("source", $0.http)] } ?? [])

@@ -2,10 +2,11 @@ internal import Cluster
 internal import ClusterClient
 internal import Flags
 internal import Model
+internal import ReplicaControl
 
 extension VolumeAdmin {
     /// `weed volume repair`.
-    struct Repair: Runnable {
+    struct Repair: Previewable {
         static let command = Command(
             "repair", "Replace missing replicas now, without the repair delay.",
             details: """
@@ -14,34 +15,53 @@ extension VolumeAdmin {
 
                 Waits until the volumes have all their replicas, and exits with 1 and the reason \
                 if one cannot get them.
-                """, Repair.init)
+                """, DryRun.option(Repair.init))
 
         let admin: AdminFlags
         let isAll: Bool
-        let numbers: VolumeArguments
+        let selection: ClusterVolumes
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             isAll = flags.isOn("all", "Repair all under-replicated volumes.")
-            numbers = VolumeArguments(flags, isRequired: false)
+            selection = ClusterVolumes(flags, isRequired: false)
         }
 
         func check() throws {
-            guard try numbers.ids().isEmpty == isAll else {
+            guard try selection.isEmpty() == isAll else {
                 throw UsageError("specify volumes or -all")
             }
         }
 
+        func preview(_ preview: Preview) throws {
+            let named = try selection.ids(admin.masters)
+            try AdminSession.reading(admin.masters) { cluster in
+                try await cluster.requireJobs()
+                for id in named.isEmpty ? try await Repair.incomplete(cluster) : named {
+                    await preview.ask(volume: id) {
+                        let volume = try await cluster.client.requireVolume(id)
+                        guard let absence = volume.absence else { return nil }
+                        guard !volume.members.isEmpty else { throw CommandFailure(absence) }
+                        return
+                            "would be repaired from \(volume.members.map(\.node).listed()), if a server "
+                            + "has room: \(absence)"
+                    }
+                }
+            }
+        }
+
+        private static func incomplete(_ cluster: AdminSession) async throws(CommandFailure)
+            -> [VolumeID]
+        {
+            try await cluster.client.catalog(with: [.lost, .onlyStale, .underReplicated]).map(
+                \.volume)
+        }
+
         func run() throws {
-            let (named, outcomes) = (try numbers.ids(), Outcomes(admin.format))
+            let (named, outcomes) = (try selection.ids(admin.masters), Outcomes(admin.format))
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()
-                let ids =
-                    named.isEmpty
-                    ? try await cluster.client.catalog(with: [.lost, .onlyStale, .underReplicated])
-                        .map(
-                            \.volume)
-                    : named
+                let ids = named.isEmpty ? try await Repair.incomplete(cluster) : named
                 await outcomes.record(each: ids) { id async throws(CommandFailure) in
                     try await Repair.repair(id, cluster)
                 }
@@ -80,7 +100,7 @@ extension VolumeAdmin {
     }
 
     /// `weed volume accept`.
-    struct Accept: Runnable {
+    struct Accept: Previewable {
         static let command = Command(
             "accept", "Go on without a volume's missing replicas, or with a stale one.",
             details: """
@@ -90,22 +110,55 @@ extension VolumeAdmin {
                 Changes that only the missing replicas have are no longer served. If such a \
                 replica returns with changes of its own it is kept, and `weed volume merge \
                 -node=<server> <volume>` takes them.
-                """, Accept.init)
+                """, DryRun.option(Accept.init))
 
         let admin: AdminFlags
         let node: PeerAddress?
-        let numbers: VolumeArguments
+        let selection: ClusterVolumes
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             node = flags.node("node", "The server (host:port) whose stale replica becomes current.")
-            numbers = VolumeArguments(flags)
+            selection = ClusterVolumes(flags)
         }
 
-        func check() throws { _ = try numbers.ids() }
+        func check() throws { try selection.check() }
+
+        func preview(_ preview: Preview) throws {
+            let ids = try selection.ids(admin.masters)
+            try AdminSession.reading(admin.masters) { cluster in
+                try await cluster.requireJobs()
+                for id in ids {
+                    await preview.ask(volume: id) {
+                        let volume = try await cluster.client.requireVolume(id)
+                        var kept = volume.members
+                        if kept.isEmpty {
+                            kept = volume.replicas.filter {
+                                $0.isOpen && (node == nil || $0.node == node?.http)
+                            }
+                            guard kept.count == 1 else {
+                                throw CommandFailure(
+                                    kept.isEmpty
+                                        ? "no such replica is connected"
+                                        : "choose a replica with -node")
+                            }
+                        } else if volume.missing.isEmpty, volume.stage != .adopting {
+                            throw CommandFailure("no current replica is missing")
+                        } else if let node, !kept.contains(where: { $0.node == node.http }) {
+                            throw CommandFailure("a current replica is connected: omit -node")
+                        }
+                        let missing = volume.missing.map(\.node)
+                        return "would go on with \(kept.map(\.node).listed())"
+                            + (missing.isEmpty ? "" : ", without \(missing.listed())")
+                    }
+                }
+            }
+        }
 
         func run() throws {
-            let (ids, node, outcomes) = (try numbers.ids(), node, Outcomes(admin.format))
+            let (ids, node, outcomes) = (
+                try selection.ids(admin.masters), node, Outcomes(admin.format)
+            )
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()
                 await outcomes.record(each: ids) { id async throws(CommandFailure) in
@@ -115,59 +168,6 @@ extension VolumeAdmin {
                         + (remark.map { ", but \($0)" } ?? "")
                 }
             }
-            try outcomes.finish()
-        }
-    }
-
-    /// `weed volume forget`.
-    struct Forget: Runnable {
-        static let command = Command(
-            "forget", "Give up lost volumes, or a server that will not return.",
-            details: """
-                weed volume forget 3 5-7
-                weed volume forget -node=10.0.0.1:8080
-
-                A volume without a connected replica stays a problem until it returns or is \
-                forgotten. Nothing is deleted: a forgotten volume is served again if its files \
-                return. A server can be forgotten once no volume misses it.
-                """, Forget.init)
-
-        let admin: AdminFlags
-        let node: PeerAddress?
-        let numbers: VolumeArguments
-
-        init(_ flags: FlagReader) {
-            admin = AdminFlags(flags)
-            node = flags.node("node", "Forget this disconnected volume server (host:port).")
-            numbers = VolumeArguments(flags, isRequired: false)
-        }
-
-        func check() throws {
-            guard try numbers.ids().isEmpty == (node != nil) else {
-                throw UsageError("specify either volumes or -node")
-            }
-        }
-
-        private struct Forgotten: Sendable, Decodable { var node: String }
-
-        func run() throws {
-            let (ids, node, outcomes) = (try numbers.ids(), node, Outcomes(admin.format))
-            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                try await cluster.requireJobs()
-                if let node {
-                    _ = try await cluster.client.ask(
-                        Forgotten.self, "POST", "/vol/server/forget", [("node", node.http)])
-                }
-                await outcomes.record(each: ids) { id async throws(CommandFailure) in
-                    do throws(JobFailure) {
-                        try await cluster.perform("forget", id) { $0 == nil }
-                        return "forgotten"
-                    } catch {
-                        throw CommandFailure("not forgotten: \(error.text)")
-                    }
-                }
-            }
-            if let node, admin.format == .text { Terminal.out("\(node.http): forgotten") }
             try outcomes.finish()
         }
     }

@@ -5,7 +5,7 @@ internal import WireMessages
 
 extension VolumeAdmin {
     /// `weed volume replication`.
-    struct Replication: Runnable {
+    struct Replication: Previewable {
         typealias Replica = ProbedReplicas.Replica
 
         static let command = Command(
@@ -23,7 +23,7 @@ extension VolumeAdmin {
                 Nothing changes while a replica is absent. Before a replica is deleted, all are \
                 verified: those that remain must be intact and have the same version of every \
                 file.
-                """, Replication.init)
+                """, DryRun.option(Replication.init))
 
         /// The maximum number of candidate sets of replicas to consider.
         private static let choiceLimit = 1000
@@ -32,17 +32,18 @@ extension VolumeAdmin {
         let collection: String?
         let isConfirmed: Bool
         let replication: String
-        let numbers: VolumeArguments
+        private(set) var numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             collection = flags.optional(
-                "collection", "All volumes of this collection; empty for the default collection.")
+                "collection", VolumeArguments.collectionHelp)
             isConfirmed = flags.isOn(
                 "yes", "Proceed even if a replica is absent or files may be lost.")
+            numbers = flags.commandLineOnly { VolumeArguments(flag: $0) }
             replication = flags.argument(
                 "replication", "Replication setting: three digits, such as 001.")
-            numbers = VolumeArguments(flags, isRequired: false)
+            numbers.readArguments(flags)
         }
 
         func check() throws {
@@ -57,19 +58,52 @@ extension VolumeAdmin {
             }
         }
 
+        func preview(_ preview: Preview) throws {
+            let (wanted, ids) = (try ReplicaPlacement(parsing: replication), try numbers.ids())
+            try AdminSession.reading(admin.masters) { cluster in
+                try await cluster.checkUnlocked()
+                for volume in try await volumes(ids, cluster) {
+                    let (old, added) = (
+                        volume.info.replication, wanted.copies - volume.replicas.count
+                    )
+                    guard old != wanted || added != 0 else { continue }
+                    preview.add(volume: volume.id) {
+                        if let absence = volume.absence,
+                            volume.replicas.isEmpty
+                                || !isConfirmed && old != wanted
+                                    && volume.entry?.missing.isEmpty != true
+                        {
+                            throw CommandFailure(absence)
+                        }
+                        let count = Quantity.count(abs(added), "replica")
+                        return "replication would change from \(old) to \(wanted)"
+                            + (added == 0
+                                ? "" : ", with \(count) to \(added > 0 ? "create" : "delete")")
+                    }
+                }
+            }
+        }
+
+        private func volumes(_ ids: [VolumeID], _ cluster: AdminSession)
+            async throws(CommandFailure) -> [ListedVolume]
+        {
+            let volumes =
+                ids.isEmpty
+                ? try await cluster.inventory(collection: collection, isExhaustive: true)
+                    .volumes
+                : try await cluster.volumes(named: ids, includingLost: true)
+            guard !volumes.isEmpty else {
+                throw CommandFailure("collection \(collection ?? "") has no volumes")
+            }
+            return volumes
+        }
+
         func run() throws {
             let wanted = try ReplicaPlacement(parsing: replication)
-            let (collection, ids, isConfirmed) = (collection, try numbers.ids(), isConfirmed)
+            let (ids, isConfirmed) = (try numbers.ids(), isConfirmed)
             let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                let volumes =
-                    ids.isEmpty
-                    ? try await cluster.inventory(collection: collection, isExhaustive: true)
-                        .volumes
-                    : try await cluster.volumes(named: ids, includingLost: true)
-                guard !volumes.isEmpty else {
-                    throw CommandFailure("collection \(collection ?? "") has no volumes")
-                }
+                let volumes = try await self.volumes(ids, cluster)
                 if try await cluster.hasJobs() {
                     try await cluster.checkUnlocked()
                     return await outcomes.record(each: volumes.map(\.id)) {

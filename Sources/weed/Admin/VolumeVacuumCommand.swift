@@ -7,15 +7,15 @@ internal import WireMessages
 
 extension VolumeAdmin {
     /// `weed volume vacuum`.
-    struct Vacuum: Runnable {
+    struct Vacuum: Previewable {
         static let command = Command(
             "vacuum", "Reclaim the space of deleted files while volumes stay online.",
             details: """
                 weed volume vacuum
-                weed volume vacuum -garbage=0 3
+                weed volume vacuum -garbageThreshold=0 3
 
                 Masters vacuum automatically. Use this command to reclaim space immediately.
-                """, Vacuum.init)
+                """, DryRun.option(Vacuum.init))
 
         /// How long to wait for a SeaweedFS master to learn the new sizes from heartbeats.
         private static let heartbeatTimeout = Duration.seconds(12)
@@ -27,6 +27,7 @@ extension VolumeAdmin {
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
+            flags.accept("garbageThreshold", for: "garbage")
             garbage = flags.value(
                 "garbage", default: 0.3, "Garbage ratio, 0 to 1, above which a volume is vacuumed.")
             collection = flags.value("collection", default: "", "Only this collection.")
@@ -38,6 +39,38 @@ extension VolumeAdmin {
                 throw UsageError("-garbage must be from 0 to 1")
             }
             _ = try numbers.ids()
+        }
+
+        func preview(_ preview: Preview) throws {
+            let ids = try numbers.ids()
+            try AdminSession.reading(admin.masters) { cluster in
+                try await cluster.checkUnlocked()
+                for volume in try await cluster.volumes(named: ids)
+                where collection.isEmpty || collection.isExactly(volume.info.collection) {
+                    await preview.ask(volume: volume.id) {
+                        // The leader's figures can lack the latest deletes, so the servers are asked.
+                        var ratio = 0.0
+                        for replica in volume.replicas {
+                            let found = try await cluster.ask(
+                                replica.node, VolumeServerPb_VolumeServer.vacuumVolumeCheck,
+                                .with { $0.volumeID = volume.id })
+                            ratio = max(ratio, min(1, found.garbageRatio))
+                        }
+                        guard ratio > garbage else { return nil }
+                        guard !volume.isUnderReplicated else {
+                            throw CommandFailure("it is under-replicated")
+                        }
+                        guard
+                            volume.replicas.allSatisfy({
+                                !$0.info.isReadOnly || $0.info.readOnlyCanDelete
+                            })
+                        else {
+                            throw CommandFailure("it is read-only")
+                        }
+                        return "would be vacuumed (\(Int(ratio * 100)) % garbage)"
+                    }
+                }
+            }
         }
 
         func run() throws {

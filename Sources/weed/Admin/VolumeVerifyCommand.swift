@@ -23,17 +23,17 @@ extension VolumeAdmin {
         let admin: AdminFlags
         let isAll: Bool
         let node: PeerAddress?
-        let numbers: VolumeArguments
+        let selection: ClusterVolumes
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             isAll = flags.isOn("all", "Verify all volumes.")
             node = flags.node("node", "Only the replicas on this volume server (host:port).")
-            numbers = VolumeArguments(flags, isRequired: false)
+            selection = ClusterVolumes(flags, isRequired: false)
         }
 
         func check() throws {
-            guard try numbers.ids().isEmpty == isAll else {
+            guard try selection.isEmpty() == isAll else {
                 throw UsageError("specify volumes or -all")
             }
         }
@@ -53,7 +53,7 @@ extension VolumeAdmin {
         private static let fullScrub: UInt32 = 2
 
         func run() throws {
-            let (ids, node, format) = (try numbers.ids(), node, admin.format)
+            let (ids, node, format) = (try selection.ids(admin.masters), node, admin.format)
             let (findings, unchecked) = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) -> ([Finding], String?) in
                 let access = try await cluster.catalogAccess()

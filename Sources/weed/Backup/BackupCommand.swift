@@ -9,17 +9,17 @@ internal import Sockets
 /// `weed backup`: copies a running cluster's volumes to a directory.
 ///
 /// Each run adds a generation, a numbered backup that can be restored later.
-struct BackupCommand: Runnable {
+struct BackupCommand: Previewable {
     static let command = Command(
-        "backup", "Back up a volume, a collection or the cluster to a directory.",
+        "backup", "Back up volumes, a collection or the cluster to a directory.",
         details: """
             weed backup -dir=/backup
             weed backup -dir=/backup -collection=pics -generations=30 -limitMBps=50
 
             Each run makes a generation, and copies only what was appended since the last one. An \
-            interrupted run is continued. It exits with 1 if a volume was not backed up whole. \
-            `weed restore` lists, verifies and restores generations.
-            """, BackupCommand.init)
+            interrupted run is continued. It exits with 1 if a volume was not backed up whole.
+            """, commands: BackupInspection.commands + [RestoreCommand.command.alias(from: "weed")],
+        DryRun.option(BackupCommand.init))
 
     let masters: MasterList
     let directory: String
@@ -32,11 +32,8 @@ struct BackupCommand: Runnable {
     let output: OutputFormat
 
     init(_ flags: FlagReader) {
-        masters = flags.value(
-            "master", or: "server", default: .standard,
-            "Comma-separated host:port of one or more masters.")
+        masters = MasterList(flags)
         directory = flags.path("dir", default: ".", "The backup directory; created if necessary.")
-        scope = ScopeFlags(flags)
         generations = flags.optional(
             "generations",
             "Generations to keep of these volumes. The directory remembers it; at first it is "
@@ -57,6 +54,7 @@ struct BackupCommand: Runnable {
             "metricsFile", default: "",
             "Write the time of the last complete backup to this file, in Prometheus's text format.")
         output = OutputFormat(flags)
+        scope = ScopeFlags(flags)
     }
 
     func check() throws { _ = try options() }
@@ -78,8 +76,17 @@ struct BackupCommand: Runnable {
         return options
     }
 
+    func preview(_ preview: Preview) throws {
+        let (options, directory) = (try options(), BackupDirectory(directory, console: .terminal))
+        try AdminSession.reading(masters) { cluster in
+            try await BackupRun.preview(
+                from: RemoteSource(cluster), to: directory, options, report: preview.report)
+        }
+    }
+
     func run() throws {
         InterruptCleanup.install()
+        ReadOnlyHint.warn(about: [self.directory])
         SettingFlags.warnOfVariables(for: ["replication", "ttl"])
         let (options, directory) = (try options(), BackupDirectory(directory, console: .terminal))
         let result = Result {

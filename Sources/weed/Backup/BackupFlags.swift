@@ -3,31 +3,28 @@ internal import ClusterClient
 internal import Flags
 internal import Model
 
-/// `-volumeId` and `-collection` of `weed backup` and `weed restore`.
+/// The volumes that `weed backup` and `weed restore` work on.
 struct ScopeFlags: Sendable {
-    /// The value of `-volumeId`; -1, the default as in SeaweedFS, selects all volumes.
-    private let number: Int
+    private var numbers: VolumeArguments
     private let collection: String?
 
+    /// Consumes the arguments that name volumes, so other flags must be read first.
     init(_ flags: FlagReader) {
-        number = flags.value("volumeId", default: -1, "Only this volume; -1 is all.")
-        collection = flags.optional("collection", "Only the volumes of this collection.")
+        collection = flags.optional("collection", VolumeArguments.collectionHelp)
+        numbers = VolumeArguments(flag: flags, all: "-1")
+        numbers.readArguments(flags, where: VolumeArguments.isNumeric)
     }
 
     func scope() throws(UsageError) -> VolumeScope {
-        let volume = VolumeID(exactly: number)
-        guard number == -1 || volume ?? 0 > 0 else {
-            throw UsageError("-volumeId must be 1 to \(VolumeID.max), or -1 for all volumes")
-        }
-        return VolumeScope(volume: volume, givenCollection: collection)
+        VolumeScope(ids: try numbers.ids(), givenCollection: collection)
     }
 }
 
 extension VolumeScope {
     /// Creates the selection of volumes from the values of `-volumeId` and `-collection`.
-    init(volume: VolumeID?, givenCollection collection: String?) {
+    init(ids: [VolumeID], givenCollection collection: String?) {
         // With a volume id, an empty collection matches any, as scripts for SeaweedFS expect.
-        self.init(volume: volume, collection: volume != nil && collection == "" ? nil : collection)
+        self.init(ids: ids, collection: !ids.isEmpty && collection == "" ? nil : collection)
     }
 }
 
@@ -66,6 +63,11 @@ struct SettingFlags: Sendable {
                 "weed: WEED_\(flag.uppercased()) is ignored here; pass -\(flag) if it is meant")
         }
     }
+}
+
+extension Preview {
+    /// A callback that adds the steps of a backup or a restore.
+    var report: VolumeReport { { [self] id, result in add(volume: id) { try result.get() } } }
 }
 
 extension Outcomes {

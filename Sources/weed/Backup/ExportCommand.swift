@@ -7,7 +7,7 @@ internal import Needles
 internal import Platform
 
 /// `weed export`: the files of volumes as a list, a tar archive or a directory.
-struct ExportCommand: Runnable {
+struct ExportCommand: Previewable {
     static let command = Command(
         "export", "List the files of volumes, or save them to a tar archive or a directory.",
         details: """
@@ -18,7 +18,7 @@ struct ExportCommand: Runnable {
             The server may be running. Chunked files are reassembled, and no stored name leads \
             outside the target. From a damaged volume every intact file is saved, the others are \
             listed on standard error, and the exit code is 1.
-            """, ExportCommand.init)
+            """, DryRun.option(ExportCommand.init))
 
     /// How to export files that are stored compressed.
     enum Gzip: String, CaseIterable, FlagValue {
@@ -30,7 +30,7 @@ struct ExportCommand: Runnable {
         case tar, directory
     }
 
-    let selection: VolumeSelection
+    private(set) var selection: VolumeSelection
     let masters: MasterList?
     let node: PeerAddress?
     let output: String
@@ -41,7 +41,7 @@ struct ExportCommand: Runnable {
     let includesDeleted: Bool
 
     init(_ flags: FlagReader) {
-        selection = VolumeSelection(flags, withoutID: "all volumes in -dir, or of the cluster")
+        selection = VolumeSelection(flags)
         masters = flags.local {
             $0.optional(
                 "master", as: MasterList.self,
@@ -73,6 +73,7 @@ struct ExportCommand: Runnable {
         limit = flags.value("limit", default: 0, "Stop after this many files; 0 is unlimited.")
         includesDeleted = flags.isOn(
             "deleted", "In a listing, include deleted and overwritten files, and tombstones.")
+        selection.numbers.readArguments(flags)
     }
 
     private var target: Target {
@@ -108,6 +109,19 @@ struct ExportCommand: Runnable {
         try selection.check(needsTarget: masters == nil)
     }
 
+    var changesData: Bool { if case .listing = target { false } else { true } }
+
+    func preview(_ preview: Preview) throws {
+        let source = try openSource()
+        for name in source.volumes {
+            preview.add(volume: name.id) {
+                "its files would be exported to \(output == "-" ? "standard output" : output)"
+            }
+        }
+        if case .tar = target, output != "-" { preview.addFile(output, content: "a tar archive") }
+        if let gap = source.gap { throw CommandFailure(gap) }
+    }
+
     func run() throws {
         InterruptCleanup.install()
         let source = try openSource()
@@ -129,7 +143,7 @@ struct ExportCommand: Runnable {
 
     private func openSource() throws -> any ExportSource {
         let scope = VolumeScope(
-            volume: selection.volumeID, givenCollection: selection.givenCollection)
+            ids: selection.ids, givenCollection: selection.givenCollection)
         let source: any ExportSource =
             if let masters {
                 try ClusterSource(masters, node: node, scope: scope, console: .terminal)

@@ -4,7 +4,7 @@ internal import Model
 internal import Platform
 internal import ReplicaControl
 
-/// The output of `weed restore -list`: one row for each generation (backup run).
+/// The output of `weed backup list`: one row for each generation (backup run).
 struct GenerationList {
     let summaries: [GenerationSummary]
 
@@ -32,7 +32,11 @@ struct GenerationList {
                     if let finished = generation.finished { $0.field("finished", finished) }
                     $0.field("ageSeconds", now - min(now, generation.started))
                     $0.field("state", row.state.rawValue)
-                    if let id = generation.scope?.volume { $0.field("volumeId", id) }
+                    let ids = generation.scope?.ids ?? []
+                    if ids.count == 1 { $0.field("volumeId", ids[0]) }
+                    if ids.count > 1 {
+                        $0.array("volumeIds") { list in for id in ids { list.value(id) } }
+                    }
                     if let name = generation.scope?.collection { $0.field("collection", name) }
                     $0.field("wholeVolumes", row.whole)
                     $0.field("prunedVolumes", row.pruned)

@@ -4,12 +4,11 @@ internal import Flags
 internal import Model
 
 /// `weed restore`: lists or verifies backups, or restores them into a cluster.
-struct RestoreCommand: Runnable {
+struct RestoreCommand: Previewable {
     static let command = Command(
-        "restore", "Restore volumes or files from a backup, or list or verify it.",
+        "restore", "Restore volumes or files from a backup.",
         details: """
-            weed restore -dir=/backup -list
-            weed restore -dir=/backup -verify
+            weed restore -dir=/backup -dryRun
             weed restore -dir=/backup
             weed restore -dir=/backup -generation=12 -collection=pics -missing
             weed restore -dir=/backup -generation=12 3,01637037d6
@@ -18,7 +17,7 @@ struct RestoreCommand: Runnable {
             it has is only compared, unless -missing or -overwrite is given. Nothing is deleted. \
             Every restored file is read back. It exits with 1 if a file of the backup is not in \
             the cluster afterwards.
-            """, RestoreCommand.init)
+            """, DryRun.option(RestoreCommand.init))
 
     let admin: AdminFlags
     let directory: String
@@ -31,12 +30,10 @@ struct RestoreCommand: Runnable {
     let files: [String]
 
     init(_ flags: FlagReader) {
-        admin = AdminFlags(flags)
         directory = flags.path("dir", default: ".", "The backup directory.")
         generation = flags.optional("generation", "The generation; the newest if not given.")
-        scope = ScopeFlags(flags)
-        isListing = flags.isOn("list", "Only list the generations. Needs no cluster.")
-        isVerifying = flags.isOn("verify", "Only read and verify the generation. Needs no cluster.")
+        isListing = flags.isOn("list", "Same as `weed backup list`.")
+        isVerifying = flags.isOn("verify", "Same as `weed backup verify`.")
         addsMissing = flags.isOn(
             "missing", "Put back the files that a volume lacks, also those deleted on purpose.")
         overwrites = flags.isOn(
@@ -49,6 +46,9 @@ struct RestoreCommand: Runnable {
         disk = flags.local {
             $0.optional("disk", "Disk type of created volumes, in place of their own.")
         }
+        let needsCluster = ![isListing, isVerifying].contains(true)
+        admin = AdminFlags(flags, needsCluster: needsCluster)
+        scope = ScopeFlags(flags)
         files = flags.arguments("fid", isRequired: false, "Only these files, with their chunks.")
     }
 
@@ -90,37 +90,43 @@ struct RestoreCommand: Runnable {
         }
     }
 
+    var changesData: Bool { !isListing && !isVerifying }
+
+    func preview(_ preview: Preview) throws {
+        var options = try options()
+        options.isDryRun = true
+        try restore(options, report: preview.report)
+    }
+
     func run() throws {
-        InterruptCleanup.install()
-        let (scope, options, files) = (try scope.scope(), try options(), try fileIDs())
-        let (directory, outcomes) = (
-            BackupDirectory(directory, console: .terminal), Outcomes(admin.format)
-        )
+        guard !isListing, !isVerifying else {
+            return try BackupInspection(
+                isListing: isListing, directory: directory, generation: generation,
+                format: admin.format, scope: scope
+            ).run()
+        }
+        let outcomes = Outcomes(admin.format)
         do {
-            guard !isListing else {
-                let summaries = try GenerationSummary.list(directory, only: generation, scope)
-                return GenerationList(summaries: summaries).print(as: admin.format)
-            }
-            let reader = try GenerationReader(directory, generation)
-            if isVerifying {
-                try reader.verify(scope, report: outcomes.report)
-            } else {
-                SettingFlags.warnOfVariables(for: ["replication", "ttl", "disk"])
-                try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                    try await CommandFailure.catching {
-                        let run = RestoreRun(
-                            from: reader, to: try await RemoteTarget(cluster), options)
-                        guard files.isEmpty else {
-                            return try await run.restore(files, report: outcomes.report)
-                        }
-                        try await run.restore(scope, report: outcomes.report)
-                    }
-                }
-            }
+            try restore(options(), report: outcomes.report)
         } catch {
             if !outcomes.isEmpty { try? outcomes.finish() }
             throw CommandFailure(thrown: error)
         }
         try outcomes.finish()
+    }
+
+    private func restore(_ options: RestoreOptions, report: @escaping VolumeReport) throws {
+        InterruptCleanup.install()
+        let (scope, files) = (try scope.scope(), try fileIDs())
+        let reader = try GenerationReader(
+            BackupDirectory(directory, console: .terminal), generation)
+        SettingFlags.warnOfVariables(for: ["replication", "ttl", "disk"])
+        try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+            try await CommandFailure.catching {
+                let run = RestoreRun(from: reader, to: try await RemoteTarget(cluster), options)
+                guard files.isEmpty else { return try await run.restore(files, report: report) }
+                try await run.restore(scope, report: report)
+            }
+        }
     }
 }

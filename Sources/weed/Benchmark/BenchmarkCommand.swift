@@ -6,7 +6,7 @@ internal import Model
 internal import Sockets
 
 /// `weed benchmark`: measures writes and random reads, and verifies every byte that it reads.
-struct BenchmarkCommand: Runnable {
+struct BenchmarkCommand: Previewable {
     static let command = Command(
         "benchmark", "Benchmark writes and random reads, verifying every byte.",
         details: """
@@ -15,7 +15,7 @@ struct BenchmarkCommand: Runnable {
             A write is an assign on the master plus an upload to a volume server. File contents \
             are derived from the file id and -seed, so a later run can verify an earlier one: save \
             the ids with -list and read them with -write=false.
-            """, BenchmarkCommand.init)
+            """, DryRun.option(BenchmarkCommand.init))
 
     let master: MasterList
     let count: Int
@@ -58,7 +58,7 @@ struct BenchmarkCommand: Runnable {
         seed = flags.value(
             "seed", default: 1, "Seed for file contents and read order.")
         threads = flags.optional("threads", "Client threads. Default: one per CPU core.")
-        output = flags.value("o", default: .text, "Output format.")
+        output = OutputFormat(flags)
     }
 
     /// The maximum number of concurrent connections.
@@ -86,6 +86,22 @@ struct BenchmarkCommand: Runnable {
         guard range.contains(value) else {
             throw UsageError(
                 "-\(name)=\(value) must be from \(range.lowerBound) to \(range.upperBound)")
+        }
+    }
+
+    func preview(_ preview: Preview) throws {
+        if writes {
+            let options = UploadOptions(collection: collection, replication: replication)
+            try AdminSession.reading(master) { try await $0.checkRoom(for: options) }
+            preview.add("collection \(collection)") {
+                "would get \(Quantity.count(count, "file")) of \(size) bytes"
+            }
+        }
+        let files = writes ? count : try FileList.read(list).count
+        let deletes = files * deletePercent / 100
+        if deletes > 0 { preview.add("\(deletes) of \(files) files") { "would be deleted" } }
+        if !list.isEmpty, writes || deletes > 0 {
+            preview.addFile(list, content: Quantity.count(files - deletes, "file id"))
         }
     }
 

@@ -1,17 +1,18 @@
 internal import ClusterClient
 internal import Flags
+internal import HTTPClient
 internal import Model
 internal import ReplicaControl
 
 /// `weed delete`: deletes files by their ids.
-struct DeleteCommand: Runnable {
+struct DeleteCommand: Previewable {
     static let command = Command(
         "delete", "Delete files by id, including all replicas and chunks.",
         details: """
             weed delete -master=localhost:9333 3,01637037d6 4,02deadbeef
 
             Prints a JSON array with the stored size of each deleted file, or the error.
-            """, DeleteCommand.init)
+            """, DryRun.option(DeleteCommand.init))
 
     let master: MasterList
     let isVerbose: Bool
@@ -32,6 +33,18 @@ struct DeleteCommand: Runnable {
     private struct Outcome: Sendable {
         let fid: String
         let result: Result<Int, ClusterError>
+    }
+
+    func preview(_ preview: Preview) throws {
+        try ClusterClient.with(masters: master, console: .terminal, isVerbose: isVerbose) {
+            client async throws(CommandFailure) in
+            for fid in fids {
+                await preview.ask(fid) {
+                    let size = try await client.head(fid).head.header("content-length")
+                    return "would be deleted" + (size.map { " (\($0) bytes)" } ?? "")
+                }
+            }
+        }
     }
 
     func run() throws {

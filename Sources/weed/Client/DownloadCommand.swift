@@ -4,7 +4,7 @@ internal import Platform
 internal import ReplicaControl
 
 /// `weed download`: fetches files by their ids.
-struct DownloadCommand: Runnable {
+struct DownloadCommand: Previewable {
     static let command = Command(
         "download", "Download files by id, under their stored names.",
         details: """
@@ -12,7 +12,7 @@ struct DownloadCommand: Runnable {
 
             A file without a stored name, or with the name of an earlier file, is named after its \
             id. Chunked files are reassembled. -o json prints each file's path or error.
-            """, DownloadCommand.init)
+            """, DryRun.option(DownloadCommand.init))
 
     let master: MasterList
     let dir: String
@@ -34,6 +34,20 @@ struct DownloadCommand: Runnable {
     static let parallelFiles = 4
 
     private typealias Outcome = (fid: String, result: Result<String, ClusterError>)
+
+    func preview(_ preview: Preview) throws {
+        try ClusterClient.with(masters: master, console: .terminal, isVerbose: isVerbose) {
+            client async throws(CommandFailure) in
+            let downloader = Downloader(
+                cluster: client, directory: dir.isEmpty ? "." : dir, progress: nil)
+            for fid in fids {
+                await preview.ask(fid) {
+                    let path = try await downloader.path(for: fid)
+                    return "would \(PosixDisk().exists(path) ? "replace" : "be saved as") \(path)"
+                }
+            }
+        }
+    }
 
     func run() throws {
         InterruptCleanup.install()

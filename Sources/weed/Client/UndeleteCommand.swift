@@ -24,7 +24,7 @@ struct UndeleteCommand: Runnable {
 
     init(_ flags: FlagReader) {
         master = MasterList(flags)
-        isDryRun = flags.isOn("dryRun", "Only check that the files can be restored.")
+        isDryRun = DryRun.isRequested(flags)
         isVerbose = flags.isOn("debug", "Log every request to standard error.")
         format = OutputFormat(flags, default: .json)
         fids = flags.arguments("fids", isRequired: true, "File ids.")

@@ -1,9 +1,10 @@
 internal import ClusterClient
 internal import Dispatch
 internal import Flags
+internal import Model
 
 /// `weed upload`: stores files and prints their ids.
-struct UploadCommand: Runnable {
+struct UploadCommand: Previewable {
     static let command = Command(
         "upload", "Upload files, a pipe or a directory tree, and print the file ids as JSON.",
         details: """
@@ -17,7 +18,7 @@ struct UploadCommand: Runnable {
 
             With -dir, each file gets a line with its "path" below the directory, and symbolic \
             links are followed. -o text prints the id, a tab and the path.
-            """, UploadCommand.init)
+            """, DryRun.option(UploadCommand.init))
 
     let master: MasterList
     let dir: String?
@@ -83,6 +84,22 @@ struct UploadCommand: Runnable {
         guard maxMB <= UploadCommand.chunkLimitMB else {
             throw UsageError(
                 "-maxMB=\(maxMB) exceeds the limit of \(UploadCommand.chunkLimitMB)")
+        }
+    }
+
+    func preview(_ preview: Preview) throws {
+        try AdminSession.reading(master) { try await $0.checkRoom(for: uploadOptions) }
+        func add(_ path: String) {
+            preview.add(path) {
+                "would be uploaded (\(try ChunkReader.size(of: path).map(Quantity.size) ?? "a stream"))"
+            }
+        }
+        guard let dir else { return files.forEach(add) }
+        for entry in try FileTree(dir, pattern: include) {
+            switch entry {
+            case .file(let path): add(path)
+            case .unreadable(let path, let why): preview.add(path) { throw CommandFailure(why) }
+            }
         }
     }
 

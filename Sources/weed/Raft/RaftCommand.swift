@@ -27,6 +27,7 @@ enum RaftCommand {
         let directory: String
 
         init(_ flags: FlagReader) {
+            flags.accept("dir", for: "mdir")
             directory = flags.path(
                 "mdir", default: ".",
                 "The master's directory: -mdir of weed master, or -dir of weed server.")
@@ -34,12 +35,31 @@ enum RaftCommand {
 
         /// The path of the Raft log's directory.
         var raft: String { directory + "/raft" }
+
+        /// Reads the state without changing it; throws while the master runs.
+        func status() throws(CommandFailure) -> OfflineStatus {
+            try CommandFailure.passing { () throws(RaftLogError) in try RaftOffline.status(raft) }
+        }
+
+        /// Returns the master's id and log, or throws if any of `members` is unknown to it.
+        func log(with members: [NodeID]) throws -> (node: NodeID, log: OfflineStatus.Contents) {
+            let status = try status()
+            guard let log = status.log, let node = status.node.flatMap({ NodeName(argument: $0) })
+            else {
+                throw CommandFailure.state(status.problem?.description ?? "\(raft) cannot be read")
+            }
+            for id in members where id != node.id && log.membership[id] == nil {
+                throw CommandFailure(
+                    "node \(NodeName(id: id)) is not a member; see `weed raft status`")
+            }
+            return (node.id, log)
+        }
     }
 }
 
 extension RaftCommand {
     /// `weed raft readdress`.
-    struct Readdress: Runnable {
+    struct Readdress: Previewable {
         static let command = Command(
             "readdress", "Change a member's address in a stopped master's directory.",
             details: """
@@ -48,7 +68,7 @@ extension RaftCommand {
                 For the master's own id, this sets the address it advertises when started without \
                 -ip. Only address hints are written, never the Raft log, so this cannot split a \
                 cluster.
-                """, Readdress.init)
+                """, DryRun.option(Readdress.init))
 
         let master: MasterOnDisk
         let node: NodeName
@@ -68,6 +88,11 @@ extension RaftCommand {
 
         private var address: String { PeerAddress(given)?.http ?? given }
 
+        func preview(_ preview: Preview) throws {
+            _ = try master.log(with: [node.id])
+            preview.add("node \(node)") { "would be contacted at \(address) from the next start" }
+        }
+
         func run() throws {
             try CommandFailure.passing { () throws(RaftLogError) in
                 try RaftOffline.readdress(master.raft, node: node.id, to: address)
@@ -77,7 +102,7 @@ extension RaftCommand {
     }
 
     /// `weed raft reset`.
-    struct Reset: Runnable {
+    struct Reset: Previewable {
         static let command = Command(
             "reset", "Move a stopped master's Raft log aside, so that it starts as a new node.",
             details: """
@@ -85,11 +110,16 @@ extension RaftCommand {
 
                 Nothing is deleted. The old node id is never reused: if the cluster still lists \
                 it, use `weed raft remove`.
-                """, Reset.init)
+                """, DryRun.option(Reset.init))
 
         let master: MasterOnDisk
 
         init(_ flags: FlagReader) { master = MasterOnDisk(flags) }
+
+        func preview(_ preview: Preview) throws {
+            let node = try master.status().node ?? "unknown"
+            preview.add(master.raft) { "would be moved aside, giving up the node id (\(node))" }
+        }
 
         func run() throws {
             let name = try CommandFailure.passing { () throws(RaftLogError) in
@@ -102,7 +132,7 @@ extension RaftCommand {
     }
 
     /// `weed raft recover`.
-    struct Recover: Runnable {
+    struct Recover: Previewable {
         static let command = Command(
             "recover", "Recover from permanent loss of quorum with the surviving masters.",
             details: """
@@ -117,7 +147,7 @@ extension RaftCommand {
                 cleared and refilled from it. Masters not in the list stop when they see the new \
                 epoch; reset them. The printed epoch must be the same on every master: a different \
                 list gives a different epoch, and masters with the lower one stop.
-                """, Recover.init)
+                """, DryRun.option(Recover.init))
 
         let master: MasterOnDisk
         let keep: NodeNames
@@ -128,10 +158,29 @@ extension RaftCommand {
                 "keep", "Ids of the members to keep, the most up-to-date log first.")
         }
 
-        func run() throws {
-            let log = try CommandFailure.passing { () throws(RaftLogError) in
-                try RaftOffline.status(master.raft).log
+        func preview(_ preview: Preview) throws {
+            let (own, log) = try master.log(with: keep.ids)
+            try requireClusterDown(log)
+            guard log.nodeState.phase == .member, keep.ids.contains(own),
+                Set(keep.ids).count == keep.ids.count
+            else {
+                throw CommandFailure(
+                    "node \(NodeName(id: own)) must be a member and in -keep, and no id may be repeated"
+                )
             }
+            for member in log.membership.members {
+                preview.add("node \(NodeName(id: member.id)) (\(member.address))") {
+                    keep.ids.contains(member.id) ? "would stay a member" : "would be removed"
+                }
+            }
+            preview.add(master.raft) {
+                "the log, up to entry \(log.lastIndex), would be "
+                    + (keep.ids.first == own ? "kept" : "cleared")
+            }
+        }
+
+        func run() throws {
+            let log = try master.status().log
             try requireClusterDown(log)
             let drains = log.flatMap { try? StoredState($0.image) }?.drainCommands ?? []
             let report = try CommandFailure.passing { () throws(RaftLogError) in
@@ -185,7 +234,7 @@ extension RaftCommand {
 
 extension RaftCommand {
     /// `weed raft adopt`: creates a master for volume servers whose masters are all lost.
-    struct Adopt: Runnable {
+    struct Adopt: Previewable {
         static let command = Command(
             "adopt", "Create a new first master for volume servers whose masters are all lost.",
             details: """
@@ -196,7 +245,7 @@ extension RaftCommand {
                 above those already assigned. If any master's directory survives, use `weed raft \
                 recover` instead. No old master may be running: it has an older epoch, but volume \
                 servers follow it until they have seen the new one.
-                """, Adopt.init)
+                """, DryRun.option(Adopt.init))
 
         let master: MasterOnDisk
         let file: String
@@ -219,7 +268,21 @@ extension RaftCommand {
 
         private var address: String { PeerAddress(given)?.http ?? given }
 
-        func run() throws {
+        func preview(_ preview: Preview) throws {
+            let cluster = try nextIdentity().cluster
+            if RaftLog.hasState(in: master.directory),
+                try master.log(with: []).log.nodeState.phase != .blank
+            {
+                throw CommandFailure(
+                    "\(master.raft) already contains a Raft log: use an empty -mdir")
+            }
+            preview.add(master.raft) {
+                "would be created for \(address), as the only master of cluster \(cluster)"
+            }
+        }
+
+        /// Returns the identity for the new master, or throws if the cluster cannot be adopted.
+        private func nextIdentity() throws -> ClusterIdentity {
             guard let memory = try ClusterFile.read(file) else {
                 throw CommandFailure.state("\(file): no such file")
             }
@@ -235,6 +298,12 @@ extension RaftCommand {
                         + "volume servers will join it")
             }
             try requireClusterDown(memory)
+            return identity
+        }
+
+        func run() throws {
+            let identity = try nextIdentity()
+            let cluster = identity.cluster
             let node = try CommandFailure.passing { () throws(RaftLogError) in
                 try RaftOffline.adopt(
                     master.raft, identity, address: address,

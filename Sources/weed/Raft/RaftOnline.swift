@@ -9,7 +9,7 @@ extension RaftCommand {
     struct MasterOnline {
         let masters: MasterList
 
-        init(_ flags: FlagReader) { masters = MasterList(flags, "; any member works") }
+        init(_ flags: FlagReader) { masters = MasterList(flags) }
 
         /// The maximum number of attempts during a leader change, and the pause between them.
         static let attempts = 15
@@ -91,7 +91,7 @@ extension RaftCommand {
     }
 
     /// `weed raft add`.
-    struct Add: Runnable {
+    struct Add: Previewable {
         static let command = Command(
             "add", "Add a running master to the cluster.",
             details: """
@@ -99,7 +99,7 @@ extension RaftCommand {
 
                 The master must have started with an empty directory and be reachable at that \
                 address. Starting it with -peers=<a member> has the same effect.
-                """, Add.init)
+                """, DryRun.option(Add.init))
 
         let master: MasterOnline
         private let given: String
@@ -117,6 +117,16 @@ extension RaftCommand {
 
         private var address: String { PeerAddress(given)?.http ?? given }
 
+        func preview(_ preview: Preview) throws {
+            guard try !master.members().contains(where: { $0.member.address == address }) else {
+                return
+            }
+            guard try MasterStatus.first(of: [address], where: { _ in true }) != nil else {
+                throw CommandFailure("no master responds at \(address): start it first")
+            }
+            preview.add(address) { "would be added to the masters" }
+        }
+
         func run() throws {
             _ = try master.ask(.add(address: address))
             Terminal.out("\(address) is a member")
@@ -124,7 +134,7 @@ extension RaftCommand {
     }
 
     /// `weed raft remove`.
-    struct Remove: Runnable {
+    struct Remove: Previewable {
         static let command = Command(
             "remove", "Permanently remove a member from a running cluster.",
             details: """
@@ -132,7 +142,7 @@ extension RaftCommand {
 
                 The member need not be running. Its directory can be reused after `weed raft \
                 reset`.
-                """, Remove.init)
+                """, DryRun.option(Remove.init))
 
         let master: MasterOnline
         let name: String
@@ -140,6 +150,17 @@ extension RaftCommand {
         init(_ flags: FlagReader) {
             master = MasterOnline(flags)
             name = flags.argument("name", "Id or host:port of the member.")
+        }
+
+        func preview(_ preview: Preview) throws {
+            let found = try master.member(name).member
+            let others = try master.members().map(\.member).filter { $0.id != found.id }
+            guard others.contains(where: { $0.role == .voter }) else {
+                throw CommandFailure("\(found.address) is the last voter")
+            }
+            preview.add(found.address) {
+                "would be removed, leaving \(others.map(\.address).listed())"
+            }
         }
 
         func run() throws {
@@ -150,10 +171,10 @@ extension RaftCommand {
     }
 
     /// `weed raft transfer`.
-    struct Transfer: Runnable {
+    struct Transfer: Previewable {
         static let command = Command(
             "transfer", "Transfer leadership to a member, by default the most up-to-date one.",
-            Transfer.init)
+            DryRun.option(Transfer.init))
 
         let master: MasterOnline
         let name: String?
@@ -161,6 +182,18 @@ extension RaftCommand {
         init(_ flags: FlagReader) {
             master = MasterOnline(flags)
             name = flags.optionalArgument("name", "Id or host:port of the member.")
+        }
+
+        func preview(_ preview: Preview) throws {
+            let named = try name.map { try master.member($0) }
+            guard named?.isLeader != true else { return }
+            let voters = try (named.map { [$0] } ?? master.members()).filter {
+                !$0.isLeader && $0.member.role == .voter
+            }
+            guard !voters.isEmpty else { throw CommandFailure("only another voter can take over") }
+            preview.add(voters.map(\.member.address).listed(separator: " or ")) {
+                "would become the leader"
+            }
         }
 
         func run() throws {

@@ -11,8 +11,8 @@ struct MasterCommand: Runnable, ServerRunnable {
             weed master -ip=10.0.0.2 -mdir=./master -peers=10.0.0.1:9333
 
             The second master joins the first; membership is stored in -mdir. Volume servers join \
-            with `weed volume -master=10.0.0.1:9333`. The first SIGTERM or SIGINT stops the master \
-            gracefully, a second one immediately.
+            with `weed volume -dir=./data -master=10.0.0.1:9333`. The first SIGTERM or SIGINT \
+            stops the master gracefully, a second one immediately.
             """, MasterCommand.init)
 
     let process: ProcessFlags
@@ -42,7 +42,8 @@ struct MasterCommand: Runnable, ServerRunnable {
     func run() throws {
         let (settings, master) = try settings()
         try ServerProcess(settings, process) { context in
-            try await ComposedServer.start(master, settings, context)
+            ReadOnlyHint.warn(about: [master.directory])
+            return try await ComposedServer.start(master, settings, context)
         }.runUntilStopped()
     }
 }

@@ -7,7 +7,7 @@ struct ServerCommand: Runnable, ServerRunnable {
         details: """
             weed server -dir=./data -ip=127.0.0.1
 
-            Volume servers on other machines can join with `weed volume -master=<this \
+            Volume servers on other machines can join with `weed volume -dir=./data -master=<this \
             machine>:9333`. The first SIGTERM or SIGINT stops the server gracefully, a second one \
             immediately.
             """, ServerCommand.init)
@@ -33,6 +33,8 @@ struct ServerCommand: Runnable, ServerRunnable {
     func run() throws {
         let configuration = try ServerConfiguration(self)
         try ServerProcess(configuration.process, process) { context in
+            ReadOnlyHint.warn(
+                about: configuration.volume.allDirectories + [configuration.master.directory])
             try await DirectoryHistoryQuery.checkMasterDirectory(
                 configuration, loops: context.loops)
             return try await ComposedServer.start(configuration, context)

@@ -138,7 +138,7 @@ struct ServerProcess: Sendable {
                 Terminal.error("weed: SIGHUP: \(line)")
             }
         } catch {
-            Terminal.error("weed: SIGHUP: cannot scan for new volumes: \(error)")
+            Terminal.error("weed: SIGHUP: cannot scan for new volumes: \(error)", .error)
         }
     }
 }

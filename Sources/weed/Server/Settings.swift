@@ -169,6 +169,9 @@ struct VolumeSettings: Sendable {
     var minFreeSpace: FreeSpaceChoice?
     var images: ImageSettings
 
+    /// The data directories and the index directory.
+    var allDirectories: [String] { directories.map(\.path) + (indexDirectory.map { [$0] } ?? []) }
+
     /// A directory of volumes.
     struct Directory: Sendable, Equatable {
         var path: String

@@ -1,5 +1,6 @@
 internal import Dispatch
 internal import Glibc
+internal import Log
 internal import Synchronization
 
 /// Handles a server's signals.
@@ -56,7 +57,7 @@ final class StopSignals: Sendable {
             guard count == 1, let first else {
                 let why =
                     count == 1 ? "stopped while starting" : "second signal: exiting immediately"
-                Terminal.error("weed: \(why)")
+                Terminal.error("weed: \(why)", .warning)
                 _exit(128 + received)
             }
             first(received)

@@ -1,14 +1,17 @@
 internal import ClusterClient
 internal import Flags
 internal import Model
+internal import Needles
+internal import Platform
 
 /// `weed volume`: a volume server in a process of its own.
 struct VolumeCommand: Runnable, ServerRunnable {
     static let command = Command(
         "volume",
-        "Start a volume server, or manage volumes with a subcommand such as `weed volume list`.",
+        "Start a volume server. Its subcommands manage volumes.",
         details: """
             weed volume -dir=/disk1,/disk2 -max=100,0 -master=10.0.0.1:9333 -rack=r1
+            weed volume list
 
             On the first SIGTERM or SIGINT the server leaves the cluster, keeps serving for \
             -preStopSeconds, and stops. A second signal stops it immediately.
@@ -18,6 +21,7 @@ struct VolumeCommand: Runnable, ServerRunnable {
     let store: StoreFlags
     let masters: MasterList
     let volume: VolumeFlags
+    private let commandLineFlags: Set<String>
 
     init(_ flags: FlagReader) {
         flags.table("volume")
@@ -30,6 +34,16 @@ struct VolumeCommand: Runnable, ServerRunnable {
             "master", or: "mserver", default: .standard,
             "Comma-separated host:port of the masters.")
         volume = VolumeFlags(flags, prefix: "")
+        commandLineFlags = flags.commandLineFlags
+    }
+
+    /// Whether the command line may be that of an admin command whose subcommand was left out.
+    ///
+    /// A server started by that mistake would receive volumes in the temporary directory. A script
+    /// that passes only `-master` still starts a server, as it does with SeaweedFS.
+    func mayLackSubcommand(isInteractive: Bool) -> Bool {
+        store.dir == nil
+            && commandLineFlags.isSubset(of: ["v", "log_json"] + (isInteractive ? ["master"] : []))
     }
 
     /// Derives the default for `-master` from the `[master]` table of a shared options file.
@@ -55,9 +69,18 @@ struct VolumeCommand: Runnable, ServerRunnable {
     }
 
     func run() throws {
+        // A server that already keeps its volumes in the temporary directory must still start.
+        if mayLackSubcommand(isInteractive: Terminal.errorIsTerminal),
+            (try? VolumeContents.volumes(in: PosixDisk.temporaryDirectory))?.isEmpty ?? true
+        {
+            throw UsageError(
+                "pass -dir=<directory> to start a volume server, or name a subcommand: "
+                    + VolumeAdmin.commands.map(\.name).joined(separator: ", "))
+        }
         let (settings, volume) = try settings()
         try ServerProcess(settings, process) { context in
-            try await ComposedServer.start(volume, settings, context)
+            ReadOnlyHint.warn(about: volume.allDirectories)
+            return try await ComposedServer.start(volume, settings, context)
         }.runUntilStopped()
     }
 }

@@ -5,7 +5,7 @@ internal import Platform
 internal import Sockets
 
 /// `weed certs`: certificates, keys and `security.toml` for a cluster.
-struct CertsCommand: Runnable {
+struct CertsCommand: Previewable {
     static let command = Command(
         "certs", "Create a CA, and a certificate and security.toml for each host.",
         details: """
@@ -16,7 +16,7 @@ struct CertsCommand: Runnable {
             machines that only run commands. Keep ca off the servers: it is needed only to add a \
             host, as the second line does. Nothing is overwritten: to renew a certificate, move \
             its directory away and run the command again.
-            """, CertsCommand.init)
+            """, DryRun.option(CertsCommand.init))
 
     private let directory: String
     private let installDirectory: String
@@ -72,6 +72,17 @@ struct CertsCommand: Runnable {
         }
     }
 
+    func preview(_ preview: Preview) throws {
+        // Opening a directory that is in use only reads it, and checks its CA.
+        if ["ca", "hosts", "client"].contains(where: { PosixDisk().exists("\(directory)/\($0)") }) {
+            _ = try CertificateDirectory(directory)
+        }
+        for place in ["ca"] + hosts.map({ "hosts/\($0[0])" }) + ["client"] {
+            let path = "\(directory)/\(place)"
+            preview.add(path) { PosixDisk().exists(path) ? "would be kept" : "would be created" }
+        }
+    }
+
     func run() throws {
         let target = try CertificateDirectory(directory)
         if target.isNew { Terminal.out("created \(PathText.shown(directory))/ca") }
@@ -100,9 +111,10 @@ struct CertsCommand: Runnable {
             : [
                 "Install each host's files on that host, for the user that runs weed:\n"
                     + "       install -D -o weed -m 600 -t \(destination) \(root)/hosts/<host>/*",
-                "Copy \(root)/client/* to \(destination) on machines that only run commands.",
+                "Copy \(root)/client/* to \(destination) on machines that only run commands. "
+                    + "The files work only there; -inPlace makes files for -config_dir.",
             ]
-        steps.append("Check the result: weed cluster status -master=<host:port>")
+        steps.append("Check the result: weed status -master=<host:port>")
         if mode != "require" {
             steps.append(
                 "Change tls.mode to \(mode == "allow" ? "prefer, then to " : "")require, on all "

@@ -1,0 +1,61 @@
+internal import ClusterClient
+internal import Model
+internal import WireMessages
+
+/// The read-only requests that the dry runs of several commands share.
+extension AdminSession {
+    /// Runs `body` with a session, and converts its errors to command failures.
+    static func reading(
+        _ masters: MasterList, _ body: @escaping @Sendable (AdminSession) async throws -> Void
+    ) throws(CommandFailure) {
+        try with(masters) { cluster async throws(CommandFailure) in
+            try await CommandFailure.catching { try await body(cluster) }
+        }
+    }
+
+    /// Throws unless the volume server at `node` is connected to the leader.
+    func requireServer(_ node: String) async throws(CommandFailure) {
+        // The filter keeps the volumes out of the listing, which names every server regardless.
+        let listing = try await ask(MasterPb_Seaweed.volumeList, .with { $0.volumeIds = [.max] })
+        let servers = listing.topologyInfo.dataCenterInfos.flatMap(\.rackInfos).flatMap(
+            \.dataNodeInfos)
+        guard servers.contains(where: { $0.id == node || PeerAddress($0.address)?.http == node })
+        else {
+            throw CommandFailure("\(node) is not a connected volume server; see `weed status`")
+        }
+    }
+
+    /// Throws if the leader has no place for a volume with these query parameters.
+    ///
+    /// SeaweedFS and release 0.1 cannot be asked, and always pass.
+    func checkPlacement(_ parameters: [(String, String)]) async throws(CommandFailure) {
+        struct Placement: Decodable { var nodes: [String] }
+        _ = try await client.find(Placement.self, at: "/vol/placement", parameters)
+    }
+
+    /// Throws if no volume takes uploads with these options, and none can be created.
+    func checkRoom(for options: UploadOptions) async throws {
+        let ttl = try TimeToLive(parsing: options.ttl)
+        let hasVolume = try await volumes(collection: options.collection).contains { volume in
+            let info = volume.info
+            return volume.reason == nil && info.ttl.seconds == ttl.seconds
+                && ["", "\(info.replication)"].contains(options.replication)
+                && info.diskType == (options.disk == "hdd" ? "" : options.disk)
+                && volume.replicas.contains { ["", $0.dataCenter].contains(options.dataCenter) }
+        }
+        guard !hasVolume else { return }
+        try await checkPlacement([
+            ("collection", options.collection), ("replication", options.replication),
+            ("ttl", options.ttl), ("disk", options.disk), ("dataCenter", options.dataCenter),
+        ])
+    }
+}
+
+extension ListedVolume {
+    /// The number of files, the size and the servers, for messages.
+    var contents: String {
+        guard !replicas.isEmpty else { return "no replica is connected" }
+        return "\(Quantity.count(files, "file")), \(Quantity.size(info.size)), on "
+            + replicas.map(\.node.http).listed()
+    }
+}

@@ -1,0 +1,117 @@
+import Flags
+import TestSupport
+import Testing
+
+@testable import weed
+
+@Suite struct CommandSetTests {
+    private func words(_ line: String) -> [String] {
+        line.split(separator: " ", omittingEmptySubsequences: false).map(String.init)
+    }
+
+    private func read<Task>(_ type: Task.Type, _ line: String, _ variables: [String: String] = [:])
+        throws -> Task
+    {
+        let sources = FlagSources(variable: { variables[$0] }, text: { _ in "" })
+        guard case .run(let task, _) = try Weed.command.read(words(line), sources: sources) else {
+            throw UsageError("it asks for help")
+        }
+        return try #require(task as? Task)
+    }
+
+    @Test func `every command and flag of the last release is accepted`() throws {
+        let bytes = try #require(Files.read(Repository.fixtures + "/commands-0.2.0.txt"))
+        let lines = String(decoding: bytes, as: UTF8.self).split(separator: "\n").dropFirst()
+        #expect(lines.count == 58)
+        let values = ["1", "a:1", "json", "all", "none", "local", "keep", "weed", "1s"]
+        for line in lines.map({ words(String($0)) }) {
+            let path = line.filter { !$0.hasPrefix("-") }
+            #expect(Line.message(path + ["-h"]) == "accepted", "\(path)")
+            for flag in line.dropFirst(path.count) {
+                let forms =
+                    flag.hasSuffix("=") ? values.map { flag + $0 } : [flag, flag + "=false"]
+                #expect(
+                    forms.contains { Line.message(path + [$0, "-h"]) == "accepted" },
+                    "\(path) \(flag)")
+            }
+        }
+    }
+
+    @Test(arguments: [
+        "volume list", "volume files", "volume verify", "volume mark -readonly", "volume vacuum",
+        "volume replication 001", "volume move", "volume repair", "volume merge", "volume accept",
+        "volume forget", "volume delete", "jobs", "backup", "backup list", "backup verify",
+        "restore",
+        "export", "compare a:1 b:1", "compact", "fix", "index stats", "index list", "index verify",
+        "index export", "index get 1",
+    ])
+    func `volumes are selected in the same way`(command: String) {
+        for selection in ["3 5-7", "-volumeId=3,5-7", "-volumeId 3", "-collection=a -h"] {
+            #expect(Line.message(words("\(command) \(selection)")) == "accepted")
+        }
+        for selection in ["7-3", "-volumeId=", "-volumeId=3,", "-volumeId=3,0163703712"] {
+            #expect(Line.message(words("\(command) \(selection)")) != "accepted", "\(selection)")
+        }
+    }
+
+    @Test func `variables for other commands do not set the added flags`() throws {
+        let variables = [
+            "WEED_VOLUMEID": "9", "WEED_COLLECTION": "a", "WEED_GARBAGETHRESHOLD": "1",
+        ]
+        #expect(throws: UsageError.self) {
+            try read(VolumeAdmin.Delete.self, "volume delete -yes", variables)
+        }
+        let vacuum = try read(VolumeAdmin.Vacuum.self, "volume vacuum", variables)
+        #expect(try vacuum.numbers.ids().isEmpty && vacuum.garbage == 0.3)
+        #expect(try read(CompactCommand.self, "compact", variables).selection.ids == [9])
+        #expect(try read(CompactCommand.self, "compact 3-4", variables).selection.ids == [3, 4])
+    }
+
+    @Test func `aliases reach the same commands and flags`() throws {
+        _ = try read(ClusterCommand.Status.self, "status -server=a:1")
+        _ = try read(DryRun.self, "backup restore --dry-run")
+        #expect(try read(BackupInspection.self, "backup -dir verify list").isListing)
+        #expect(try read(VolumeAdmin.Jobs.self, "-master a:1 volume jobs -stop=4").stop == 4)
+        #expect(try read(DrainCommand.self, "cluster drain -timeout=5").timeout == 5)
+        #expect(try read(CompactCommand.self, "compact -limitMBps=5 1").megabytesPerSecond == 5)
+        #expect(try read(VolumeAdmin.Vacuum.self, "volume vacuum -garbageThreshold=0").garbage == 0)
+    }
+
+    @Test(arguments: [
+        ("stauts", "\"status\""), ("volume lsit -state=full", "\"list\""),
+        ("raft remvoe", "\"remove\""),
+        ("backup -dir=a verfy", "\"verify\""), ("vacuum", "\"volume vacuum\""),
+        ("vol", "\"volume\""),
+        ("volume.list", "\"volume list\""), ("drain -timout=1", "-timeout"),
+        ("drain -dry", "-dryRun"),
+    ])
+    func `a typo gets a suggestion`(line: String, suggestion: String) {
+        #expect(Line.message(words(line)).hasSuffix("did you mean \(suggestion)?"))
+    }
+
+    @Test(arguments: [
+        ("sta", "status"), ("help volume li", "list"), ("volume delete 3 -ye", "-yes"),
+        ("volume list -master a:1 --sta", "--state"), ("-v=1 raft -master=a:1 tr", "transfer"),
+        ("volume list -state=mi", "-state=missing"), ("status -o ", "text json"),
+        ("backup -dir ", ""),
+        ("backup 3 -fu", "-full"), ("upload -- -d", ""), ("drain -ti", "-timeout"),
+    ])
+    func `a command line is completed`(line: String, expected: String) {
+        let found = Completion(words(line), of: Weed.command).candidates.map(\.word)
+        #expect(found.joined(separator: " ") == expected)
+    }
+
+    @Test(arguments: [
+        ("volume", true, true), ("-v=1 volume", true, true), ("volume -master=a:1", true, false),
+        ("volume -mserver=a:1", false, false), ("volume -dir=a", false, false),
+    ])
+    func `a forgotten subcommand starts no server`(line: String, typed: Bool, scripted: Bool) throws
+    {
+        let command = try read(VolumeCommand.self, line, ["WEED_MASTER": "a:1", "WEED_PORT": "81"])
+        #expect(command.mayLackSubcommand(isInteractive: true) == typed)
+        #expect(command.mayLackSubcommand(isInteractive: false) == scripted)
+        #expect(
+            try !read(VolumeCommand.self, line, ["WEED_DIR": "a"]).mayLackSubcommand(
+                isInteractive: true))
+    }
+}
