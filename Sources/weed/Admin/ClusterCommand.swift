@@ -6,9 +6,9 @@ internal import Platform
 /// `weed cluster`: reports the health of the cluster.
 enum ClusterCommand {
     static let command = Command(
-        "cluster", "Check cluster health.",
+        "cluster", "Check the cluster, and drain, balance or forget servers.",
         details: "weed cluster status -master=10.0.0.1:9333",
-        commands: [Status.command])
+        commands: CommandSet.cluster)
 
     /// `weed cluster status`.
     struct Status: Runnable {
