@@ -1,0 +1,163 @@
+import Flags
+import Foundation
+import Testing
+
+@testable import weed
+
+/// Runs every command that changes data with `-dryRun`, where the real run would change something.
+@Suite final class DryRunTests {
+    /// The servers, and the commands that only read; every other command must be previewed below.
+    private static let exempt: Set = [
+        "server", "master", "volume", "version", "compare", "cluster status", "collection list",
+        "volume list", "volume files", "volume verify", "raft list", "raft status", "backup list",
+        "backup verify", "index stats", "index list", "index get", "index verify", "config service",
+        "config server", "config master", "config volume", "completion bash", "completion zsh",
+        "completion fish",
+    ]
+
+    private let cluster: AdminCluster
+    private var previewed: Set<String> = []
+    private var root: String { cluster.url.path }
+
+    init() throws { cluster = try AdminCluster(servers: 2) }
+
+    private static func names(below command: Command, _ prefix: String = "") -> [String] {
+        command.commands.filter { $0.original == nil }.flatMap {
+            ($0.isGroup ? [] : [prefix + $0.name]) + names(below: $0, "\(prefix)\($0.name) ")
+        }
+    }
+
+    @discardableResult
+    private func run(_ line: String, code: Int32 = 0) throws -> String {
+        let child = try Child(
+            line.split(separator: " ").map(String.init),
+            environment: ["WEED_MASTER": cluster.address])
+        #expect(child.wait() == code, "\(line): \(child.errors)")
+        return child.output + child.errors
+    }
+
+    private func preview(_ command: String, _ arguments: String, says text: String, code: Int32 = 0)
+        throws
+    {
+        previewed.insert(command)
+        let output = try run("\(command) -dryRun \(arguments)", code: code)
+        #expect(output.contains(text), "\(command) \(arguments)")
+    }
+
+    /// The files, and the leader's state; a running server changes its indexes and logs by itself.
+    private func state(isRunning: Bool) throws -> [String: String] {
+        var state: [String: String] = [:]
+        for name in try FileManager.default.subpathsOfDirectory(atPath: root) {
+            let isServers = ["m/", "v0/", "v1/"].contains(where: name.hasPrefix)
+            if isRunning, isServers, ![".dat", ".vif"].contains(where: name.hasSuffix) { continue }
+            if name.hasSuffix("lock") { continue }
+            let attributes = try FileManager.default.attributesOfItem(atPath: "\(root)/\(name)")
+            let isFile = attributes[.type] as? FileAttributeType == .typeRegular
+            let time = (attributes[.modificationDate] as? Date)?.timeIntervalSince1970 ?? 0
+            state[name] = isFile ? "\(attributes[.size] ?? 0) \(time)" : ""
+        }
+        guard isRunning else { return state }
+        let master = try #require(cluster.master.address("master"))
+        state["leader"] = try Child.curl(["\(master)/vol/ids", "\(master)/vol/drains"])
+        state["catalog"] = try Child.curl([1, 2].map { "\(master)/vol/replicas?volumeId=\($0)" })
+            .matches(of: /"(?:volume|replication|role|node)":[^,]*/).map { $0.output }.joined()
+        return state
+    }
+
+    private func expectNoChange(isRunning: Bool = true, _ body: () throws -> Void) throws {
+        let before = try state(isRunning: isRunning)
+        try body()
+        let after = try state(isRunning: isRunning)
+        #expect(Set(before.keys).union(after.keys).filter { before[$0] != after[$0] } == [])
+    }
+
+    @Test func `no dry run changes anything`() throws {
+        let (first, second) = (try cluster.server(0), try cluster.server(1))
+        try run("volume grow -collection=a -replication=001")
+        try run("volume grow -collection=b -node=\(second)")
+        try run("volume grow -collection=c")
+        let kept = try cluster.upload("kept", "-collection=a -replication=001")
+        let deleted = try cluster.upload("deleted", "-collection=a -replication=001")
+        let lost = try cluster.upload("lost", "-collection=c")
+        try run("backup -dir=\(root)/backup")
+        try run("delete \(deleted)")
+        try run("collection delete -yes c")
+        try expectNoChange {
+            try previewFiles(kept: kept, deleted: deleted, lost: lost)
+            try previewAdministration(first, second)
+        }
+        cluster.servers[1].signal(SIGTERM)
+        _ = cluster.servers[1].wait()
+        try cluster.waitUntil("a server is gone", "volume list 2") {
+            $0.output.contains("unavailable")
+        }
+        try expectNoChange {
+            try preview("volume repair", "1", says: "would be repaired from \(first)")
+            try preview("volume accept", "1", says: "without \(second)")
+            try preview("volume forget", "2", says: "would be forgotten")
+            try preview("cluster forget", second, says: "still a member", code: 1)
+            try preview("backup", "-dir=\(root)/backup 2", says: "no connected server", code: 1)
+        }
+        for process in [cluster.servers[0], cluster.master] {
+            process.signal(SIGTERM)
+            _ = process.wait()
+        }
+        try expectNoChange(isRunning: false, previewOffline)
+        #expect(Set(Self.names(below: Weed.command)).symmetricDifference(Self.exempt) == previewed)
+    }
+
+    private func previewFiles(kept: String, deleted: String, lost: String) throws {
+        let backup = "-dir=\(root)/backup"
+        try preview("upload", "\(root)/upload.txt", says: "would be uploaded")
+        try preview("upload", "-replication=100 \(root)/upload.txt", says: "data center", code: 1)
+        try preview("download", "-dir=\(root) \(kept)", says: "would replace \(root)/upload.txt")
+        try preview("delete", kept, says: #""action":"would be deleted (4 bytes)""#)
+        try preview("delete", deleted, says: "no such file", code: 1)
+        try preview("undelete", deleted, says: #""status":"deleted""#)
+        try preview("benchmark", "-n=5 -list=\(root)/ids", says: "would get 5 files")
+        try preview("backup", "-dir=\(root)/new -metricsFile=\(root)/prom", says: "in generation 1")
+        try preview("backup", "\(backup) -generations=1 1-2", says: "generations to prune: 1")
+        try preview("restore", "\(backup) -missing", says: "1 would be restored")
+        try preview("restore", "\(backup) -collection=c", says: "would be created with 1 file")
+        try preview("restore", "\(backup) \(deleted) \(lost)", says: "\(lost) would be restored")
+    }
+
+    private func previewAdministration(_ first: String, _ second: String) throws {
+        try preview("collection delete", "-yes a", says: "volume 1: would be deleted")
+        try preview("volume delete", "-yes -collection=b", says: "volume 2: would be deleted")
+        try preview("volume delete", "-node=\(first) 1", says: "kept on \(second)")
+        try preview("volume delete", "-node=\(second) 2", says: "last replica", code: 1)
+        try preview("volume mark", "-readonly 1-2", says: "would be marked read-only")
+        try preview("volume replication", "000 1", says: "1 replica to delete")
+        try preview("volume grow", "-count=2", says: "would get 2 new volumes")
+        try preview("volume vacuum", "-garbageThreshold=0", says: "would be vacuumed")
+        try preview("volume move", "-to=\(first) 2", says: "from \(second) to \(first)")
+        try preview("volume merge", "-yes 1", says: "no file would change")
+        try preview("cluster balance", "-now", says: "\(first): holds")
+        try preview("drain", "\(second):\(cluster.directory(1))", says: "volume 2: would be moved")
+        try preview("jobs", "-stop=9999", says: "job 9999", code: 1)
+        try preview("raft add", first, says: "no master responds", code: 1)
+        let master = try #require(cluster.master.address("master")).replacing("http://", with: "")
+        try preview("raft remove", master, says: "last voter", code: 1)
+        try preview("raft transfer", "", says: "another voter", code: 1)
+        try preview("compact", "-dir=\(cluster.directory(0)) 1", says: "would keep", code: 78)
+    }
+
+    private func previewOffline() throws {
+        let (data, master) = ("-dir=\(cluster.directory(1))", "-mdir=\(root)/m")
+        try preview("compact", "\(data) 1-2", says: "volume 2: would keep 0 files")
+        try preview("fix", data, says: "the index of 1 file would be rebuilt")
+        try preview("index export", "\(data) -offsetBytes=4", says: "a_1.idx: would be")
+        try preview("export", "\(data) -o=\(root)/files/", says: "would be exported")
+        try preview("certs", "-dir=\(root)/certs a.test", says: "a.test: would be created")
+        try preview("scaffold", "-output=\(root)/etc", says: "weed.toml: would be created")
+        let node = try #require(
+            run("raft status \(master)").firstMatch(of: /node:? +([0-9a-f]{16})/)
+        ).1
+        try preview("raft readdress", "\(master) -node=\(node) -to=a.test:1", says: "at a.test:1")
+        try preview("raft reset", master, says: "would be moved aside")
+        try preview("raft recover", "\(master) -keep=\(node)", says: "would be kept")
+        let source = "-from=\(cluster.directory(0))/cluster.json -address=\(cluster.address)"
+        try preview("raft adopt", "-mdir=\(root)/adopted \(source)", says: "would be created")
+    }
+}
