@@ -29,12 +29,16 @@ public struct JSONWriter: Sendable {
 
     /// Writes an object whose fields `body` writes.
     public mutating func object(_ body: (inout JSONWriter) -> Void) {
-        nest(0x7b, 0x7d, body)
+        begin(.object)
+        body(&self)
+        end(.object)
     }
 
     /// Writes an array whose elements `body` writes.
     public mutating func array(_ body: (inout JSONWriter) -> Void) {
-        nest(0x5b, 0x5d, body)
+        begin(.array)
+        body(&self)
+        end(.array)
     }
 
     /// Writes a string value.
@@ -134,20 +138,27 @@ public struct JSONWriter: Sendable {
         array(body)
     }
 
-    private mutating func nest(
-        _ open: UInt8, _ close: UInt8, _ body: (inout JSONWriter) -> Void
-    ) {
+    /// A value that contains other values.
+    package enum Container: Sendable { case object, array }
+
+    /// Opens a container, for output that is written in several steps.
+    package mutating func begin(_ container: Container) {
         separate()
-        bytes.append(open)
-        let empty = bytes.count
+        bytes.append(container == .object ? 0x7b : 0x5b)
         depth += 1
         needsComma = false
-        body(&self)
+    }
+
+    /// Closes the innermost open container.
+    package mutating func end(_ container: Container) {
         depth -= 1
-        if bytes.count > empty { newline() }
-        bytes.append(close)
+        if needsComma { newline() }
+        bytes.append(container == .object ? 0x7d : 0x5d)
         needsComma = true
     }
+
+    /// Empties ``bytes`` after they were sent; further output continues the same document.
+    package mutating func discardBytes() { bytes.removeAll(keepingCapacity: true) }
 
     private mutating func separate() {
         if afterKey {
