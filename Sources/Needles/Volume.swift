@@ -42,6 +42,8 @@ struct VolumeEnvironment: Sendable {
     var writesOnCaller = true
     /// The width of the `.idx` offsets that SeaweedFS used in this store.
     var offsets = OffsetWidthDetector()
+    /// Receives every change of a volume; `nil` if the volume is opened outside a store.
+    var changes: VolumeChanges?
     /// Notifies the store of a change that must be reported to the master.
     var onChange: @Sendable () -> Void
     /// Returns the time in Unix nanoseconds; simulations substitute their own clock.
@@ -80,8 +82,12 @@ public final class Volume: Sendable {
         }
     }
 
+    /// The mutable state of a volume.
+    ///
+    /// Each field that a heartbeat or a periodic task depends on raises ``signal`` when it is set.
     struct State {
-        var generation: Generation
+        var signal: ChangeSignal?
+        var generation: Generation { didSet { signal?.raise() } }
         /// Needles written since the last checkpoint began.
         var recent = RecentMap()
         /// Needles that the running checkpoint is writing to the index; unrelated to record seals.
@@ -89,36 +95,36 @@ public final class Volume: Sendable {
         /// An upper bound of the keys in the index, so that larger keys need no index lookup.
         var largestIndexedKey: NeedleKey = .max
         /// The offset of the next record; all earlier records are visible to readers.
-        var end: UInt64
+        var end: UInt64 { didSet { signal?.raise() } }
         /// Where the last record begins; 0 when there is none.
         var lastRecord: UInt64 = 0
         /// The offset in the data file below which every record is in the on-disk index.
         var watermark: UInt64
-        var counts: Counts
-        var replication: ReplicaPlacement
-        var restrictions = WriteRestrictions()
+        var counts: Counts { didSet { signal?.raise() } }
+        var replication: ReplicaPlacement { didSet { signal?.raise() } }
+        var restrictions = WriteRestrictions() { didSet { signal?.raise() } }
         /// Recovery work, such as truncating a torn record, that is deferred until the first write
         /// or delete; see `prepareForChange`.
         var preparation: Preparation?
         /// Whether the data file has writes that are not synced yet.
-        var isDirty = false
+        var isDirty = false { didSet { signal?.raise() } }
         var isClosed = false
         var checkpointQueued = false
         /// Number of the next index file; see `VolumePaths.index(_:)`.
         var nextGeneration: UInt64
-        var isCompacting = false
+        var isCompacting = false { didSet { signal?.raise() } }
         /// Whether a full scan found damage in the data file.
         ///
         /// The flag is cleared by a compaction, or when an operator accepts the loss.
-        var isDamaged = false
+        var isDamaged = false { didSet { signal?.raise() } }
         /// The last file, if it failed verification at startup; see ``Volume/damagedLastFile``.
-        var damagedLast: Recovery.DamagedLast?
+        var damagedLast: Recovery.DamagedLast? { didSet { signal?.raise() } }
         /// The files that are known to be damaged; see ``Volume/damagedFiles``.
-        var damagedFiles: [NeedleKey: Recovery.DamagedFile] = [:]
+        var damagedFiles: [NeedleKey: Recovery.DamagedFile] = [:] { didSet { signal?.raise() } }
         /// The offsets of ``damagedFiles`` at the last checkpoint.
         var savedDamage: [NeedleKey: UInt64] = [:]
         /// The running total of the files' fingerprints; `nil` if the volume maintains no digest.
-        var tally: DigestTally?
+        var tally: DigestTally? { didSet { signal?.raise() } }
 
         /// Whether the index on disk is out of date.
         var needsCheckpoint: Bool {
@@ -142,6 +148,8 @@ public final class Volume: Sendable {
     let diskID: UInt32
     let diskType: String
     let state: Mutex<State>
+    /// Tells the periodic tasks to look at this volume again.
+    package let changeSignal: ChangeSignal
     let committer = Committer()
     /// Makes async writers wait while the queue is full.
     let admission = WriteAdmission()
@@ -164,6 +172,9 @@ public final class Volume: Sendable {
         state: consuming sending State
     ) {
         state.largestIndexedKey = state.counts.maxKey
+        let signal = ChangeSignal(paths.name.id, in: Int(diskID), to: environment.changes)
+        changeSignal = signal
+        state.signal = signal
         mayListDamage = Atomic(!state.damagedFiles.isEmpty)
         id = paths.name.id
         collection = paths.name.collection

@@ -35,7 +35,7 @@ public struct RemoteMaster: MasterPeer {
         guard let membership = await heartbeat.joined(within: RemoteMaster.joinTime) else {
             throw PeerError(.unreachable, heartbeat.problem)
         }
-        replicas.update(report.volumes) { await locations(of: $0) }
+        replicas.update(report.replicas) { await locations(of: $0) }
         let memory = heartbeat.memory
         return ReportReply(
             volumeSizeLimit: membership.volumeSizeLimit, topologyID: memory.topologyID,

@@ -13,7 +13,9 @@ final class Replica: Sendable {
     static let waiterLimit = 4096
 
     struct State {
-        var status: ReplicaStatus
+        /// Announces the changes of the fields that heartbeats report.
+        let signal: ChangeSignal
+        var status: ReplicaStatus { didSet { signal.raise() } }
         /// Whether the masters keep no catalog, and so manage no epochs; changes are then
         /// replicated as in SeaweedFS.
         var isUnmanaged = false
@@ -22,7 +24,7 @@ final class Replica: Sendable {
         /// other members.
         var stampEpoch: UInt64 = 0
         var peers: [String] = []
-        var standby: Standby?
+        var standby: Standby? { didSet { signal.raise() } }
         /// The keys of changes that this server coordinated since the replica was activated, and
         /// that may have reached only some members.
         ///
@@ -52,7 +54,7 @@ final class Replica: Sendable {
         /// Admits a change outside any epoch, and notes that other replicas may lack it.
         mutating func admitUnreplicated() {
             admitted += 1
-            status.hasUnreplicatedChanges = true
+            if !status.hasUnreplicatedChanges { status.hasUnreplicatedChanges = true }
         }
 
         func isFenced(_ openID: OpenID, in epoch: Epoch) -> Bool {
@@ -69,7 +71,7 @@ final class Replica: Sendable {
     init(_ volume: Volume, openID: OpenID, masters: ReplicaHost.Masters, now: Duration) {
         self.volume = volume
         openedAt = now
-        var state = State(status: ReplicaStatus(openID: openID))
+        var state = State(signal: volume.changeSignal, status: ReplicaStatus(openID: openID))
         state.status.phase = Replica.isAlone(volume) ? .single : .inactive
         state.isUnmanaged = masters == .withoutCatalog
         if case .catalog(let authority) = masters { state.authority = authority }

@@ -74,17 +74,11 @@ package final class ReplicaHost: Sendable {
         if before != .unknown { environment.statusChanged() }
     }
 
-    /// Returns the status of each open volume for a heartbeat, and forgets closed volumes.
-    package func statuses(of volumes: [Volume]) -> [VolumeID: ReplicaStatus] {
-        var statuses: [VolumeID: ReplicaStatus] = [:]
-        for volume in volumes { statuses[volume.id] = replica(volume).map(status) }
-        let others = table.withLock { table in
-            table.replicas.count == statuses.count
-                ? [] : table.replicas.keys.filter { statuses[$0] == nil }
-        }
-        for id in others.sorted() { forgetIfClosed(id) }
-        return statuses
-    }
+    /// Returns the status of a volume for a heartbeat, or `nil` if the volume was closed.
+    package func status(of volume: Volume) -> ReplicaStatus? { replica(volume).map(status(_:)) }
+
+    /// The volumes that have replication state, in ascending order.
+    package var knownVolumes: [VolumeID] { table.withLock { $0.replicas.keys.sorted() } }
 
     /// The error for each peer to which this server cannot send changes, by `host:port`.
     package var peerFailures: [String: String] { monitor.failures }
@@ -358,10 +352,13 @@ package final class ReplicaHost: Sendable {
             return (replica, known)
         }
         replaced.map(retire)
+        // If the volume was closed meanwhile, the next heartbeat has to forget this replica.
+        volume.changeSignal.raise()
         return replica
     }
 
-    func forgetIfClosed(_ id: VolumeID) {
+    /// Drops the replication state of a volume that is no longer open.
+    package func forgetIfClosed(_ id: VolumeID) {
         guard let known = table.withLock({ $0.replicas[id] }),
             environment.volume(id) !== known.volume
         else { return }

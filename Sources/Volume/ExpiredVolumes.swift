@@ -9,6 +9,8 @@ final class ExpiredVolumes: Sendable {
     private let store: VolumeStore
     private let directories: Directories
     private let logger: Logger
+    private let feed: ChangeFeed
+    private let deletions = Mutex(Deadlines())
     /// When each volume was deleted, in Unix seconds.
     private let deletedAt = Mutex<[VolumeID: UInt64]>([:])
 
@@ -16,6 +18,7 @@ final class ExpiredVolumes: Sendable {
         self.store = store
         self.directories = directories
         self.logger = logger
+        feed = store.makeChangeFeed()
     }
 
     /// Returns the volumes deleted within the last ``Expiry/reportedSeconds``, for heartbeats to
@@ -29,7 +32,14 @@ final class ExpiredVolumes: Sendable {
 
     /// Deletes the volumes whose TTL and grace period have both passed.
     func deleteDue(now: UInt64 = Expiry.now()) async {
-        for open in store.volumes {
+        let due = deletions.withLock { deletions in
+            for id in feed.take() {
+                deletions.set(id, to: store.volume(id).flatMap { Expiry.deletionTime(of: $0.info) })
+            }
+            return deletions.due(at: now)
+        }
+        for id in due {
+            guard let open = store.volume(id) else { continue }
             let (volume, queues) = (open.info, directories[open])
             guard Expiry.isDeletable(volume, now: now), queues.stall == nil else { continue }
             await unlessStalled([queues]) {

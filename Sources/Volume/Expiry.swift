@@ -13,23 +13,26 @@ enum Expiry {
 
     /// Whether the last write is older than the volume's TTL; an empty volume never expires.
     static func isOver(_ volume: VolumeInfo, now: UInt64) -> Bool {
-        guard let end = end(of: volume) else { return false }
-        return now > end
+        time(of: volume).map { now >= $0 } ?? false
     }
 
-    /// Returns whether the volume has expired and its grace period has also passed.
+    static func isDeletable(_ volume: VolumeInfo, now: UInt64) -> Bool {
+        deletionTime(of: volume).map { now >= $0 } ?? false
+    }
+
+    /// Returns when the volume will have expired and its grace period will also have passed.
     ///
     /// The grace period is a tenth of the TTL, but at most ``longestDelay``.
-    static func isDeletable(_ volume: VolumeInfo, now: UInt64) -> Bool {
-        guard let end = end(of: volume) else { return false }
-        return now > end + min(volume.ttl.seconds / 10, longestDelay)
+    static func deletionTime(of volume: VolumeInfo) -> UInt64? {
+        time(of: volume).map { $0 + min(volume.ttl.seconds / 10, longestDelay) }
     }
 
-    private static func end(of volume: VolumeInfo) -> UInt64? {
+    /// Returns the first second in which the volume is expired, or `nil` if it never expires.
+    static func time(of volume: VolumeInfo) -> UInt64? {
         let superBlockBytes: UInt64 = 8
         guard !volume.ttl.isNone, volume.size > superBlockBytes, volume.modifiedAtSecond > 0 else {
             return nil
         }
-        return UInt64(volume.modifiedAtSecond) + volume.ttl.seconds
+        return UInt64(volume.modifiedAtSecond) + volume.ttl.seconds + 1
     }
 }

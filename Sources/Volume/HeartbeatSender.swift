@@ -48,18 +48,23 @@ final class HeartbeatSender: Sendable {
 }
 
 extension VolumeService {
+    /// The number of unchanged volumes that are examined again in each heartbeat period.
+    private static let sweptVolumes = 256
+
     /// Starts the heartbeats, and the periodic checks for expired, missing and removed volumes.
     func beginReports() {
         let period = Duration.seconds(max(1, configuration.heartbeatSeconds))
         master?.observeCatalogAuthority { [replicas] in replicas.follow(.init(authority: $0)) }
+        let dataFiles = directories.all.indices.map { RemovedDataFiles(in: $0, of: self) }
         // Capture the service strongly: a weak reference would slow its reference counting in every
         // request.
         let heartbeatSender = HeartbeatSender(every: period) {
             await self.sendReport()
         } check: {
+            self.store.sweep(VolumeService.sweptVolumes)
             await self.expiredVolumes.deleteDue()
             await self.checkMissingVolumes()
-            await self.checkDataFiles()
+            await self.checkDataFiles(dataFiles)
         }
         state.withLock { $0.heartbeatSender = heartbeatSender }
         store.onChange { heartbeatSender.changed() }
@@ -72,79 +77,55 @@ extension VolumeService {
     /// Builds the content of a heartbeat; `now` is in Unix seconds.
     func makeReport(now: UInt64 = Expiry.now()) -> ServerReport {
         let port = self.port
-        var problems = store.unservedProblems.merging(damagedVolumes) { "\($0); \($1)" }
+        // Read these before the volumes, so that a volume that opens meanwhile is not missed.
+        let (opening, closed) = (store.openingVolumes, store.closedDirectories)
+        let (statuses, limits) = (store.directoryStatuses, store.maxVolumesByDirectory)
+        let volumes = reportedVolumes.withLock { volumes in
+            volumes.update(now: now)
+            return volumes
+        }
+        let damage = damageProblems(of: volumes.damaged.sorted().compactMap { store.volume($0) })
+        var problems = store.unservedProblems.merging(damage) { "\($0); \($1)" }
         problems.merge(store.duplicateProblems) { "\($0); \($1)" }
         problems.merge(store.missingVolumeProblems) { "\($0); \($1)" }
         let findings = state.withLock { $0.heartbeatSender }?.findings.withLock { $0 }
         problems.merge(findings ?? [:]) { "\($0); \($1)" }
-        // List opening volumes before open ones, so that a volume that opens meanwhile is not
-        // missed.
-        let opening = store.openingVolumes
         let types = configuration.store.directories.map(\.diskType)
-        let closed = store.closedDirectories
-        let statuses = store.directoryStatuses
         for directory in statuses {
             guard let problem = directory.problem else { continue }
             problems[directory.path] = problem + (problems[directory.path].map { "; \($0)" } ?? "")
         }
-        var slots = zip(types, store.maxVolumesByDirectory).map {
+        var slots = zip(types, limits).map {
             DirectorySlots(diskType: $0, maxVolumes: $1)
         }
-        let census = store.census
-        var volumes = census.open.map(\.info)
         // Expired volumes are not listed, but count against the volume limit until they are
         // deleted.
-        let expired = volumes.filter { Expiry.isOver($0, now: now) }
-        for volume in expired {
-            let number = Int(volume.diskID)
+        for number in volumes.expired.values {
             slots[number].maxVolumes = max(0, slots[number].maxVolumes - 1)
         }
-        volumes.removeAll { Expiry.isOver($0, now: now) }
         var report = ServerReport(
             id: store.serverID, url: url, publicURL: publicURL,
             grpcPort: configuration.grpcPort > 0 ? configuration.grpcPort : port + 10_000,
             dataCenter: configuration.dataCenter, rack: configuration.rack,
-            directorySlots: slots, volumes: volumes.map(withMasterKey),
+            directorySlots: slots, volumes: [],
             directoryProblems: problems)
         report.directoryIDs = store.directoryIDs
         report.directoryPaths = configuration.store.directories.map(\.path)
         report.closedDirectories = closed
         report.openingVolumes = opening
-        report.heldVolumes = census.open.filter { $0.hold != .none }.map(\.id)
+        report.heldVolumes = volumes.held.sorted()
         report.diskSpace = diskSpace(statuses, closed: closed)
         report.isInMaintenance = serverState.value.maintenance
         report.stateVersion = serverState.value.version
-        addReplicas(
-            to: &report, census,
-            expired: expired.map(\.id) + expiredVolumes.recentlyDeleted(now: now))
-        return report
-    }
-
-    /// Adds the status of each served replica to `report`, and for every other known volume the
-    /// reason why it is not served.
-    private func addReplicas(
-        to report: inout ServerReport, _ census: VolumeCensus, expired: [VolumeID]
-    ) {
-        let statuses = replicas.statuses(of: census.open)
-        var absences: [VolumeID: Absence] = [:]
-        // A volume without a status was closed after `census` listed it. Report it as opening until
-        // the next heartbeat has the real reason.
-        let closing = report.volumes.map(\.id).filter { statuses[$0] == nil }
-        for id in census.opening + closing { absences[id] = .opening }
-        for id in census.unmounted { absences[id] = .unmounted }
-        for id in census.failed { absences[id] = .failed }
-        for id in expired { absences[id] = .expired }
-        report.volumes.removeAll { statuses[$0.id] == nil }
-        for volume in report.volumes {
-            report.statuses[volume.id] = statuses[volume.id]
-            absences[volume.id] = nil
+        (report.replicas, report.absences) = (volumes.replicas, volumes.absences)
+        for id in expiredVolumes.recentlyDeleted(now: now) where report.replicas[id] == nil {
+            report.absences[id] = .expired
         }
-        report.absences = absences
-        report.markedReadOnly = Set(census.open.lazy.filter(\.isMarkedReadOnly).map(\.id))
         report.takesDirectives = true
         report.peerFailures = replicas.peerFailures
         report.keyMarks = policy.writeTokens.marks
         report.hasFailedReload = configuration.access.hasFailedReload
+        return report
     }
 
     /// Returns the space by disk type, counting a file system once even if it has several
@@ -197,22 +178,6 @@ extension VolumeService {
     package func recall(_ records: [DirectoryRecord]) async {
         guard !records.isEmpty, !isStopping else { return }
         try? await directories.shared.run { [store] in store.recall(records) }
-    }
-
-    /// Returns `info` with `maxKey` set to the volume's largest key in the range that masters
-    /// assign.
-    ///
-    /// Larger keys were chosen by clients, and are ignored.
-    private func withMasterKey(_ info: VolumeInfo) -> VolumeInfo {
-        guard info.maxKey >= ServerReport.masterKeyLimit, let volume = store.volume(info.id) else {
-            return info
-        }
-        var info = info
-        // If the index is slow or unreadable, report the volume with a maximum key of 0.
-        info.maxKey = 0
-        guard volume.monitor?.isSlow != true else { return info }
-        info.maxKey = (try? volume.largestKey(below: ServerReport.masterKeyLimit)) ?? 0
-        return info
     }
 
     private func sendReport() async {

@@ -6,21 +6,48 @@ import Sockets
 import Synchronization
 import ReplicaControl
 
+/// Finds the open volumes of one directory whose data file was unlinked, and which will be lost
+/// when they are closed.
+///
+/// The check looks at the volumes that have changed or were swept. It also creates their missing
+/// `.replica` (membership state) files, and forgets duplicates that have been removed from disk.
+final class RemovedDataFiles: Sendable {
+    private let number: Int
+    private let service: VolumeService
+    private let feed: ChangeFeed
+
+    init(in directory: Int, of service: VolumeService) {
+        number = directory
+        self.service = service
+        feed = service.store.makeChangeFeed(directory: directory)
+    }
+
+    /// Returns a message for each volume whose data file is known to be gone; blocks.
+    func run() -> [String] {
+        let (store, settings) = (service.store, service.configuration.store)
+        store.forgetRemovedDuplicates(in: number)
+        return store.volumes(feed.take(), inDirectory: number).compactMap { volume in
+            service.replicas.claim(volume)
+            let name = VolumeName(collection: volume.collection, id: volume.id)
+            // Check the store again to rule out a volume that was deleted meanwhile.
+            guard !settings.disk.exists("\(settings.directories[number].path)/\(name).dat"),
+                store.volume(volume.id) === volume
+            else { return nil }
+            // The volume stays in the feed, so that every check reports it until its file is back.
+            volume.changeSignal.raise()
+            return
+                "\(name).dat is open but no longer in its directory: drain this server before it stops"
+        }
+    }
+}
+
 extension VolumeService {
-    /// Reports open volumes whose data file was unlinked, and which will be lost when they are
-    /// closed.
-    ///
-    /// This periodic check also stops reporting duplicates of a volume that have been removed from
-    /// disk, and creates missing `.replica` (membership state) files.
-    func checkDataFiles() async {
-        for (number, queues) in directories.all.enumerated() where queues.stall == nil {
+    /// Runs the check of each directory, and adds its findings to the heartbeats.
+    func checkDataFiles(_ checks: [RemovedDataFiles]) async {
+        for (check, queues) in zip(checks, directories.all) where queues.stall == nil {
             await unlessStalled([queues]) { [self] in
-                try? await queues.admin.run { [self] in
-                    store.forgetRemovedDuplicates(in: number)
-                    for volume in store.volumes(inDirectory: number) { replicas.claim(volume) }
-                }
                 guard
-                    let lines = try? await queues.admin.run({ self.removedDataFiles(in: number) }),
+                    let lines = try? await queues.admin.run({ check.run() }),
                     let heartbeatSender = state.withLock({ $0.heartbeatSender })
                 else { return }
                 let place = ProblemPlace.volumes(in: queues.path)
@@ -30,20 +57,6 @@ extension VolumeService {
                     heartbeatSender.changed()
                 }
             }
-        }
-    }
-
-    /// Returns a message for each open volume in a directory whose data file is gone; blocks.
-    private func removedDataFiles(in number: Int) -> [String] {
-        let settings = configuration.store
-        return store.volumes(inDirectory: number).compactMap { volume in
-            let name = VolumeName(collection: volume.collection, id: volume.id)
-            // Check the store again to rule out a volume that was deleted meanwhile.
-            guard !settings.disk.exists("\(settings.directories[number].path)/\(name).dat"),
-                store.volume(volume.id) === volume
-            else { return nil }
-            return
-                "\(name).dat is open but no longer in its directory: drain this server before it stops"
         }
     }
 }

@@ -31,6 +31,8 @@ public final class VolumeService: Sendable {
     let writePath: WritePath
     let writeHandler: WriteHandler
     let expiredVolumes: ExpiredVolumes
+    /// Only the heartbeat task takes this lock, so nothing waits while an update reads an index.
+    let reportedVolumes: Mutex<ReportedVolumes>
     let instruments = Instruments()
     private let address: OwnAddress
     /// The replication layer, which handles changes, the leader's directives, and reads by other
@@ -149,6 +151,7 @@ public final class VolumeService: Sendable {
             loops: loops, peers: peers)
         replicas = ReplicaHost(
             replicaEnvironment, masters: master == nil ? .withoutCatalog : .unknown)
+        reportedVolumes = Mutex(ReportedVolumes(store: store, host: replicas, hintLog: hintLog))
         let peerReader = PeerReader(
             client: peers.http, locationCache: locationCache, instruments: instruments,
             access: configuration.access)

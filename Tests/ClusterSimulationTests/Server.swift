@@ -190,9 +190,10 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         var report = Report(absences: absences, isFull: space.reason != nil)
         if world.plant != .peerHealth { report.peerFailures = host.peerFailures }
         let open = openVolumes
-        let statuses = host.statuses(of: open)
-        for volume in open {
-            guard let status = statuses[volume.id] else { continue }
+        let statuses = open.map { host.status(of: $0) }
+        for id in host.knownVolumes { host.forgetIfClosed(id) }
+        for (volume, status) in zip(open, statuses) {
+            guard let status else { continue }
             guard !isOver(volume) else {
                 report.absences[volume.id] = .expired
                 continue

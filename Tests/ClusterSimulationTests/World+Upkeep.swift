@@ -39,7 +39,7 @@ extension World {
         if !isFaulty || scrubsAmongFaults {
             plantResumption(on: server)
             let before = scrubber.bytesRead
-            pause = scrubber.step { server.openVolumes }.ticks
+            pause = scrubber.step(changed: server.openVolumes) { server.openVolumes }.ticks
             if scrubber.bytesRead > before { coverage.count("scrubs") }
         }
         server.after(max(pause, server.diskTime)) { self.scrubRepeatedly(on: server, scrubber) }

@@ -36,8 +36,8 @@ import WireMessages
                 && report.volumes.allSatisfy {
                     server.volumes[$0.id]?.listed
                         == ListedReplica(
-                            info: VolumeInfo($0.message), status: report.statuses[$0.id],
-                            isMarked: report.markedReadOnly.contains($0.id))
+                            info: VolumeInfo($0.message), status: report.replicas[$0.id]?.status,
+                            isMarked: report.replicas[$0.id]?.isMarked == true)
                 }
         }
     }
@@ -69,20 +69,17 @@ import WireMessages
 
     private func change(_ report: inout ServerReport, _ random: inout Seed) {
         let id = VolumeID(random.next() % 12 + 1)
-        var replica = ListedReplica(
-            info: report.volumes.first { $0.id == id } ?? VolumeInfo(id: id, maxKey: 9),
-            status: report.statuses[id] ?? ReplicaStatus(openID: 1),
-            isMarked: report.markedReadOnly.remove(id) != nil)
-        report.volumes.removeAll { $0.id == id }
-        (report.statuses[id], report.absences[id]) = (nil, nil)
+        var replica =
+            report.replicas[id]
+            ?? ListedReplica(
+                info: VolumeInfo(id: id, maxKey: 9), status: ReplicaStatus(openID: 1))
+        (report.replicas[id], report.absences[id]) = (nil, nil)
         switch random.next() % 8 {
         case 0: break
         case 1: report.absences[id] = Absence(rawValue: UInt8(random.next() % 4))
         default:
             Self.changes.dropLast().randomElement(using: &random)?(&replica)
-            report.volumes.append(replica.info)
-            report.statuses[id] = replica.status
-            if replica.isMarked { report.markedReadOnly.insert(id) }
+            report.replicas[id] = replica
         }
     }
 

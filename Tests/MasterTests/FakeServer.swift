@@ -77,7 +77,8 @@ final class FakeServer: VolumeServerPeer {
         report.diskSpace = state.space
         report.takesDirectives = state.takesDirectives
         if state.takesDirectives {
-            (report.statuses, report.absences) = (state.statuses, state.absences)
+            for (id, status) in state.statuses { report.replicas[id]?.status = status }
+            report.absences = state.absences
         }
         return report
     }

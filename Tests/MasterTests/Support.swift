@@ -88,7 +88,7 @@ extension Heartbeat {
         (takesDirectives, statuses, absences) = (
             report.takesDirectives, report.statuses, report.absences
         )
-        markedReadOnly = report.markedReadOnly
+        markedReadOnly = Set(report.replicas.all.filter(\.isMarked).map(\.info.id))
         largestKey =
             report.volumes.map(\.maxKey).filter { $0 < ServerReport.masterKeyLimit }.max() ?? 0
     }

@@ -253,7 +253,27 @@ extension Volume {
     init() { bench = Bench(clock: { [clock] in clock.now * 1_000_000_000 }) }
 
     private func runUntilIdle(_ scrubber: Scrubber, _ volume: Volume) {
-        while scrubber.step({ [volume] }) == .zero {}
+        while scrubber.step(changed: [volume], { [volume] }) == .zero {}
+    }
+
+    @Test func theVolumesAreListedOnlyWhenThereIsWork() throws {
+        let (volume, scrubber) = (try bench.create(), Scrubber(periodSeconds: Self.period))
+        defer { volume.close() }
+        runUntilIdle(scrubber, volume)
+        func listings(after seconds: UInt64) -> Int {
+            clock.advance(seconds)
+            var count = 0
+            let list = { () -> [Volume] in
+                count += 1
+                return [volume]
+            }
+            while scrubber.step(changed: [], list) == .zero {}
+            return count
+        }
+        #expect(listings(after: 600) > 0 && bench.scratch.names.contains(Scrubber.fileName))
+        #expect(listings(after: Self.period / 2 - 1) == 0)
+        #expect(listings(after: 1) > 0 && volume.scrubStatus.scrubbedAt == clock.now)
+        #expect(volume.scrubDeadline == clock.now + Self.period + 1)
     }
 
     @Test func aVolumeIsScrubbedSoonAndThenTwiceInAPeriod() throws {
@@ -286,7 +306,7 @@ extension Volume {
         runUntilIdle(scrubber, volume)
         clock.advance(600)
         let began = clock.now
-        #expect(scrubber.step { [volume] } == .zero)
+        #expect(scrubber.step(changed: []) { [volume] } == .zero)
         let position = try #require(volume.scrubStatus.position)
         scrubber.interrupt()
         scrubber.finish([volume])

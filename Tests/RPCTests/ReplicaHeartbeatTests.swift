@@ -11,7 +11,7 @@ import WireMessages
     ) -> ServerReport {
         var result = report(ids.map { VolumeInfo(id: $0, size: 800, fileCount: 3) })
         result.takesDirectives = true
-        for id in ids { result.statuses[id] = ReplicaStatus(openID: OpenID(id) + 100) }
+        for id in ids { result.replicas[id]?.status = ReplicaStatus(openID: OpenID(id) + 100) }
         result.absences = absences
         return result
     }
@@ -25,14 +25,14 @@ import WireMessages
         let first = await hearing.heartbeat()
         #expect(first.takesDirectives && first.replicaStatuses == current.statuses)
 
-        current.statuses[7]?.phase = .suspended
+        current.replicas[7]?.status?.phase = .suspended
         pair.client.update(current)
         let changed = await hearing.heartbeat()
         #expect(changed.takesDirectives && changed.volumes.isEmpty && !changed.hasNoVolumes_p)
         #expect(changed.replicaStatuses == current.statuses.filter { $0.key == 7 })
         #expect(changed.changedVolumes.map(\.fileCount) == [3])
 
-        current.markedReadOnly = [9]
+        current.replicas[9]?.isMarked = true
         pair.client.update(current)
         let marked = await hearing.heartbeat().changedVolumes
         #expect(marked.map(\.id) == [9] && marked.map(\.isMarkedReadOnly) == [true])
@@ -66,7 +66,7 @@ import WireMessages
         var current = replicaReport([1])
         pair.client.update(current)
         _ = await hearing.heartbeat()
-        current.statuses[1]?.hints = 4
+        current.replicas[1]?.status?.hints = 4
         pair.client.update(current)
         current.volumes.append(VolumeInfo(id: 2))
         pair.client.update(current)
@@ -83,7 +83,7 @@ import WireMessages
         var current = replicaReport([1])
         pair.client.update(current)
         #expect(await hearing.heartbeat().replicaStatuses == current.statuses)
-        current.statuses[1]?.phase = .fenced
+        current.replicas[1]?.status?.phase = .fenced
         pair.client.update(current)
         #expect(await hearing.heartbeat().replicaStatuses == current.statuses)
         await pair.end()

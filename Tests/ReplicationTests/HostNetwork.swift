@@ -148,7 +148,7 @@ final class HostNode: Sendable {
             1, collection: "", replication: ReplicaPlacement(stored: 1), ttl: .none, diskType: "")
     }
 
-    var status: ReplicaStatus { host.statuses(of: [volume])[1] ?? ReplicaStatus(openID: 0) }
+    var status: ReplicaStatus { host.status(of: volume) ?? ReplicaStatus(openID: 0) }
 
     func perform(_ epoch: Epoch, _ action: Directive.Action) async throws(StepError) {
         _ = try await host.perform(

@@ -100,6 +100,7 @@ extension Volume {
             guard let new = edited, new != old || isDurable else { return }
             guard !state.withLock({ $0.isClosed }) else { throw .closed(id) }
             replicaFileStore.content.withLock { $0 = new }
+            changeSignal.raise()
             let (bytes, disk) = (new.bytes(lastAppend: lastAppend), environment.disk)
             try Needles.disk { () throws(DiskError) in
                 let exists = disk.exists(paths.replica)

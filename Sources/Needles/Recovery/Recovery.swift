@@ -17,6 +17,8 @@ struct Recovery {
     private var fault: String?
     /// The generation numbers of the volume's index files (`<volume>.<n>.lmdb`), newest first.
     private var generations: [UInt64]
+    /// Whether the volume is known to have no index file, which saves a directory listing.
+    var hasNoIndex = false
     /// An intact index that no longer matches the data file, kept to salvage its entries in a
     /// rebuild.
     ///
@@ -47,7 +49,7 @@ struct Recovery {
         let info = VolumeInfoFile(reading: paths.info, on: disk)
         offsetWidth = info?.offsetWidth
         // A failed listing must throw rather than look like a volume without indexes.
-        if generations.isEmpty { generations = try listIndexes() }
+        if generations.isEmpty, !hasNoIndex { generations = try listIndexes() }
         defer { outdated?.index.close() }
         if data.version != SuperBlock.currentVersion { try data.checkSuperBlock(length: length) }
         var state: Volume.State

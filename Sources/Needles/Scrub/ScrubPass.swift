@@ -84,6 +84,7 @@ struct ScrubPass {
         volume.scrubState.withLock { [began = progress.began] in
             ($0.completed, $0.progress) = (max(began, $0.completed ?? 0), nil)
         }
+        volume.changeSignal.raise()
         return true
     }
 

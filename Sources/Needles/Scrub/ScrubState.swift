@@ -77,6 +77,12 @@ extension Volume {
             position: state.progress?.position)
     }
 
+    /// The Unix second from which the scrub is overdue; `nil` without periodic scrubs.
+    package var scrubDeadline: UInt64? {
+        let state = scrubState.withLock { $0 }
+        return state.period > 0 ? state.uncheckedSince.map { $0 &+ state.period &+ 1 } : nil
+    }
+
     /// The current time in Unix seconds.
     var wallSeconds: UInt64 { environment.now() / 1_000_000_000 }
 }

@@ -5,8 +5,8 @@ internal import Synchronization
 
 /// Schedules scrubs so that every volume of one directory is verified within each period.
 ///
-/// Progress is saved in that directory. The scrubber has no thread: its owner calls ``step(_:)`` in
-/// a loop, from one thread at a time.
+/// Progress is saved in that directory. The scrubber has no thread: its owner calls
+/// ``step(changed:_:)`` in a loop, from one thread at a time.
 package final class Scrubber: Sendable {
     static let fileName = "scrub.progress"
     /// The number of bytes scanned in one step.
@@ -17,6 +17,10 @@ package final class Scrubber: Sendable {
     private static let firstDelay: UInt64 = 600
     /// How many seconds saved progress is kept for a volume that has not opened.
     private static let openingTime: UInt64 = 3600
+    /// The average number of volumes per second that planning, and likewise saving, may visit.
+    ///
+    /// Both need all volumes, so they become rarer as the directory grows.
+    private static let visitRate = 50
 
     private struct State {
         /// The saved states of volumes that have not opened yet, or `nil` before the file is read.
@@ -29,9 +33,18 @@ package final class Scrubber: Sendable {
         var plannedAt: UInt64 = 0
         /// The time of the next attempt, in Unix seconds, for each volume whose scrub failed.
         var retries: [VolumeID: UInt64] = [:]
-        var saved = ""
+        /// No volume outside the queue is due before this time.
+        var nextDue = UInt64.max
+        /// The minimum number of seconds between two plans or two saves; see ``visitRate``.
+        var spacing: UInt64 = 0
+        /// The clock of the volumes in Unix nanoseconds; `nil` until there is a volume.
+        var clock: (@Sendable () -> UInt64)?
+        var saved: [VolumeID: ScrubState] = [:]
+        var needsSave = false
         var savedAt: UInt64 = 0
         var hasWarned = false
+
+        var now: UInt64 { (clock?() ?? 0) / 1_000_000_000 }
     }
 
     /// Seconds within which every record is read.
@@ -46,21 +59,21 @@ package final class Scrubber: Sendable {
     /// Scrubs a bounded amount of data, and returns how long to wait before the next call.
     ///
     /// Blocks. Reads are throttled to the rate needed to finish within the period, and by the
-    /// maintenance rate limit. `volumes` returns the open volumes of the directory.
-    package func step(_ volumes: () -> [Volume]) -> Duration {
+    /// maintenance rate limit. `changed` has at least the volumes that were opened or changed since
+    /// the last call. `volumes` returns all open volumes of the directory, and is called only if a
+    /// scrub is due or there is progress to save.
+    package func step(changed: [Volume], _ volumes: () -> [Volume]) -> Duration {
         state.withLock { state in
+            adopt(changed, &state)
             if state.pass == nil { begin(&state, volumes) }
-            guard let volume = state.pass?.volume else {
-                save(&state, volumes(), isForced: false)
-                return .milliseconds(min(period * 50, 5000))
-            }
+            let volume = state.pass?.volume
             advance(&state)
-            if isSaveDue(state, volume.wallSeconds) {
-                let open = volumes()
-                adopt(open, &state)
-                save(&state, open, isForced: false)
+            if let volume { note(volume, &state) }
+            if state.now &- state.savedAt >= max(1, min(period / 10, 30), state.spacing) {
+                state.savedAt = state.now
+                if state.needsSave { save(volumes(), &state) }
             }
-            return .zero
+            return volume == nil ? .milliseconds(min(period * 50, 5000)) : .zero
         }
     }
 
@@ -76,8 +89,7 @@ package final class Scrubber: Sendable {
     package func finish(_ volumes: [Volume]) {
         state.withLock { state in
             (state.pass, state.queue) = (nil, [])
-            adopt(volumes, &state)
-            save(&state, volumes, isForced: true)
+            save(volumes, &state)
         }
     }
 
@@ -107,10 +119,10 @@ package final class Scrubber: Sendable {
 
     private func begin(_ state: inout State, _ volumes: () -> [Volume]) {
         guard !isStopped.load(ordering: .relaxed) else { return }
-        let isRecent = state.queue.last.map {
-            $0.wallSeconds &- state.plannedAt < min(period / 10, 60)
-        }
-        if isRecent != true { plan(volumes(), &state) }
+        let age = state.now &- state.plannedAt
+        let isOutdated =
+            state.queue.isEmpty ? state.now >= state.nextDue : age >= min(period / 10, 60)
+        if isOutdated, age >= state.spacing { plan(volumes(), &state) }
         guard let volume = state.queue.popLast() else { return }
         state.pass = ScrubPass(
             volume, from: volume.scrubState.withLock { $0.progress },
@@ -124,7 +136,8 @@ package final class Scrubber: Sendable {
     /// the period, and its deadline is at four fifths. The remaining time allows for restarts and
     /// other maintenance.
     private func plan(_ volumes: [Volume], _ state: inout State) {
-        state.queue = []
+        (state.queue, state.nextDue) = ([], .max)
+        state.spacing = spacing(for: volumes)
         guard let now = volumes.first?.wallSeconds else { return }
         adopt(volumes, &state)
         state.retries = state.retries.filter { $0.value > now }
@@ -137,11 +150,27 @@ package final class Scrubber: Sendable {
             bytes += size - min(scrub.progress?.position ?? 0, size)
             let left = period * 4 / 5 - min(age, period * 4 / 5)
             rate = max(rate, bytes / max(left, period / 10, 1))
-            let delay = scrub.completed == nil ? min(period / 2, Scrubber.firstDelay) : period / 2
-            if age >= max(delay, 1) || scrub.progress != nil { state.queue.append(volume) }
+            if now >= dueTime(of: scrub) { state.queue.append(volume) }
         }
         state.queue.reverse()
         (state.rate, state.plannedAt) = (Int(clamping: rate), now)
+    }
+
+    private func dueTime(of scrub: ScrubState) -> UInt64 {
+        guard scrub.progress == nil else { return 0 }
+        let delay = scrub.completed == nil ? min(period / 2, Scrubber.firstDelay) : period / 2
+        return (scrub.uncheckedSince ?? 0) + max(delay, 1)
+    }
+
+    private func spacing(for volumes: [Volume]) -> UInt64 {
+        min(UInt64(volumes.count / Scrubber.visitRate), period / 20)
+    }
+
+    /// Notes when a volume is due, and whether its progress needs saving.
+    private func note(_ volume: Volume, _ state: inout State) {
+        let scrub = volume.scrubState.withLock { $0 }
+        state.nextDue = min(state.nextDue, max(dueTime(of: scrub), state.retries[volume.id] ?? 0))
+        if state.saved[volume.id] != scrub { state.needsSave = true }
     }
 
     // MARK: The file
@@ -159,10 +188,12 @@ package final class Scrubber: Sendable {
                 Scrubber.path(beside: first), limit: 256 << 20)
             state.unopened = ScrubState.parse(bytes ?? [])
             (state.startedAt, state.savedAt) = (now, now)
+            state.clock = first.environment.now
         }
         for volume in volumes {
             let saved = state.unopened?.removeValue(forKey: volume.id)
             volume.scrubState.withLock { scrub in
+                let before = scrub
                 if scrub.firstSeen == nil {
                     scrub.completed = scrub.completed ?? saved?.completed
                     (scrub.progress, scrub.period) = (saved?.progress, period)
@@ -170,43 +201,35 @@ package final class Scrubber: Sendable {
                 // Times saved while the clock was ahead must not postpone the next pass.
                 scrub.firstSeen = min(scrub.firstSeen ?? saved?.firstSeen ?? now, now)
                 if scrub.completed ?? 0 > now + period / 10 { scrub.completed = nil }
+                if scrub != before { volume.changeSignal.raise() }
             }
+            note(volume, &state)
         }
         if now &- state.startedAt > Scrubber.openingTime { state.unopened = [:] }
     }
 
-    private func isSaveDue(_ state: State, _ now: UInt64) -> Bool {
-        now &- state.savedAt >= max(1, min(period / 10, 30))
-    }
-
-    private func save(_ state: inout State, _ volumes: [Volume], isForced: Bool) {
-        guard let first = volumes.first, isForced || isSaveDue(state, first.wallSeconds) else {
-            return
-        }
-        state.savedAt = first.wallSeconds
+    private func save(_ volumes: [Volume], _ state: inout State) {
+        guard let first = volumes.first else { return }
+        adopt(volumes, &state)
+        state.spacing = spacing(for: volumes)
         var states = state.unopened ?? [:]
         for volume in volumes { states[volume.id] = volume.scrubState.withLock { $0 } }
-        guard states.values.contains(where: { $0.completed != nil || $0.progress != nil }) else {
+        guard states != state.saved,
+            states.values.contains(where: { $0.completed != nil || $0.progress != nil })
+        else {
+            (state.saved, state.needsSave) = (states, false)
             return
         }
         let text = states.sorted { $0.key < $1.key }.map { $1.line(of: $0) }.joined()
-        guard text != state.saved else { return }
         do throws(DiskError) {
             try first.environment.disk.replaceFile(
                 Scrubber.path(beside: first), in: first.paths.directory, with: Array(text.utf8))
-            (state.saved, state.hasWarned) = (text, false)
+            (state.saved, state.needsSave, state.hasWarned) = (states, false, false)
         } catch {
             guard !state.hasWarned else { return }
             state.hasWarned = true
             first.environment.logger.warning(
                 "cannot save the progress of the scrub, so a restart repeats it: \(error)")
         }
-    }
-}
-
-extension VolumeStore {
-    /// Returns the open volumes of a directory, sorted by id.
-    package func volumes(inDirectory number: Int) -> [Volume] {
-        table.volumes(in: number).sorted { $0.id < $1.id }
     }
 }

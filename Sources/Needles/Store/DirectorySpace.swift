@@ -131,6 +131,7 @@ struct DirectorySpace: Sendable {
     private let table: VolumeStore.Table
     private let workers: [DirectoryWorkers]
     private let latest: Latest
+    let usage: DirectoryUsage
     /// The gates, indexed by directory.
     let gates: [SpaceGate]
     /// The startup error of each directory; `nil` for a usable one.
@@ -154,6 +155,7 @@ struct DirectorySpace: Sendable {
             zip(configuration.directories, failures).map { .unusable($0.path, $1 ?? "") })
         self.configuration = configuration
         self.table = table
+        usage = DirectoryUsage(table, configuration)
         self.failures = failures
         self.readOnly = readOnly
         let places = zip(configuration.directories, failures).compactMap { directory, failure in
@@ -222,7 +224,11 @@ struct DirectorySpace: Sendable {
             var isChanged = false
             for other in members {
                 guard let sample = state.samples[other] else { continue }
+                let reason = gates[other].reason
                 let (reading, flips) = updateGate(other, sample, vacuumBytes: vacuumBytes)
+                // Announce under the lock, so that no heartbeat has the new reading without the
+                // volumes that it affects.
+                if gates[other].reason != reason { table.announceAll(in: other) }
                 // Allow only half of the usable space. A write can count twice, because it also
                 // raises the space kept free for compacting the largest volume.
                 gates[other].allow(
@@ -239,13 +245,11 @@ struct DirectorySpace: Sendable {
         let (directory, disk) = (configuration.directories[number], workers[number].disk)
         var sample = Sample()
         if members.contains(where: { configuration.directories[$0].keepsRoomToVacuum }) {
-            for volume in table.volumes(in: number) {
-                let bytes = volume.compactedBytes
-                sample.vacuum.largest = max(sample.vacuum.largest, bytes)
-                if volume.state.withLock({ $0.isCompacting }), disk.exists(volume.paths.compaction)
-                {
-                    sample.vacuum.reserved += bytes
-                }
+            let totals = usage.totals()[number]
+            sample.vacuum.largest = totals.largestCompaction
+            for volume in table.volumes(totals.compacting, in: number)
+            where disk.exists(volume.paths.compaction) {
+                sample.vacuum.reserved += volume.compactedBytes
             }
         }
         let space = try disk.space(at: directory.path)

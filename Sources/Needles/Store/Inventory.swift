@@ -25,8 +25,13 @@ final class Inventory: Sendable {
     private static let replacedLimit = 16
 
     private struct State {
-        /// The last known id and volume list of each directory.
+        /// The last known id of each directory, and its volumes until they move to ``lists``.
         var records: [DirectoryRecord?]
+        /// The current volumes of each directory; empty before the first update.
+        var lists: [InventoryList] = []
+        var feed: ChangeFeed?
+        /// The volumes that were missing or being received at the last update.
+        var watched: Set<VolumeID> = []
         var isSaved = false
         /// The content of each directory's `missing-volumes`.
         var listed: [Int: Set<VolumeID>] = [:]
@@ -59,6 +64,8 @@ final class Inventory: Sendable {
     }
 
     /// Returns an error message if `path` is, or is inside, a missing directory that held volumes.
+    ///
+    /// Call this before ``begin(_:ids:)``.
     func refusal(toCreate path: String) -> String? {
         let wanted = (absolutePath(path) + "/").utf8
         for (directory, own) in zip(configuration.directories, state.withLock { $0.records }) {
@@ -158,15 +165,13 @@ final class Inventory: Sendable {
         isStale.store(false, ordering: .relaxed)
         let isChanged = state.withLock { state in
             let isChanged = prune(table, &state)
-            let (slots, missing) = table.state.withLock { store in
-                (store.slots.filter { !store.incoming.contains($0.key) }, store.missing)
-            }
+            let missing = table.state.withLock { $0.missing }
             // Save the missing lists first. The inventory notes a loss as already reported, so a
             // crash after saving only the inventory would hide the loss.
             var failures = saveMissing(Array(missing.values), ids: ids, &state)
             if failures.isEmpty {
-                refresh(Array(slots.values), Array(missing.values), ids: ids, &state)
-                if !state.isSaved { failures = save(ids: ids, state.records.compactMap(\.self)) }
+                refresh(table, missing, ids: ids, &state)
+                if !state.isSaved { failures = save(ids: ids, state) }
                 state.isSaved = failures.isEmpty
             }
             if let failure = failures.first, state.failure == nil {
@@ -242,35 +247,49 @@ final class Inventory: Sendable {
 
     /// Updates the volume list of each usable directory, which includes its missing volumes.
     private func refresh(
-        _ slots: [VolumeStore.Slot], _ missing: [MissingVolume], ids: [String], _ state: inout State
+        _ table: VolumeStore.Table, _ missing: [VolumeID: MissingVolume], ids: [String],
+        _ state: inout State
     ) {
-        let slots = Dictionary(grouping: slots, by: \.directory)
-        for number in ids.indices where !ids[number].isEmpty {
-            guard var record = state.records[number] else { continue }
-            var volumes: [VolumeID: DirectoryRecord.Volume] = [:]
-            for lost in missing where lost.directory == number {
-                volumes[lost.volume.id] = lost.volume
-            }
-            let before = Dictionary(record.volumes.map { ($0.id, $0) }) { first, _ in first }
-            for slot in slots[number, default: []] {
-                let name = slot.name
-                if case .open(let volume) = slot {
-                    volumes[name.id] = DirectoryRecord.Volume(volume.info)
-                } else {
-                    volumes[name.id] =
-                        before[name.id] ?? .init(id: name.id, collection: name.collection)
+        if state.feed == nil {
+            state.feed = table.makeFeed()
+            state.lists = state.records.map { InventoryList($0?.volumes ?? []) }
+            state.watched = Set(state.lists.flatMap(\.volumes.keys))
+            for number in ids.indices { state.records[number]?.volumes = [] }
+        }
+        let watched = table.state.withLock { $0.incoming }.union(missing.keys)
+        let changed = watched.union(state.watched).union(state.feed?.take() ?? [])
+        state.watched = watched
+        let usable = ids.indices.filter { !ids[$0].isEmpty }
+        var touched = Set(state.isSaved ? [] : usable)
+        for id in changed.sorted() {
+            let slot = table.state.withLock { $0.incoming.contains(id) ? nil : $0.slots[id] }
+            for number in usable {
+                var volume = missing[id].flatMap { $0.directory == number ? $0.volume : nil }
+                if let slot, slot.directory == number {
+                    let known = state.lists[number].volumes[id]
+                    let current = slot.volume.map { DirectoryRecord.Volume($0.info) }
+                    volume =
+                        current ?? known
+                        ?? DirectoryRecord.Volume(id: id, collection: slot.name.collection)
+                }
+                if state.lists[number].set(id, to: volume) {
+                    state.isSaved = false
+                    touched.insert(number)
                 }
             }
-            guard volumes != before || !state.isSaved else { continue }
-            record.volumes = volumes.values.sorted { $0.id < $1.id }
-            record.time = max(WallClock.seconds, record.time + 1)
-            state.records[number] = record
-            state.isSaved = false
+        }
+        for number in touched {
+            guard let time = state.records[number]?.time else { continue }
+            state.records[number]?.time = max(WallClock.seconds, time + 1)
         }
     }
 
-    private func save(ids: [String], _ records: [DirectoryRecord]) -> [String] {
-        let text = DirectoryRecord.text(records)
+    private func save(ids: [String], _ state: State) -> [String] {
+        var text: [UInt8] = []
+        for case (let record?, let list) in zip(state.records, state.lists) {
+            text += DirectoryRecord.text([record])
+            text += list.text
+        }
         var failures: [String] = []
         for (number, directory) in configuration.directories.enumerated()
         where isWritable(number, ids) {

@@ -78,6 +78,8 @@ public struct StoreConfiguration: Sendable {
     /// If this is `nil`, stalls are not detected. If it is set, status and capacity queries and
     /// cached reads never wait for a disk, and so are safe to call on an event loop.
     package var stallTimeout: Duration?
+    /// The limits that the resources of the process set on the volumes of all directories together.
+    package var volumeLimits: [VolumeLimit] = []
     package var settingNames = SettingNames.properties
     /// The directory contents that the masters remember for this server; see ``Inventory``.
     package var recalledDirectories: [DirectoryRecord] = []

@@ -80,7 +80,7 @@ extension VolumeStore {
         }
         var failed: [String: [VolumeID: String]] = [:]
         table.state.withLock { state in
-            for (id, slot) in state.slots {
+            for (id, slot) in state.slots.notOpen {
                 guard case .failed(let directory, _, let reason) = slot else { continue }
                 let place = ProblemPlace.volumes(in: configuration.directories[directory].path)
                 failed[place, default: [:]][id] = reason

@@ -5,16 +5,13 @@ internal import Synchronization
 extension VolumeStore {
     private struct Capacity {
         let reading: DirectorySpace.Reading
-        /// The number of volumes, in any state.
-        var taken = 0
-        /// The number of volumes that can still grow.
-        var growing = 0
-        /// The bytes that the growing volumes need to become full.
-        var claimed: UInt64 = 0
+        let totals: DirectoryUsage.Totals
         /// The number of free slots.
         var free = 0
         /// The number of directories on the same file system.
         var sharers = 1
+
+        var taken: Int { totals.taken }
 
         /// The sort key for placement: the directory with the lowest value gets the next volume.
         ///
@@ -24,7 +21,7 @@ extension VolumeStore {
             // Round to 16 MiB. Directories on one disk are measured at slightly different times,
             // and should compare equal despite any writes in between.
             let bytes = Double(max(1, reading.usable >> 24)) / Double(sharers)
-            return (Double(growing) / bytes, -bytes, taken)
+            return (Double(totals.growing) / bytes, -bytes, taken)
         }
     }
 
@@ -38,18 +35,10 @@ extension VolumeStore {
 
     /// The volume limit of each directory, minus its failed and unmounted volumes.
     public var maxVolumesByDirectory: [Int] {
-        let unusable = table.state.withLock { state in
-            state.slots.values.reduce(into: [Int: Int]()) { counts, slot in
-                switch slot {
-                case .failed(let directory, _, _), .unmounted(let directory, _):
-                    counts[directory, default: 0] += 1
-                default: break
-                }
-            }
-        }
-        return capacities().enumerated().map { number, capacity in
-            max(0, capacity.taken + capacity.free - unusable[number, default: 0])
-        }
+        let capacities = capacities()
+        let count = capacities.reduce(0) { $0 + $1.taken }
+        let most = configuration.refusalOfNewVolume(at: count) == nil ? Int.max : 0
+        return capacities.map { max(0, $0.taken + min($0.free, most) - $0.totals.unusable) }
     }
 
     /// The space and state of every directory.
@@ -70,20 +59,8 @@ extension VolumeStore {
     }
 
     private func capacities() -> [Capacity] {
-        var capacities = readings().map { Capacity(reading: $0) }
-        let full = max(1, volumeSizeLimit)
-        for slot in table.state.withLock({ Array($0.slots.values) }) {
-            capacities[slot.directory].taken += 1
-            let size: UInt64? =
-                switch slot {
-                case .open(let volume): volume.isReadOnly ? nil : volume.info.size
-                case .opening: 0
-                case .failed, .deleting, .unmounted: nil
-                }
-            guard let size, size < full else { continue }
-            capacities[slot.directory].growing += 1
-            capacities[slot.directory].claimed += min(full - size, 1 << 44)
-        }
+        var capacities = zip(readings(), space.usage.totals(fullSize: max(1, volumeSizeLimit)))
+            .map { Capacity(reading: $0, totals: $1) }
         let closed = closedDirectories
         for members in space.fileSystems {
             var automatic: [Int] = []
@@ -122,7 +99,7 @@ extension VolumeStore {
     private func share(among automatic: [Int], of members: [Int], _ capacities: inout [Capacity]) {
         guard let usable = automatic.map({ capacities[$0].reading.usable }).max() else { return }
         let full = max(1, volumeSizeLimit)
-        let claimed = members.reduce(0) { $0 + capacities[$1].claimed }
+        let claimed = members.reduce(0) { $0 + capacities[$1].totals.claimed }
         let fitting = Int(min((usable - min(claimed, usable)) / full, 1 << 24))
         let small = max(2, Int(clamping: usable / min(full, VolumeStore.bytesPerSpareSlot)))
         let taken = automatic.reduce(0) { $0 + capacities[$1].taken }

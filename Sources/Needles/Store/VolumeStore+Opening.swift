@@ -45,7 +45,7 @@ extension VolumeStore {
             }
         }
         let unopened = table.state.withLock { state in
-            state.slots.values.compactMap { slot -> (Int, VolumeName)? in
+            state.slots.notOpen.values.compactMap { slot -> (Int, VolumeName)? in
                 if case .opening(let directory, let name) = slot { (directory, name) } else { nil }
             }
         }.sorted { $0.1.id < $1.1.id }
@@ -58,24 +58,31 @@ extension VolumeStore {
             let hasStrayIndex = isElsewhere && besideData[number]["\(name)"] != nil
             let known: [UInt64]? = hasStrayIndex ? nil : indexes[directory]?["\(name)"] ?? []
             let places = duplicateDirectories[name.id] ?? [number]
-            run(opening: { self.open(places, name, indexes: known) })
+            let hasNoIndex = known == [] && indexes[directory] != nil && places.count == 1
+            run(opening: { self.open(places, name, indexes: known, hasNoIndex: hasNoIndex) })
         }
         waitForOpening(since: began)
     }
 
     /// Removes partial files, and returns the index generations by directory and volume.
     ///
-    /// An index generation is the `n` in the file name `<volume>.<n>.lmdb`.
+    /// An index generation is the `n` in the file name `<volume>.<n>.lmdb`. A directory that
+    /// cannot be listed is left out.
     private func findIndexes() -> [String: [String: [UInt64]]] {
         // List each directory only once, because it may hold thousands of volumes.
         var indexes: [String: [String: [UInt64]]] = [:]
         for directory in Set(configuration.directories.map { $0.indexPath ?? $0.path }) {
-            let files = (try? PosixDisk().list(directory)) ?? []
+            guard let files = try? PosixDisk().list(directory) else { continue }
             for file in files where file.hasSuffix(VolumePaths.incomingSuffix) {
                 try? configuration.disk.remove("\(directory)/\(file)")
             }
             indexes[directory] = VolumePaths.indexGenerations(files)
         }
+        let isComplete = zip(configuration.directories, space.failures).allSatisfy {
+            $1 != nil || indexes[$0.indexPath ?? $0.path] != nil
+        }
+        let ids = indexes.values.flatMap(\.keys).compactMap { VolumeName(baseName: $0)?.id }
+        table.state.withLock { $0.slots.largestFormerID = isComplete ? ids.max() ?? 0 : .max }
         return indexes
     }
 
@@ -101,11 +108,15 @@ extension VolumeStore {
     /// The volumes found at startup that are not open yet.
     public var openingVolumes: [VolumeID] { table.state.withLock { $0.unopened.sorted() } }
 
-    func open(_ places: [Int], _ name: VolumeName, indexes: [UInt64]?) {
+    func open(_ places: [Int], _ name: VolumeName, indexes: [UInt64]?, hasNoIndex: Bool = false) {
         var number = places[0]
         let slot: Slot
         var report: [String] = []
         do throws(NeedleError) {
+            let count = table.state.withLock { $0.slots.openCount }
+            if let limit = configuration.volumeLimits.first(where: { count >= $0.existing }) {
+                throw .invalid(limit.refusal(at: count))
+            }
             if places.count > 1 { number = try newest(places, name) }
             let directory = configuration.directories[number]
             fetchReplicaFile(of: name, into: number)
@@ -113,7 +124,7 @@ extension VolumeStore {
                 paths: configuration.paths(number, name), environment: environment(number),
                 diskID: UInt32(number), diskType: directory.diskType,
                 // Comparing duplicates may have rebuilt an index, which makes `indexes` stale.
-                indexes: places.count > 1 ? nil : indexes)
+                indexes: places.count > 1 ? nil : indexes, hasNoIndex: hasNoIndex)
             slot = .open(volume)
             report = (found.notes + found.damages).map { "volume \(name.id): \($0)" }
             if found.scannedBytes > 0 {
@@ -217,10 +228,10 @@ extension Volume {
     ///
     /// Blocks, and scans the whole data file if the index must be rebuilt. `indexes` lists the
     /// generation numbers of the volume's index files, newest first, or is `nil` if they are not
-    /// known.
+    /// known. An empty list is checked against the directory, unless `hasNoIndex` confirms it.
     static func open(
         paths: VolumePaths, environment: VolumeEnvironment, diskID: UInt32, diskType: String,
-        indexes: [UInt64]? = nil
+        indexes: [UInt64]? = nil, hasNoIndex: Bool = false
     ) throws(NeedleError) -> (Volume, RecoveryReport) {
         if environment.disk.exists(paths.unfinishedCopyNote) {
             throw .invalid(
@@ -230,6 +241,7 @@ extension Volume {
         if indexes == nil { try paths.adoptIndexBesideData(on: environment.disk) }
         var recovery = Recovery(
             paths: paths, disk: environment.disk, logger: environment.logger, indexes: indexes)
+        recovery.hasNoIndex = hasNoIndex
         var state = try recovery.open()
         // If all records are damaged, an index rebuild finds no last write time. Use the current
         // time, or the volume would never expire.
@@ -254,14 +266,16 @@ extension Volume {
 
     /// Durably creates an empty volume.
     ///
-    /// Blocks.
+    /// Blocks. `isNewID` says that no earlier volume had this id, so that the directory need not
+    /// be searched for its index files.
     static func create(
         paths: VolumePaths, environment: VolumeEnvironment, diskID: UInt32, diskType: String,
-        replication: ReplicaPlacement, ttl: TimeToLive, preallocate: UInt64
+        replication: ReplicaPlacement, ttl: TimeToLive, preallocate: UInt64, isNewID: Bool = false
     ) throws(NeedleError) -> Volume {
         guard !environment.disk.exists(paths.data) else { throw .exists(paths.name.id) }
         let superBlock = SuperBlock(replication: replication, ttl: ttl)
-        for number in paths.indexGenerations() { paths.removeIndex(number) }
+        let hasNoIndex = isNewID && !PosixDisk().exists(paths.index(1))
+        for number in hasNoIndex ? [] : paths.indexGenerations() { paths.removeIndex(number) }
         do throws(DiskError) {
             try environment.disk.remove(paths.unfinishedCopyNote)
             try environment.disk.remove(paths.replica)
@@ -288,7 +302,8 @@ extension Volume {
         }
         do throws(NeedleError) {
             return try open(
-                paths: paths, environment: environment, diskID: diskID, diskType: diskType
+                paths: paths, environment: environment, diskID: diskID, diskType: diskType,
+                indexes: hasNoIndex ? [] : nil, hasNoIndex: hasNoIndex
             ).0
         } catch {
             // Leave no files that the next start would serve.
@@ -299,17 +314,22 @@ extension Volume {
     }
 
     /// Queues a checkpoint if one is needed; otherwise trims the idle volume's preallocation.
-    func checkpointIfStale() {
-        let (due, isIdle) = state.withLock { state in
-            guard !state.checkpointQueued, !state.isClosed else { return (false, false) }
+    ///
+    /// Returns whether the volume needs another call even if it does not change.
+    @discardableResult
+    func checkpointIfStale() -> Bool {
+        let (due, isIdle, isQueued) = state.withLock { state in
+            guard !state.checkpointQueued, !state.isClosed else {
+                return (false, false, state.checkpointQueued)
+            }
             guard state.needsCheckpoint else {
-                return (false, state.generation.data.preallocation.hasZeros)
+                return (false, state.generation.data.preallocation.hasZeros, false)
             }
             state.checkpointQueued = true
-            return (true, false)
+            return (true, false, true)
         }
         if due { queueCheckpoint() }
-        guard isIdle else { return }
-        enqueue(.exclusive { self.trimPreallocation() })
+        if isIdle { enqueue(.exclusive { self.trimPreallocation() }) }
+        return isQueued || isIdle
     }
 }

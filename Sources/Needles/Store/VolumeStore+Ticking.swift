@@ -1,5 +1,6 @@
 internal import Glibc
 internal import Log
+internal import Model
 internal import Platform
 internal import Synchronization
 
@@ -44,11 +45,16 @@ extension VolumeStore {
             pause = max(1, min(pause, milliseconds))
         }
         var (sinceMeasurement, sinceCheckpoint) = (0, 0)
+        let feed = table.makeFeed(directory: number)
+        // These volumes may need a checkpoint, or may have preallocated space to trim.
+        var unsettled: Set<VolumeID> = []
         while true {
             usleep(UInt32(pause) * 1000)
             guard !table.state.withLock({ $0.isClosed }) else { return }
             if case .interval = configuration.sync {
-                for volume in table.volumes(in: number) { try? volume.syncIfDirty() }
+                let changed = feed.take()
+                unsettled.formUnion(changed)
+                for volume in table.volumes(changed, in: number) { try? volume.syncIfDirty() }
             }
             sinceMeasurement += pause
             if sinceMeasurement >= spaceMilliseconds {
@@ -60,7 +66,11 @@ extension VolumeStore {
             if sinceCheckpoint >= configuration.checkpointSeconds * 1000 {
                 sinceCheckpoint = 0
                 guard space.takesCheckpoints(number) else { continue }
-                for volume in table.volumes(in: number) { volume.checkpointIfStale() }
+                let volumes = table.volumes(unsettled.union(feed.take()), in: number)
+                unsettled = []
+                for volume in volumes where volume.checkpointIfStale() {
+                    unsettled.insert(volume.id)
+                }
             }
         }
     }
@@ -74,6 +84,7 @@ extension VolumeStore {
             bypass?.releaseIdleBuffers()
             for case (let number, let monitor?) in monitors.enumerated()
             where monitor.check(after: .milliseconds(tickMilliseconds)) {
+                table.announceAll(in: number)
                 if let stall = monitor.stall {
                     logger.error("\(stall)")
                     for volume in table.volumes(in: number) {

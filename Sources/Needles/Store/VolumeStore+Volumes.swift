@@ -40,6 +40,19 @@ extension VolumeStore {
     /// The open volumes, sorted by id.
     public var volumes: [Volume] { table.volumes }
 
+    /// Returns up to `limit` open volumes in the order of their ids, starting after `last`.
+    package func volumes(after last: VolumeID?, limit: Int) -> [Volume] {
+        table.state.withLock { $0.slots.volumes(after: last, limit: limit) }
+    }
+
+    /// Returns the open volumes of a directory, sorted by id.
+    package func volumes(inDirectory number: Int) -> [Volume] { table.volumes(in: number) }
+
+    /// Returns those of `ids` that are open in a directory, sorted by id.
+    package func volumes(_ ids: Set<VolumeID>, inDirectory number: Int) -> [Volume] {
+        table.volumes(ids, in: number)
+    }
+
     /// Durably creates an empty volume in the least loaded directory of `diskType`.
     ///
     /// Blocks. `preallocate` is the number of bytes to reserve on disk for the data file.
@@ -52,7 +65,8 @@ extension VolumeStore {
             let volume = try Volume.create(
                 paths: configuration.paths(number, name), environment: environment(number),
                 diskID: UInt32(number), diskType: configuration.directories[number].diskType,
-                replication: replication, ttl: ttl, preallocate: preallocate)
+                replication: replication, ttl: ttl, preallocate: preallocate,
+                isNewID: table.state.withLock { id > $0.slots.largestFormerID })
             table.state.withLock { $0.slots[id] = .open(volume) }
             changed()
             return volume
@@ -74,10 +88,18 @@ extension VolumeStore {
             throw .invalid("volume \(id) already exists: \(unserved.reason)")
         }
         let number = try chooseDirectory(diskType, bytes)
-        try table.state.withLock { state throws(NeedleError) in
+        let count = try table.state.withLock { state throws(NeedleError) -> Int in
             guard !state.isClosed else { throw .closed(id) }
             guard state.slots[id] == nil else { throw .exists(id) }
+            if let refusal = configuration.refusalOfNewVolume(at: state.slots.count) {
+                throw .diskFull("no room for another volume: \(refusal)")
+            }
             state.slots[id] = .opening(directory: number, name)
+            return state.slots.count
+        }
+        // The masters now stop asking for volumes, so the log has to say why.
+        if let refusal = configuration.refusalOfNewVolume(at: count) {
+            logger.warning("\(refusal)")
         }
         return (number, name)
     }
@@ -161,7 +183,7 @@ extension VolumeStore {
     /// Blocks. Continues after a failure, and then throws an error that lists the failures.
     public func deleteCollection(_ name: String) throws(NeedleError) -> [VolumeID] {
         let ids = table.state.withLock { state in
-            state.slots.filter { $0.value.name.collection.isExactly(name) }.keys.sorted()
+            state.slots.all.filter { $0.value.name.collection.isExactly(name) }.keys.sorted()
         }
         forgetMissing { $0.collection.isExactly(name) }
         var problems: [String] = []
@@ -185,7 +207,7 @@ extension VolumeStore {
     /// The volumes whose files cannot be used, each with the reason.
     public var failedVolumes: [VolumeID: String] {
         table.state.withLock { state in
-            state.slots.compactMapValues {
+            state.slots.notOpen.compactMapValues {
                 if case .failed(_, _, let reason) = $0 { reason } else { nil }
             }
         }
@@ -193,6 +215,9 @@ extension VolumeStore {
 }
 
 extension VolumeStore.Slot {
+    /// The volume, if it is open.
+    var volume: Volume? { if case .open(let volume) = self { volume } else { nil } }
+
     /// The position of the volume's directory in the store's configuration.
     var directory: Int {
         switch self {

@@ -17,7 +17,9 @@ public final class VolumeStore: Sendable {
     }
 
     struct State {
-        var slots: [VolumeID: Slot] = [:]
+        var slots = SlotTable(changes: VolumeChanges())
+        /// The volume after which the next ``VolumeStore/sweep(_:)`` continues.
+        var lastSwept: VolumeID?
         /// Volumes found at startup that are not open yet.
         var unopened: Set<VolumeID> = []
         /// New volumes that are being received; lookups report them as absent.
@@ -47,26 +49,41 @@ public final class VolumeStore: Sendable {
         let hasEnded = Atomic(false)
         let changeHandlers = Mutex<[@Sendable () -> Void]>([])
 
+        /// The number of volumes that are listed at a time, because requests need the same lock.
+        private static let pageSize = 1024
+
         /// The open volumes, sorted by id.
         var volumes: [Volume] {
-            state.withLock { state in
-                state.slots.values.compactMap {
-                    if case .open(let volume) = $0 { volume } else { nil }
-                }
-            }.sorted { $0.id < $1.id }
+            var all: [Volume] = []
+            while true {
+                let last = all.last?.id
+                let page = state.withLock { $0.slots.volumes(after: last, limit: Table.pageSize) }
+                all += page
+                if page.count < Table.pageSize { return all }
+            }
         }
 
-        /// Returns the open volumes of one directory, unordered.
-        func volumes(in directory: Int) -> [Volume] {
+        /// Returns the open volumes of one directory, sorted by id.
+        func volumes(in directory: Int) -> [Volume] { volumes.filter { $0.directory == directory } }
+
+        /// Returns those of `ids` that are open in a directory, sorted by id.
+        func volumes(_ ids: Set<VolumeID>, in directory: Int) -> [Volume] {
+            ids.sorted().compactMap { slot($0)?.volume }.filter { $0.directory == directory }
+        }
+
+        func slot(_ id: VolumeID) -> Slot? { state.withLock { $0.slots[id] } }
+
+        func makeFeed(directory: Int? = nil) -> ChangeFeed {
             state.withLock { state in
-                state.slots.values.compactMap {
-                    if case .open(let volume) = $0, volume.directory == directory {
-                        volume
-                    } else {
-                        nil
-                    }
-                }
+                let own = state.slots.all.filter { directory == nil || $1.directory == directory }
+                return state.slots.changes.makeFeed(
+                    directory: directory, ids: Set(own.keys).union(state.unserved.keys))
             }
+        }
+
+        /// Announces every volume of a directory, whose reason for refusing writes has changed.
+        func announceAll(in directory: Int) {
+            for volume in volumes(in: directory) { volume.changeSignal.raise() }
         }
 
         func changed() {
@@ -240,6 +257,7 @@ public final class VolumeStore: Sendable {
             maintenance: maintenance, bypass: bypass, syncTimes: syncs,
             space: space.gates[directory], monitor: own.monitor,
             writesOnCaller: own.monitor == nil || workers.count == 1, offsets: offsets,
+            changes: table.state.withLock { $0.slots.changes },
             onChange: { [table] in table.changed() },
             now: { WallClock.nanoseconds })
     }

@@ -19,13 +19,16 @@ public enum VolumeHold: UInt8, Sendable, Comparable {
 
 extension Volume {
     /// The current hold; reading it takes no lock.
-    public var hold: VolumeHold { VolumeHold(rawValue: held.load(ordering: .acquiring)) ?? .none }
+    public var hold: VolumeHold {
+        VolumeHold(rawValue: held.load(ordering: .sequentiallyConsistent)) ?? .none
+    }
 
     /// Asks callers to delay client changes; a sealed volume stays sealed.
     public func holdChanges() {
         _ = held.compareExchange(
             expected: VolumeHold.none.rawValue, desired: VolumeHold.waiting.rawValue,
-            ordering: .acquiringAndReleasing)
+            ordering: .sequentiallyConsistent)
+        changeSignal.raise()
     }
 
     /// Refuses all changes until ``resume()``, and waits for earlier ones to finish.
@@ -38,7 +41,8 @@ extension Volume {
             guard !environment.disk.isReadOnly(at: paths.directory) else { return }
             try VolumeHold.mark(paths, on: environment.disk)
         }
-        held.store(VolumeHold.sealed.rawValue, ordering: .releasing)
+        held.store(VolumeHold.sealed.rawValue, ordering: .sequentiallyConsistent)
+        changeSignal.raise()
         try settle()
         try syncIfDirty()
     }
@@ -57,7 +61,8 @@ extension Volume {
     /// Accepts changes again, but keeps any marker file, which seals the volume when it is next
     /// opened.
     package func releaseHold() {
-        let before = held.exchange(VolumeHold.none.rawValue, ordering: .acquiringAndReleasing)
+        let before = held.exchange(VolumeHold.none.rawValue, ordering: .sequentiallyConsistent)
+        changeSignal.raise()
         if before != VolumeHold.none.rawValue { environment.onChange() }
     }
 
@@ -70,7 +75,8 @@ extension Volume {
             try environment.disk.remove(paths.held)
             try environment.disk.syncDirectory(paths.directory)
         }
-        held.store(VolumeHold.none.rawValue, ordering: .releasing)
+        held.store(VolumeHold.none.rawValue, ordering: .sequentiallyConsistent)
+        changeSignal.raise()
         environment.onChange()
     }
 

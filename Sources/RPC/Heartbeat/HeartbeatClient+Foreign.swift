@@ -91,7 +91,7 @@ extension HeartbeatClient {
     /// The only master of an unused cluster may leave to join another cluster. Its volume servers
     /// can follow only after forgetting the old cluster id.
     private func forgetClusterIfEmpty(for found: ForeignMaster) -> Bool {
-        guard let report = state.withLock({ $0.report }), report.volumes.isEmpty,
+        guard let report = state.withLock({ $0.report }), report.replicas.count == 0,
             report.openingVolumes.isEmpty, report.heldVolumes.isEmpty,
             report.directoryProblems.isEmpty, report.closedDirectories.isEmpty
         else { return false }

@@ -18,7 +18,7 @@ struct HeartbeatComposer {
     ///
     /// The leader of a new cluster may first send the id in a heartbeat response.
     var hasClusterID: Bool
-    private var sentVolumes: [VolumeID: VolumeInfo] = [:]
+    private var sentVolumes = ReplicaTable()
     private var sentSlots: [DirectorySlots] = []
     private var sentProblems: [String: String] = [:]
     private var sentPeerFailures: [String: String] = [:]
@@ -26,9 +26,9 @@ struct HeartbeatComposer {
     private var sentFailedReload = false
     private var sentHeld: [VolumeID] = []
     private var sentState: UInt32 = 0
-    private var sentStatuses: [VolumeID: ReplicaStatus] = [:]
+    /// The replicas as of the last message that had their statuses and marks.
+    private var sentStatuses = ReplicaTable()
     private var sentAbsences: [VolumeID: Absence] = [:]
-    private var sentMarks: Set<VolumeID> = []
     private var sentClosed: Set<String> = []
     /// The volume list that the next delta is based on; `nil` if `changes` must send a full list.
     private var list: ReplicaList?
@@ -59,18 +59,9 @@ struct HeartbeatComposer {
         report.takesDirectives && hasClusterID
     }
 
-    private func entry(_ volume: VolumeInfo, of report: ServerReport)
-        -> MasterPb_VolumeInformationMessage
-    {
-        var message = volume.message
-        if let status = report.statuses[volume.id] { message.replicaStatus = status.message }
-        message.isMarkedReadOnly = report.markedReadOnly.contains(volume.id)
-        return message
-    }
-
     private mutating func noteReplicas(_ report: ServerReport) {
-        (sentStatuses, sentAbsences) = (report.statuses, report.absences)
-        sentMarks = report.markedReadOnly
+        (sentVolumes, sentStatuses) = (report.replicas, report.replicas)
+        sentAbsences = report.absences
     }
 
     /// Returns a message with all server-wide fields and no volume list.
@@ -98,9 +89,7 @@ struct HeartbeatComposer {
         // Leave out keys at or above `masterKeyLimit`, which only clients choose. The master
         // ignores a `maxFileKey` in that range, and would then not learn the largest key that
         // masters have assigned.
-        message.maxFileKey =
-            report.volumes.lazy.map(\.maxKey).filter { $0 < ServerReport.masterKeyLimit }.max()
-            ?? 0
+        message.maxFileKey = report.replicas.largestMasterKey
         message.diskTotalBytes = report.diskSpace.mapValues(\.total)
         message.diskFreeBytes = report.diskSpace.mapValues(\.free)
         message.hasNoEcShards_p = true
@@ -131,15 +120,15 @@ struct HeartbeatComposer {
 
     /// Returns a heartbeat with the full volume list.
     mutating func full(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat {
-        sentVolumes = Dictionary(report.volumes.map { ($0.id, $0) }) { first, _ in first }
+        let replicas = report.replicas.all
         noteReplicas(report)
         var message = summary(report, topologyID: topologyID)
-        message.volumes = report.volumes.map { entry($0, of: report) }
+        message.volumes = replicas.map(\.entry)
         message.absences = sentAbsences.mapValues { UInt32($0.rawValue) }
-        message.hasNoVolumes_p = report.volumes.isEmpty
+        message.hasNoVolumes_p = replicas.isEmpty
         message.openingVolumes = report.openingVolumes
         list = reportsReplicas(report) ? ReplicaList() : nil
-        if let delta = list?.update(to: report.listedReplicas, absences: report.absences) {
+        if let delta = list?.update(to: replicas.map(\.decoded), absences: report.absences) {
             message.replicaDigest = delta.digest
         }
         return message
@@ -153,12 +142,16 @@ struct HeartbeatComposer {
     mutating func changes(_ report: ServerReport, topologyID: String, isDue: Bool)
         -> MasterPb_Heartbeat?
     {
-        guard let delta = list?.update(to: report.listedReplicas, absences: report.absences),
-            delta.count <= max(HeartbeatComposer.deltaLimit, report.volumes.count)
+        let (changed, removed) = report.replicas.changes(since: sentVolumes)
+        let delta = list?.update(
+            changed: changed.map(\.decoded), removed: removed.map(\.info.id),
+            absences: report.absences)
+        guard let delta, delta.count <= max(HeartbeatComposer.deltaLimit, report.replicas.count)
         else { return full(report, topologyID: topologyID) }
+        noteReplicas(report)
         guard isDue || delta.count > 0 || hasNewSummary(report) else { return nil }
         var message = summary(report, topologyID: topologyID)
-        message.changedVolumes = delta.changed.map { entry($0.info, of: report) }
+        message.changedVolumes = delta.changed.map(\.entry)
         message.deletedVolumes = delta.removed.map { id in .with { $0.id = id } }
         message.absences = delta.absences.mapValues { UInt32($0.rawValue) }
         message.replicaDigest = delta.digest
@@ -171,12 +164,12 @@ struct HeartbeatComposer {
         if hasNewSummary(report) { return true }
         // A delta clears an absence only by listing the volume, which is impossible if the volume
         // is gone.
-        let hasEnded = { (id: VolumeID) in report.absences[id] == nil && report.statuses[id] == nil
+        let hasEnded = { (id: VolumeID) in report.absences[id] == nil && report.replicas[id] == nil
         }
         if reportsReplicas(report), sentAbsences.keys.contains(where: hasEnded) { return true }
         var new = 0
-        for volume in report.volumes {
-            guard let before = sentVolumes[volume.id] else {
+        for volume in report.replicas.changes(since: sentVolumes).changed.map(\.info) {
+            guard let before = sentVolumes[volume.id]?.info else {
                 if reportsReplicas(report) { continue }
                 new += 1
                 // A delta omits the file count, so the master would take a copied volume for an
@@ -198,28 +191,28 @@ struct HeartbeatComposer {
     /// Returns a delta for a master that does not verify list checksums, or `nil` if there is no
     /// change to send.
     mutating func delta(_ report: ServerReport) -> MasterPb_Heartbeat? {
-        let now = Dictionary(report.volumes.map { ($0.id, $0) }) { first, _ in first }
         let hasStatuses = reportsReplicas(report)
-        let changed = report.volumes.filter { volume in
-            let id = volume.id
-            guard sentVolumes[id] != nil else { return true }
-            return hasStatuses
-                && (sentStatuses[id] != report.statuses[id]
-                    || sentMarks.contains(id) != report.markedReadOnly.contains(id))
+        let (different, gone) = report.replicas.changes(since: sentVolumes)
+        var changed = different.filter { sentVolumes[$0.info.id] == nil }
+        if hasStatuses {
+            changed += report.replicas.changes(since: sentStatuses).changed.filter {
+                let sent = sentStatuses[$0.info.id]
+                return sentVolumes[$0.info.id] != nil
+                    && (sent?.status != $0.status || sent?.isMarked != $0.isMarked)
+            }
         }
         let absences = hasStatuses ? report.absences.filter { sentAbsences[$0] != $1 } : [:]
-        let gone = sentVolumes.values.filter { now[$0.id] == nil }
         guard !changed.isEmpty || !gone.isEmpty || !absences.isEmpty else { return nil }
-        (sentVolumes, list) = (now, nil)
+        (sentVolumes, list) = (report.replicas, nil)
         var message = head(report)
         if hasStatuses {
             noteReplicas(report)
-            message.changedVolumes = changed.map { entry($0, of: report) }
+            message.changedVolumes = changed.map(\.entry)
         } else {
-            message.newVolumes = changed.map(\.shortMessage)
+            message.newVolumes = changed.map(\.info.shortMessage)
         }
         message.absences = absences.mapValues { UInt32($0.rawValue) }
-        message.deletedVolumes = gone.sorted { $0.id < $1.id }.map(\.shortMessage)
+        message.deletedVolumes = gone.map(\.info.shortMessage)
         return message
     }
 
@@ -232,14 +225,17 @@ struct HeartbeatComposer {
     }
 }
 
-extension ServerReport {
-    /// The replicas as the master will decode them, so that both sides compute the same list
-    /// checksum.
-    fileprivate var listedReplicas: [ListedReplica] {
-        volumes.map {
-            ListedReplica(
-                info: VolumeInfo($0.message), status: statuses[$0.id],
-                isMarked: markedReadOnly.contains($0.id))
-        }
+extension ListedReplica {
+    /// The replica's entry in a heartbeat.
+    fileprivate var entry: MasterPb_VolumeInformationMessage {
+        var message = info.message
+        if let status { message.replicaStatus = status.message }
+        message.isMarkedReadOnly = isMarked
+        return message
+    }
+
+    /// The replica as the master will decode it, so that both sides compute the same list checksum.
+    fileprivate var decoded: ListedReplica {
+        ListedReplica(info: VolumeInfo(info.message), status: status, isMarked: isMarked)
     }
 }

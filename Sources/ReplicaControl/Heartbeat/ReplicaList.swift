@@ -84,17 +84,22 @@ package struct ReplicaList: Sendable {
     package mutating func update(to listed: [ListedReplica], absences absent: [VolumeID: Absence])
         -> ReplicaDelta
     {
+        let removed = Set(replicas.keys).subtracting(listed.map(\.info.id))
+        return update(changed: listed, removed: Array(removed), absences: absent)
+    }
+
+    /// Updates some replicas, replaces the absences, and returns what has actually changed.
+    package mutating func update(
+        changed: [ListedReplica], removed: [VolumeID], absences absent: [VolumeID: Absence]
+    ) -> ReplicaDelta {
         var delta = ReplicaDelta()
-        for replica in listed where replicas[replica.info.id] != replica {
+        for replica in changed where replicas[replica.info.id] != replica {
             digest &+= replica.digest
             digest &-= replicas.updateValue(replica, forKey: replica.info.id)?.digest ?? 0
             delta.changed.append(replica)
         }
-        if replicas.count > listed.count {
-            let ids = Set(listed.map(\.info.id))
-            delta.removed = replicas.keys.filter { !ids.contains($0) }
-            for id in delta.removed { digest &-= replicas.removeValue(forKey: id)?.digest ?? 0 }
-        }
+        delta.removed = removed
+        for id in removed { digest &-= replicas.removeValue(forKey: id)?.digest ?? 0 }
         let absent = absent.filter { replicas[$0.key] == nil }
         for (id, absence) in absences where absent[id] != absence {
             digest &-= absence.digest(of: id)

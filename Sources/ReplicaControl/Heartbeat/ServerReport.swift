@@ -1,7 +1,7 @@
 public import Model
 
 /// A volume server's complete state, from which its heartbeats are built.
-public struct ServerReport: Sendable, Hashable {
+public struct ServerReport: Sendable, Equatable {
     /// Masters assign only keys below this limit; a larger key was chosen by a client.
     public static let masterKeyLimit: NeedleKey = 1 << 63
 
@@ -20,7 +20,7 @@ public struct ServerReport: Sendable, Hashable {
     /// How many volumes each data directory may hold, in the order of ``VolumeInfo/diskID``.
     public var directorySlots: [DirectorySlots]
     /// The volumes that the server is serving.
-    public var volumes: [VolumeInfo]
+    package var replicas = ReplicaTable()
     /// An error message for each data directory that accepts no new volumes or cannot serve all of
     /// its volumes.
     public var directoryProblems: [String: String]
@@ -46,12 +46,8 @@ public struct ServerReport: Sendable, Hashable {
     public var stateVersion: UInt32 = 0
     /// Whether the server executes directives, and so reports ``statuses`` and ``absences``.
     package var takesDirectives = false
-    /// The status of each of ``volumes``.
-    package var statuses: [VolumeID: ReplicaStatus] = [:]
     /// Why each volume that is or was on the server is missing from ``volumes``.
     package var absences: [VolumeID: Absence] = [:]
-    /// The volumes that an operator or a tool marked read-only.
-    package var markedReadOnly: Set<VolumeID> = []
     /// Why the server cannot replicate writes to other servers, by their `host:port`.
     package var peerFailures: [String: String] = [:]
     /// Short hashes of the server's write-token keys, by which the leader detects mismatched keys.
@@ -72,8 +68,26 @@ public struct ServerReport: Sendable, Hashable {
         self.dataCenter = dataCenter
         self.rack = rack
         self.directorySlots = directorySlots
-        self.volumes = volumes
         self.directoryProblems = directoryProblems
+        self.volumes = volumes
+    }
+
+    /// The volumes of all replicas, sorted by id; a replica that stays listed keeps its status.
+    public var volumes: [VolumeInfo] {
+        get { replicas.all.map(\.info) }
+        set {
+            let old = exchange(&replicas, with: ReplicaTable())
+            for info in newValue {
+                replicas[info.id] = ListedReplica(
+                    info: info, status: old[info.id]?.status,
+                    isMarked: old[info.id]?.isMarked ?? false)
+            }
+        }
+    }
+
+    /// The statuses of all replicas.
+    package var statuses: [VolumeID: ReplicaStatus] {
+        replicas.all.reduce(into: [:]) { $0[$1.info.id] = $1.status }
     }
 
     /// The maximum number of volumes by disk type ("" is `hdd`).

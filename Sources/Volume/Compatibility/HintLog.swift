@@ -309,6 +309,8 @@ final class HintLog: Sendable {
 
     var hintCount: Int { state.withLock { $0.hints.count } }
 
+    var volumesWithHints: [VolumeID] { state.withLock { Array($0.counts.keys) } }
+
     func hintCount(of volume: VolumeID) -> Int { state.withLock { $0.counts[volume] ?? 0 } }
 
     /// Sets or clears the closure that is called when a volume gets its first hint or loses its

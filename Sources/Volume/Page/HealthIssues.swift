@@ -9,17 +9,17 @@ import Synchronization
 import WireMessages
 
 extension VolumeService {
-    /// The files that are known to be damaged, each with a description of the damage.
-    private var knownDamage: [FileID: String] {
+    /// Returns the files that reads or `volumes` know to be damaged, each with a description.
+    private func knownDamage(in volumes: [Volume]) -> [FileID: String] {
         var damaged = reads.failures.damaged(in: store)
-        for last in store.volumes.compactMap(\.damagedLastFile) { damaged[last.id] = last.reason }
-        for volume in store.volumes { damaged.merge(volume.damagedFiles) { read, _ in read } }
+        for last in volumes.compactMap(\.damagedLastFile) { damaged[last.id] = last.reason }
+        for volume in volumes { damaged.merge(volume.damagedFiles) { read, _ in read } }
         return damaged
     }
 
-    /// The volumes with gaps (unreadable parts) in their data file, each with a message.
-    private var gaps: [(volume: Volume, text: String)] {
-        store.volumes.filter { $0.lostBytes > 0 }.sorted { $0.id < $1.id }.map { volume in
+    /// Returns the volumes with gaps (unreadable parts) in their data file, each with a message.
+    private func gaps(in volumes: [Volume]) -> [(volume: Volume, text: String)] {
+        volumes.filter { $0.lostBytes > 0 }.map { volume in
             (
                 volume,
                 "volume \(volume.id) lost \(Quantity.size(volume.lostBytes)) of its data file, so "
@@ -28,9 +28,9 @@ extension VolumeService {
         }
     }
 
-    /// A description of the damaged files and gaps in each data directory, for heartbeats.
-    var damagedVolumes: [String: String] {
-        let damaged = Dictionary(grouping: knownDamage.keys, by: \.volume)
+    /// Describes the damaged files and gaps of `volumes` by data directory, for heartbeats.
+    func damageProblems(of volumes: [Volume]) -> [String: String] {
+        let damaged = Dictionary(grouping: knownDamage(in: volumes).keys, by: \.volume)
         var lines: [String: [String]] = [:]
         for (id, files) in damaged.sorted(by: { $0.key < $1.key }) {
             guard let volume = store.volume(id) else { continue }
@@ -40,7 +40,7 @@ extension VolumeService {
             lines[place, default: []].append(
                 "volume \(id) has \(Quantity.count(files.count, "damaged file")) (\(ids))")
         }
-        for (volume, text) in gaps {
+        for (volume, text) in gaps(in: volumes) {
             let directory = configuration.store.directories[Int(volume.info.diskID)].path
             lines[ProblemPlace.volumes(in: directory), default: []].append(text)
         }
@@ -142,7 +142,7 @@ extension VolumeService {
     }
 
     private var damagedFiles: HealthIssue? {
-        let damaged = knownDamage.sorted { $0.key.volume < $1.key.volume }
+        let damaged = knownDamage(in: store.volumes).sorted { $0.key.volume < $1.key.volume }
         guard !damaged.isEmpty else { return nil }
         // Suggest deleting a replica only for replicated volumes.
         let copied = Set(damaged.map(\.key.volume)).sorted()
@@ -169,7 +169,7 @@ extension VolumeService {
     }
 
     private var lostData: HealthIssue? {
-        let gaps = gaps
+        let gaps = gaps(in: store.volumes)
         guard let first = gaps.first?.volume.id else { return nil }
         return HealthIssue(
             .atRisk, "Parts of \(Quantity.count(gaps.count, "volume")) are unreadable",

@@ -67,50 +67,6 @@ extension VolumeService {
         return true
     }
 
-    private func status(_ request: HTTPRequest, _ exchange: Exchange) {
-        var json = JSONWriter(pretty: request.wantsPretty)
-        json.object {
-            $0.array("DiskStatuses") { json in
-                for directory in store.directoryStatuses {
-                    StatusJSON.write(directory, to: &json)
-                }
-            }
-            let opening = store.openingVolumes
-            if !opening.isEmpty {
-                $0.array("OpeningVolumes") { json in
-                    for id in opening { json.value(UInt64(id)) }
-                }
-            }
-            let unserved = store.unservedVolumes
-            if !unserved.isEmpty {
-                $0.array("UnservedVolumes") { json in
-                    for volume in unserved { StatusJSON.write(volume, to: &json) }
-                }
-            }
-            let lossy = store.volumes.filter { $0.lostBytes > 0 }.sorted { $0.id < $1.id }
-            if !lossy.isEmpty {
-                $0.array("DamagedVolumes") { json in
-                    for volume in lossy { StatusJSON.write(lossOf: volume, to: &json) }
-                }
-            }
-            $0.key("Scrub")
-            ScrubSummary(self).write(to: &$0)
-            $0.field("Version", configuration.version)
-            $0.array("Volumes") { json in
-                for volume in StatusJSON.sorted(store.volumes) {
-                    json.value(volume)
-                }
-            }
-        }
-        let body =
-            configuration.access.showsCookies(to: exchange)
-            ? json.bytes : CookieMask.json(json.bytes)
-        respond(exchange, to: request, 200, type: "application/json", body: ByteBuffer(bytes: body))
-        {
-            $0.add("X-Content-Type-Options", "nosniff")
-        }
-    }
-
     private func statistics(
         _ request: HTTPRequest, _ exchange: Exchange, _ name: String,
         _ body: (inout JSONWriter) -> Void

@@ -27,6 +27,19 @@ enum StatusJSON {
 }
 
 extension StatusJSON {
+    /// Writes the JSON object for the progress and the findings of a volume's scrub.
+    static func write(scrubOf volume: Volume, to json: inout JSONWriter) {
+        let status = volume.scrubStatus
+        json.object {
+            $0.field("Id", UInt64(volume.id))
+            if let time = status.scrubbedAt { $0.field("ScrubbedAt", time) }
+            if let position = status.position { $0.field("Position", position) }
+            let damaged = volume.damagedFiles.keys.sorted { $0.key < $1.key }
+            guard !damaged.isEmpty else { return }
+            $0.array("DamagedFiles") { for id in damaged { $0.value(id.description) } }
+        }
+    }
+
     /// Writes the JSON object for a volume that lost part of its data file.
     static func write(lossOf volume: Volume, to json: inout JSONWriter) {
         json.object {

@@ -18,8 +18,13 @@ final class BackgroundScrub: Sendable {
         scrubbers = (0..<directories).map { _ in Scrubber(periodSeconds: periodSeconds) }
         tasks = scrubbers.enumerated().map { number, scrubber in
             Task {
+                let feed = store.makeChangeFeed(directory: number)
                 while !Task.isCancelled {
-                    let step = { @Sendable in scrubber.step { store.volumes(inDirectory: number) } }
+                    let step = { @Sendable in
+                        scrubber.step(changed: store.volumes(feed.take(), inDirectory: number)) {
+                            store.volumes(inDirectory: number)
+                        }
+                    }
                     guard let pause = try? await pool.run(step) else { return }
                     if pause > .zero { try? await Task.sleep(for: pause) }
                 }

@@ -3,9 +3,8 @@ import Model
 import Needles
 import Pages
 import Synchronization
-import ReplicaControl
 
-/// The progress of the scrub (background verification), for `/status`, the status page and metrics.
+/// The progress of the scrub (background verification), for the status page and metrics.
 struct ScrubSummary {
     /// The scrub period in seconds; 0 if the scrub is disabled.
     private let period: Int
@@ -16,33 +15,13 @@ struct ScrubSummary {
     init(_ service: VolumeService) {
         period = service.configuration.scrubPeriodSeconds
         bytesRead = service.state.withLock { $0.scrub }?.bytesRead ?? 0
-        volumes = service.store.volumes.sorted { $0.id < $1.id }.map { ($0, $0.scrubStatus) }
+        volumes = service.store.volumes.map { ($0, $0.scrubStatus) }
     }
 
     /// The longest time for which a volume has gone unverified, in seconds.
     private var age: UInt64 { volumes.map(\.status.age).max() ?? 0 }
     private var overdue: [(volume: Volume, status: ScrubStatus)] {
         volumes.filter(\.status.isOverdue)
-    }
-
-    func write(to json: inout JSONWriter) {
-        json.object {
-            $0.field("PeriodSeconds", period)
-            $0.field("AgeSeconds", age)
-            $0.field("BytesRead", bytesRead)
-            $0.array("Volumes") { json in
-                for (volume, status) in volumes {
-                    json.object {
-                        $0.field("Id", UInt64(volume.id))
-                        if let time = status.scrubbedAt { $0.field("ScrubbedAt", time) }
-                        if let position = status.position { $0.field("Position", position) }
-                        let damaged = volume.damagedFiles.keys.sorted { $0.key < $1.key }
-                        guard !damaged.isEmpty else { return }
-                        $0.array("DamagedFiles") { for id in damaged { $0.value(id.description) } }
-                    }
-                }
-            }
-        }
     }
 
     func write(to text: inout MetricsText, _ instruments: Instruments) {

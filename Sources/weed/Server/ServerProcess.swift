@@ -173,7 +173,7 @@ enum OpenFiles {
     /// The number of free descriptors that is considered sufficient.
     private static let plenty = 4096
 
-    private static var limit: rlimit? {
+    static var limit: rlimit? {
         var limit = rlimit()
         let result = unsafe getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
         return result == 0 ? limit : nil

@@ -202,6 +202,7 @@ extension StoreConfiguration {
         cachedBytesPerSecond = settings.cachedBytesPerSecond
         keepsReserveFile = true
         keepsInventory = true
+        volumeLimits = VolumeLimit.ofThisProcess
         settingNames = .flags
     }
 }

@@ -35,7 +35,7 @@ extension CopiesFixture {
     func volume(_ index: Int) throws -> Volume { try #require(self[index].service.store.volume(3)) }
 
     func status(_ index: Int) throws -> ReplicaStatus {
-        try #require(self[index].service.replicas.statuses(of: [volume(index)])[3])
+        try #require(self[index].service.replicas.status(of: volume(index)))
     }
 
     @discardableResult

@@ -108,7 +108,7 @@ import WireMessages
             }
             let report = try await master.report { $0.statuses[3]?.configured != nil }
             #expect(report.statuses[3]?.configured?.description == "001")
-            #expect(report.statuses[3]?.phase == .inactive && report.markedReadOnly == [3])
+            #expect(report.statuses[3]?.phase == .inactive && report.replicas[3]?.isMarked == true)
         }
     }
 }

@@ -1,0 +1,101 @@
+internal import Model
+internal import Synchronization
+
+/// Keeps running totals over the volumes of each directory.
+final class DirectoryUsage: Sendable {
+    struct Totals: Equatable {
+        /// The number of volumes, in any state.
+        var taken = 0
+        /// The number of failed and unmounted volumes.
+        var unusable = 0
+        /// The number of volumes that can still grow.
+        var growing = 0
+        /// The bytes that the growing volumes need to become full.
+        var claimed: UInt64 = 0
+        /// The space needed to compact the largest volume.
+        var largestCompaction: UInt64 = 0
+        var compacting: Set<VolumeID> = []
+    }
+
+    /// What one volume contributes to the totals.
+    private struct Share: Equatable {
+        let directory: Int
+        var isUnusable = false
+        var claimed: UInt64 = 0
+        var compactedBytes: UInt64 = 0
+        var isCompacting = false
+
+        init(_ slot: VolumeStore.Slot, fullSize: UInt64) {
+            directory = slot.directory
+            var size = fullSize
+            switch slot {
+            case .open(let volume):
+                if !volume.isReadOnly { size = volume.state.withLock { $0.end } }
+                compactedBytes = volume.compactedBytes
+                isCompacting = volume.state.withLock { $0.isCompacting }
+            case .opening: size = 0
+            case .failed, .unmounted: isUnusable = true
+            case .deleting: break
+            }
+            claimed = min(fullSize - min(size, fullSize), 1 << 44)
+        }
+    }
+
+    private struct State {
+        var fullSize: UInt64
+        var totals: [Totals]
+        var compactedBytes: [SortedList<UInt64>]
+        var shares: [VolumeID: Share] = [:]
+
+        mutating func set(_ id: VolumeID, to share: Share?) {
+            let old = exchange(&shares[id], with: share)
+            guard old != share else { return }
+            if let old { count(old, of: id, isAdded: false) }
+            if let share { count(share, of: id, isAdded: true) }
+        }
+
+        private mutating func count(_ share: Share, of id: VolumeID, isAdded: Bool) {
+            let (number, step) = (share.directory, isAdded ? 1 : -1)
+            totals[number].taken += step
+            if share.isUnusable { totals[number].unusable += step }
+            if share.claimed > 0 { totals[number].growing += step }
+            if isAdded {
+                totals[number].claimed += share.claimed
+                compactedBytes[number].insert(share.compactedBytes)
+                if share.isCompacting { totals[number].compacting.insert(id) }
+            } else {
+                totals[number].claimed -= share.claimed
+                compactedBytes[number].remove(share.compactedBytes)
+                totals[number].compacting.remove(id)
+            }
+            totals[number].largestCompaction = compactedBytes[number].elements.last ?? 0
+        }
+    }
+
+    private let table: VolumeStore.Table
+    private let feed: ChangeFeed
+    private let state: Mutex<State>
+
+    init(_ table: VolumeStore.Table, _ configuration: StoreConfiguration) {
+        self.table = table
+        feed = table.makeFeed()
+        state = Mutex(
+            State(
+                fullSize: max(1, configuration.volumeSizeLimit),
+                totals: configuration.directories.map { _ in Totals() },
+                compactedBytes: configuration.directories.map { _ in SortedList() }))
+    }
+
+    /// Returns the current totals by directory, without accessing a disk.
+    ///
+    /// `fullSize` is the size of a full volume; `nil` keeps the size of the previous call.
+    func totals(fullSize: UInt64? = nil) -> [Totals] {
+        state.withLock { state in
+            var ids = feed.take()
+            let full = fullSize ?? state.fullSize
+            if exchange(&state.fullSize, with: full) != full { ids.formUnion(state.shares.keys) }
+            for id in ids { state.set(id, to: table.slot(id).map { Share($0, fullSize: full) }) }
+            return state.totals
+        }
+    }
+}

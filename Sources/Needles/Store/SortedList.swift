@@ -1,0 +1,26 @@
+/// An array that stays in ascending order, and may have equal elements.
+package struct SortedList<Element: Comparable & Sendable>: Sendable {
+    package private(set) var elements: [Element] = []
+
+    package init() {}
+
+    package mutating func insert(_ element: Element) {
+        elements.insert(element, at: count(through: element))
+    }
+
+    /// Removes one occurrence of `element`, which must be in the list.
+    package mutating func remove(_ element: Element) {
+        let removed = elements.remove(at: count(through: element) - 1)
+        precondition(removed == element, "the element to remove is not in the sorted list")
+    }
+
+    /// Returns the number of elements that are not greater than `bound`.
+    package func count(through bound: Element) -> Int {
+        var (low, high) = (0, elements.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if elements[middle] <= bound { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+}
