@@ -30,6 +30,17 @@ struct EightBytes {
         return (difference &- Self.ones) & ~difference & Self.highBits
     }
 
+    /// Finds the bytes that are neither ASCII letters nor hyphens.
+    @inline(__always) var otherThanLettersAndHyphens: UInt64 {
+        // Without the high bits, no sum carries into the next byte. The sums set the high bit of
+        // the bytes from "a" on, of those after "z", and of those that differ from "-".
+        let low = word & ~Self.highBits
+        let folded = low | Self.ones &* 0x20
+        let letters = (folded &+ Self.ones &* 0x1f) ^ (folded &+ Self.ones &* 0x05)
+        let notHyphens = (low ^ Self.ones &* 0x2d) &+ Self.ones &* 0x7f
+        return (~letters & notHyphens | word) & Self.highBits
+    }
+
     /// The bytes with ASCII capitals converted to lower case.
     @inline(__always) var lowered: UInt64 {
         // Each sum sets the high bit of the bytes from "A" on, or after "Z".

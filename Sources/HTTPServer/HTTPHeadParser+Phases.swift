@@ -123,11 +123,8 @@ extension HTTPHeadParser {
     }
 
     private mutating func takeName(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
-        var position = index
-        // The subscript is in bounds, because `index` is never negative.
-        while position < bytes.count, unsafe bytes[unchecked: position].isTokenByte {
-            position &+= 1
-        }
+        var position = EightBytes.skip(bytes, from: index) { $0.otherThanLettersAndHyphens }
+        while position < bytes.count, bytes[position].isTokenByte { position += 1 }
         index = position
         guard position < bytes.count else { return false }
         guard bytes[position] == 0x3a, position > lineStart else { throw .malformed(.headerName) }

@@ -46,28 +46,25 @@ extension FileID {
     public static func parseKey(
         _ bytes: Span<UInt8>
     ) throws(FileIDError) -> (key: NeedleKey, cookie: UInt32) {
-        var end = bytes.count
+        var (key, cookie, end) = (UInt64(0), UInt32(0), 0)
+        while end < bytes.count, let digit = hexValue(bytes[end]) {
+            // Each digit enters the cookie, and pushes the cookie's oldest digit into the key.
+            key = key << 4 | UInt64(cookie >> 28)
+            cookie = cookie << 4 | UInt32(digit)
+            end &+= 1
+        }
         var delta: UInt64 = 0
-        for i in bytes.indices where bytes[i] == 0x5f {
+        for i in end..<bytes.count where bytes[i] == 0x5f {
             let digits = bytes.extracting(i + 1..<bytes.count)
             guard let value = decimal(digits) else {
                 throw .delta(String(decoding: digits.extracting(0..<Swift.min(digits.count, 64))))
             }
             delta = value
-            end = i
             break
         }
         let shown = bytes.extracting(0..<Swift.min(bytes.count, 64))
-        guard end > 8, end <= 24 else { throw .key(String(decoding: shown)) }
-        var key: UInt64 = 0
-        var cookie: UInt32 = 0
-        for i in 0..<end - 8 {
-            guard let digit = hexValue(bytes[i]) else { throw .key(String(decoding: shown)) }
-            key = key << 4 | UInt64(digit)
-        }
-        for i in end - 8..<end {
-            guard let digit = hexValue(bytes[i]) else { throw .key(String(decoding: shown)) }
-            cookie = cookie << 4 | UInt32(digit)
+        guard end > 8, end <= 24, end == bytes.count || bytes[end] == 0x5f else {
+            throw .key(String(decoding: shown))
         }
         let (sum, overflow) = key.addingReportingOverflow(delta)
         guard !overflow else { throw .key(String(decoding: shown)) }

@@ -1,3 +1,4 @@
+import Bytes
 import HTTPServer
 import Model
 
@@ -56,6 +57,7 @@ enum Target: Equatable {
 
     /// Returns the length of `part` without its extension; a leading dot does not start one.
     private static func withoutExtension(_ part: Span<UInt8>) -> Int {
+        guard part.position(of: 0x2e, in: part.indices) < part.count else { return part.count }
         var i = part.count - 1
         while i > 0 {
             if part[i] == 0x2e { return i }
@@ -75,7 +77,7 @@ enum Target: Equatable {
     private static func slashes(in path: Span<UInt8>) -> Slashes? {
         guard !path.isEmpty, path[0] == 0x2f else { return nil }
         var found = Slashes()
-        for i in 1..<path.count where path[i] == 0x2f {
+        for i in path.position(of: 0x2f, in: 1..<path.count)..<path.count where path[i] == 0x2f {
             found.count += 1
             switch found.count {
             case 2: found.second = i

@@ -17,6 +17,10 @@ struct EightBytesTests {
                     $0.below(0x21) | $0.equal(to: 0x7f)
                 }
                 #expect(found == (byte < 0x21 || byte == 0x7f ? position : 16))
+                let word = (0..<17).map { $0 == position ? byte : 0x2d }
+                let end = EightBytes.skip(word.span, from: 0) { $0.otherThanLettersAndHyphens }
+                let isSkipped = byte == 0x2d || (0x61...0x7a).contains(byte.lowered)
+                #expect(end == (isSkipped ? 16 : position))
             }
         }
     }

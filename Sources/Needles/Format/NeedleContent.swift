@@ -83,9 +83,9 @@ public struct NeedleContent: Sendable {
 
     /// Creates content with an optional file name and content type.
     public init(body: Body, name: String? = nil, mime: String? = nil) {
-        self.body = body
         self.name = name
         self.mime = mime
+        self.body = body
     }
 }
 
