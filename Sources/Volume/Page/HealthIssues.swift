@@ -138,7 +138,8 @@ extension VolumeService {
 
     /// The `-master` flag for suggested commands; empty if no master is known.
     private var masterFlag: String {
-        state.withLock { $0.masters.first }.map { " -master=\($0.shellWord)" } ?? ""
+        state.withLock { $0.masters.first }.map { PeerAddress($0)?.description ?? $0 }
+            .map { " -master=\($0.shellWord)" } ?? ""
     }
 
     private var damagedFiles: HealthIssue? {
