@@ -1,5 +1,6 @@
 internal import HTTPClient
 internal import Model
+internal import ReplicaControl
 internal import Synchronization
 
 /// The placement options of an assign request.
@@ -77,8 +78,11 @@ extension ClusterClient {
             var url: String?
             var publicUrl: String?
             var error: String?
+            var cause: Reported<CauseName>?
         }
         let what = "assigning a file id"
+        // An impossible replication is retried only briefly, in case servers are still starting.
+        let refusalDeadline = ContinuousClock.now + .seconds(ClusterClient.quietSeconds)
         let deadline = ContinuousClock.now + .seconds(ClusterClient.timeoutSeconds)
         while true {
             let response: Response
@@ -106,7 +110,10 @@ extension ClusterClient {
             }
             let seconds = min(response.head.header("retry-after").flatMap(Int.init) ?? 1, 5)
             let next = ContinuousClock.now + .milliseconds(max(200, seconds * 500))
-            guard [502, 503].contains(response.status), next < deadline else {
+            let isRefused = reply.cause.map { $0 == .refused } ?? false
+            guard [502, 503].contains(response.status),
+                next < (isRefused ? refusalDeadline : deadline)
+            else {
                 throw .refused(
                     what: what, address: master, status: response.status,
                     text: response.errorMessage)
