@@ -24,7 +24,7 @@ struct PageTests {
             }
             #expect(try await server.post(Self.path, [1, 2, 3]).status == 201)
             let all = try await page(server)
-            #expect(all.contains("<h1>All volumes are healthy</h1>"))
+            #expect(all.contains("<h1>The replicas on this server are healthy</h1>"))
             #expect(all.contains("<dt>Files</dt><dd>1</dd>"))
             let found = try await page(server, "?q=photo")
             #expect(

@@ -19,7 +19,7 @@ enum StatusPage {
             healthIssues: service.missingVolumeIssues + service.healthIssues(directories, volumes)
                 + [scrub.issue].compactMap(\.self),
             verdict: volumes.isEmpty
-                ? "No volumes yet" : "All volumes are healthy",
+                ? "No volumes yet" : "The replicas on this server are healthy",
             summary: masters(service), sections: [],
             footer: "Version \(service.configuration.version), server \(service.store.serverID)")
         func sum(_ field: KeyPath<VolumeInfo, UInt64>) -> UInt64 {
@@ -37,9 +37,11 @@ enum StatusPage {
             ("Reads since startup", requests(service.counters.reads)),
             ("Writes since startup", requests(service.counters.writes)),
         ]
+        let phases = service.phases
         let table = Table<VolumeInfo>.volumes(
-            address, limit: service.store.volumeSizeLimit, phases: service.phases)
-        let found = volumes.filter { $0.isFound(by: table.search.lowercased()) }
+            address, limit: service.store.volumeSizeLimit, phases: phases)
+        let search = table.search.lowercased()
+        let found = volumes.filter { $0.isFound(by: search, phases[$0.id]) }
         page.sections = [
             Page.Section(
                 id: "directories", title: "Data directories",
@@ -95,14 +97,15 @@ struct DirectoryRow {
 
 extension VolumeInfo {
     /// Whether a search text equals the volume's id, or occurs in its collection or state.
-    fileprivate func isFound(by text: String) -> Bool {
+    fileprivate func isFound(by text: String, _ phase: ReplicaPhase?) -> Bool {
         text.isEmpty || text == "\(id)" || collection.lowercased().contains(text)
-            || state.lowercased().contains(text)
+            || state(phase).lowercased().contains(text)
     }
 
     /// The text of the State column.
-    fileprivate var state: String {
-        readOnlyReason.map { "read-only: \($0)" } ?? "writable"
+    fileprivate func state(_ phase: ReplicaPhase?) -> String {
+        readOnlyReason.map { "read-only: \($0)" }
+            ?? (phase?.isServing == false ? "takes no changes" : "writable")
     }
 }
 
@@ -114,7 +117,8 @@ extension Table<DirectoryRow> {
                 Column("Directory", "path", by: { $0.status.path }) { "\($0.status.path)" },
                 Column("Disk", "type", by: { $0.type }) { "\($0.type.isEmpty ? "hdd" : $0.type)" },
                 Column("Volumes", "volumes", number: { UInt64($0.volumes) }) {
-                    "\(HTML.number($0.volumes)) of \(HTML.number($0.limit))"
+                    let slots = Quantity.count(max(0, $0.limit - $0.volumes), "free slot")
+                    return "\(HTML.number($0.volumes))<small>\(slots)</small>"
                 },
                 Column("Used", "full", number: { UInt64($0.share * 10_000) }) { row in
                     guard row.status.all > 0 else { return "" }
@@ -155,15 +159,16 @@ extension Table<VolumeInfo> {
                 Column("Garbage", "garbage", number: { $0.deletedByteCount }) {
                     "\(Quantity.size($0.deletedByteCount))"
                 },
-                Column("Replicas", "copies", number: { UInt64($0.replication.copies) }) {
+                Column("Configured copies", "copies", number: { UInt64($0.replication.copies) }) {
                     "\($0.replication.copies)"
                 },
                 Column("Phase", "phase", by: { phase($0) }) { "\(phase($0))" },
                 Column("TTL", "ttl", number: { $0.ttl.seconds }) {
                     $0.ttl.isNone ? "none" : "\($0.ttl)"
                 },
-                Column("State", "state", by: { $0.state }) { info in
-                    info.readOnlyReason.map { "read-only<small>\($0)</small>" } ?? "writable"
+                Column("State", "state", by: { $0.state(phases[$0.id]) }) { info in
+                    info.readOnlyReason.map { "read-only<small>\($0)</small>" }
+                        ?? "\(info.state(phases[info.id]))"
                 },
             ])
     }
