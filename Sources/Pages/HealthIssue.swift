@@ -1,4 +1,3 @@
-internal import Log
 internal import Model
 
 /// A health issue or ongoing operation that is reported to operators.
@@ -79,7 +78,7 @@ public struct HealthIssue: Sendable, Hashable {
     /// The issue rendered as a card.
     var html: HTML {
         let since = seconds.map { seconds -> HTML in
-            let time = Logger.localTime(secondsAgo: seconds).prefix(19)
+            let time = LocalTime.text(secondsAgo: seconds)
             return #"<p class="since">for \#(Quantity.time(seconds)), since \#(time)</p>"#
         }
         let why = reasons.map { reason -> HTML in "<li>\(reason)</li>" }

@@ -11,9 +11,9 @@ extension Page {
         body{margin:0 auto;max-width:76rem;padding:0 1.25rem 2rem;background:var(--back);color:var(--text);
         font:1rem/1.5 system-ui,sans-serif;overflow-wrap:break-word}
         header,nav,form{display:flex;flex-wrap:wrap;gap:.25rem 1rem;align-items:baseline}
-        header{justify-content:space-between}
+        header{justify-content:space-between;margin:.75rem 0 1.25rem}
         header,footer,.since,dt,label,output,thead,nav,small,#events time{color:var(--soft)}
-        p,ul,ol,dl,dd{margin:0;padding:0}header p,footer p{margin:.75rem 0}
+        p,ul,ol,dl,dd{margin:0;padding:0}footer p{margin:.75rem 0}
         h1{font-size:1.5rem;line-height:1.25;margin:0}h2{font-size:1.15rem;margin:2.5rem 0 .5rem}
         a{color:var(--accent)}:focus-visible{outline:2px solid var(--accent);outline-offset:2px}
         .verdict{border-left:.375rem solid var(--accent);padding:.5rem 1rem;margin:.5rem 0}
@@ -25,7 +25,7 @@ extension Page {
         .troubles h2{margin:0;font-size:1.05rem}.troubles ul{margin:.5rem 0 .5rem 1.1rem}.remedy{margin-top:.5rem}
         code{font:.9em ui-monospace,monospace;background:var(--back);border:1px solid var(--line);border-radius:.2rem;
         padding:.1em .35em;user-select:all}
-        dl{display:grid;grid-template-columns:repeat(auto-fit,minmax(8.5rem,1fr));gap:1rem;margin:1.5rem 0}
+        dl{display:grid;grid-template-columns:repeat(auto-fit,minmax(7rem,1fr));gap:1rem;margin:1.5rem 0}
         dt{font-size:.85rem}dd{font-size:1.25rem}
         table{border-collapse:collapse;width:100%;font-size:.925rem}
         th,td{text-align:left;vertical-align:top;font-weight:400;padding:.45rem .75rem .45rem 0;
@@ -42,7 +42,7 @@ extension Page {
         #events time{font-variant-numeric:tabular-nums;margin-right:.5rem}
         #lost{position:sticky;top:0;z-index:1;background:var(--card);color:var(--bad);border:1px solid;
         padding:.5rem 1rem}
-        small{display:block}
+        small{display:block}strong{color:var(--bad);font-weight:600}
         @media(max-width:48rem){table,thead,tbody{display:block}thead tr{display:flex;flex-wrap:wrap;gap:0 1rem}
         thead th{border:0;padding:.3rem 0}thead th:not(:has(a)){display:none}thead tr:has(a)::before{content:"Sort by";
         padding:.3rem 0}
@@ -76,7 +76,7 @@ extension Page {
             try {
               const answer = await fetch(location.href, { signal: AbortSignal.timeout(4000) });
               const page = new DOMParser().parseFromString(await answer.text(), "text/html");
-              if (!answer.ok || !page.getElementById("lost")) throw answer.status;
+              if (!page.getElementById("lost")) throw answer.status;
               document.title = page.title;
               for (const part of ["header", "main", "footer"])
                 sync(document.querySelector(part), page.querySelector(part));

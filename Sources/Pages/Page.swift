@@ -1,5 +1,4 @@
 internal import Digests
-internal import Log
 
 /// An HTML status page: overall health first, then issues with their remedies, then details.
 public struct Page: Sendable {
@@ -28,6 +27,10 @@ public struct Page: Sendable {
     public var sections: [Section]
     /// The footer text.
     public var footer: String
+    /// Whether the page reloads its content every few seconds.
+    package var refreshes = true
+    /// Whether the headline is marked as a failure although there is no health issue.
+    package var isFailure = false
 
     /// Creates a page and sorts its health issues by severity.
     public init(
@@ -55,18 +58,21 @@ public struct Page: Sendable {
 
             """
         }
+        let script: HTML = refreshes ? "<script>\(Page.script)</script>" : ""
+        // Links send no referrer, because the address of a page may contain a file id.
         return """
             <!doctype html>
             <html lang="en"><head><meta charset="utf-8">
             <meta http-equiv="Content-Security-Policy" content="\(Page.policy)">
+            <meta name="referrer" content="no-referrer">
             <meta name="viewport" content="width=device-width, initial-scale=1">
             <title>\(title)</title><link rel="icon" href="/favicon.ico">
             <style>\(Page.style)</style></head><body>
-            <header><p>\(name)</p><p>as of <time>\(Logger.localTime().prefix(19))</time></p></header>
+            <header><p>\(name)</p><p>as of <time>\(LocalTime.text())</time></p></header>
             <p id="lost" role="alert" hidden>No response since <time></time>: this page is out of date.</p>
             <main>\(state)\(parts)</main>
             <footer><p>\(footer)</p><noscript><p>Reload this page to update it.</p></noscript></footer>
-            <script>\(Page.script)</script></body></html>
+            \(script)</body></html>
 
             """
     }
@@ -75,7 +81,7 @@ public struct Page: Sendable {
     private var count: Int { healthIssues.count { $0.effect < .note } }
 
     private var state: HTML {
-        let worst = healthIssues.first?.effect ?? .note
+        let worst = healthIssues.first?.effect ?? (isFailure ? .attention : .note)
         let things = count == 1 ? "1 problem found" : "\(count) problems found"
         let head =
             if let bad = worst.verdict { "\(bad): \(things)" } else if count > 0 {

@@ -38,6 +38,7 @@ extension MasterConfiguration {
         let open = [
             "/cluster/status", "/cluster/report", "/cluster/healthz", "/healthz", "/readyz", "/",
             "/ui/index.html", "/favicon.ico", "/stats/counter", "/stats/memory", "/stats/tls",
+            "/ui/volume",
         ]
         let paths = Route.table.map { "\($0.0)" } + ["/dir/assign", "/dir/lookup"]
         #expect(
@@ -61,7 +62,7 @@ extension MasterConfiguration {
                     let response = try await http(master.port, method, path)
                     #expect((response.status == 401) != open.contains(path), "\(method) \(path)")
                     guard response.status == 401 else { continue }
-                    #expect(response.body.isEmpty)
+                    #expect(response.body.isEmpty == (path != "/ui/file"))
                     #expect(response.headers["x-weed-refusal"]?.contains("-whiteList") == true)
                 }
             }

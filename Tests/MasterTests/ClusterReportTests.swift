@@ -39,7 +39,8 @@ import ReplicaControl
             let full = try await http(port, "GET", "/cluster/report").body
             #expect(
                 full.contains(
-                    #""troubles":[],"masters":[{"address":"127.0.0.1:\#(port)","role":"leader"}]"#))
+                    #""troubles":[],"masters":[{"address":"127.0.0.1:\#(port)","role":"leader","state":"up""#
+                ))
             #expect(
                 full.contains(
                     #""volumes":1,"volumesLackingCopies":0,"servers":[{"address":"127.0.0.1:8080""#)

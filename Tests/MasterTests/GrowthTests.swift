@@ -181,9 +181,10 @@ import WireMessages
         } catch {
             #expect(
                 "\(error)" == "no writable volumes for "
-                    + "{collection: replication:010 ttl: disk:hdd}, volume growth in progress; the "
-                    + "last attempt failed: No matching data node found! \n"
-                    + "DefaultDataCenter:Only has 1 racks, not enough for 2.\ns:1 has room for 8")
+                    + "{collection: replication:010 ttl: disk:hdd}: replication 010 needs 2 racks in one "
+                    + "data center, but the cluster has 1 volume server in 1 rack and 1 data center. "
+                    + "Choose another replication, or add volume servers with a suitable -dataCenter and -rack"
+            )
         }
     }
 

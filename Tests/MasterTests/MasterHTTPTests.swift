@@ -97,7 +97,7 @@ import ReplicaControl
             #expect(racks.0 == 503)
             #expect(racks.2 == "1")
             #expect(racks.1.contains("no writable volumes for {"))
-            #expect(racks.1.contains(", volume growth in progress"))
+            #expect(racks.1.contains("replication 010 needs 2 racks"))
             for count in ["0", "-1", "x", ""] {
                 let response = try await http(master.port, "GET", "/dir/assign?count=\(count)")
                 #expect(response.body.hasSuffix(#","count":1}"#), "\(response.body)")

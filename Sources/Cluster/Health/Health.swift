@@ -26,6 +26,8 @@ package struct Health: Sendable {
     /// Connected servers that send no heartbeats.
     package let silentServers: [ConnectedServer]
     /// The servers with disconnected directories, sorted by address.
+    ///
+    /// A running server is listed only while a volume misses one of those directories.
     package private(set) var absentServers: [AbsentServer] = []
     /// Whether the new leader is still waiting for known servers to reconnect.
     package let isWarmingUp: Bool
@@ -54,6 +56,14 @@ package struct Health: Sendable {
             visit(volume)
         }
         absentServers = AbsentServer.all(map, members: missing)
+            .filter { !$0.isRunning || $0.members > 0 }
+    }
+
+    /// Builds the report of a single volume.
+    package init(_ volume: VolumeHealth, _ conditions: Conditions) {
+        isWarmingUp = conditions.isWarmingUp
+        silentServers = volume.set.members.map(\.server).filter(\.isSilent)
+        count(volume)
     }
 
     package var isHealthy: Bool {

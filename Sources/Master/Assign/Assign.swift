@@ -54,6 +54,8 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     case noFreeSlots(LayoutKey, why: String)
     /// Volume creation is in progress, or has failed.
     case growing(LayoutKey, why: String?)
+    /// The cluster has too few servers, racks or data centers for the replication.
+    case impossible(LayoutKey, why: String)
     /// The leader is new, and is still waiting for the known volume servers to reconnect.
     case warmingUp(seconds: Int)
     /// Too many requests wait for volumes.
@@ -71,6 +73,7 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
         case .growing(let layout, let why):
             "no writable volumes for \(layout), volume growth in progress"
                 + (why.map { "; the last attempt failed: \($0)" } ?? "")
+        case .impossible(let layout, let why): "no writable volumes for \(layout): \(why)"
         case .warmingUp: "master is warming up, topology is still loading"
         case .overloaded(let limit):
             "\(limit) requests are already waiting for new volumes: try again"
@@ -228,6 +231,9 @@ extension MasterCore {
                 switch try await growth.awaitVolume(for: request) {
                 case .progressed: break
                 case .failed(let reason):
+                    if let cause = topology.whyImpossible(request.layout.replication) {
+                        throw .impossible(request.layout, why: cause)
+                    }
                     why = reason
                     throw .growing(request.layout, why: reason)
                 case .timedOut: throw .growing(request.layout, why: nil)

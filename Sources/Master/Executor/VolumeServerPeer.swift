@@ -1,4 +1,6 @@
 import Cluster
+import ClusterClient
+import Model
 import ReplicaControl
 
 /// The calls that the leader makes to one volume server.
@@ -20,4 +22,10 @@ protocol VolumeServerPeer: Sendable {
 
     /// Deletes every volume of a collection.
     func deleteCollection(_ name: String) async throws(PeerError)
+
+    /// Returns the server's software version, or `nil` if the call fails.
+    func version(timeout: Duration) async -> String?
+
+    /// Has the server read a file of its own replica and verify the checksum.
+    func stat(_ key: NeedleKey, in volume: VolumeName) async -> FileStatus
 }

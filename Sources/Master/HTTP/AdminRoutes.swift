@@ -1,4 +1,3 @@
-import Access
 import Bytes
 import Glibc
 import HTTPServer
@@ -27,9 +26,6 @@ extension MasterHandler {
         case .clusterStatus:
             let pretty = !(request.query["pretty"] ?? "").isEmpty
             return isReading ? clusterStatus(pretty: pretty) : .methodNotAllowed("GET, HEAD")
-        case .clusterReport:
-            let pretty = !(request.query["pretty"] ?? "").isEmpty
-            return isReading ? clusterReport(pretty: pretty) : .methodNotAllowed("GET, HEAD")
         case .directories:
             guard isReading else { return .methodNotAllowed("GET, HEAD") }
             let records = core.directoryRecords(of: request.query["node"] ?? "")
@@ -43,16 +39,6 @@ extension MasterHandler {
         case .statsMemory: return memory(pretty: !(request.query["pretty"] ?? "").isEmpty)
         case .statsTLS: return tlsStatus(pretty: !(request.query["pretty"] ?? "").isEmpty)
         default: return .notFound
-        }
-    }
-
-    func page(_ request: HTTPRequest, _ exchange: Exchange) {
-        let address = TableQuery(prefixes: StatusPage.tables) { request.query[$0] }
-        let showsCookies = showsCookies(request, exchange)
-        sendListing(request, exchange) {
-            let markup = StatusPage.html(core, address).markup
-            let page = showsCookies ? markup : CookieMask.text(markup)
-            return Reply(status: 200, contentType: Reply.html, body: ByteBuffer(string: page))
         }
     }
 

@@ -9,10 +9,10 @@ extension MasterHandler {
     /// Serves `/cluster/report`: the status page's health issues and remedies, as JSON.
     ///
     /// Only the leader's report includes volumes and volume servers.
-    func clusterReport(pretty: Bool) -> Reply {
+    func clusterReport(_ peers: PeerVersions, pretty: Bool) -> Reply {
         let cluster = core.clusterView()
         let view = cluster.masters
-        let members = core.memberRows(view)
+        let masters = MasterRow.rows(core, view, peers)
         let healthIssues = core.healthIssues(cluster)
         return .json(pretty: pretty) {
             $0.object {
@@ -22,26 +22,31 @@ extension MasterHandler {
                 $0.field("version", core.configuration.version)
                 $0.array("troubles") { for issue in healthIssues { issue.write(to: &$0) } }
                 $0.array("masters") {
-                    for member in members {
+                    for master in masters {
                         $0.object {
-                            $0.field("address", member.address)
-                            $0.field("role", member.isLeader ? "leader" : member.role)
-                            if let behind = member.behind { $0.field("behind", behind) }
+                            $0.field("address", master.member.address)
+                            $0.field("role", master.role)
+                            if let behind = master.member.behind { $0.field("behind", behind) }
+                            $0.field("state", master.state.rawValue)
+                            if !master.version.isEmpty { $0.field("version", master.version) }
                         }
                     }
                 }
-                cluster.leader?.write(to: &$0)
+                guard let leader = cluster.leader else { return }
+                leader.write(peers, to: &$0)
+                ClusterSummary(leader, defaultReplication: core.configuration.defaultReplication)
+                    .write(to: &$0)
             }
         }
     }
 }
 
 extension ClusterView.LeaderHealth {
-    fileprivate func write(to json: inout JSONWriter) {
+    fileprivate func write(_ peers: PeerVersions, to json: inout JSONWriter) {
         json.field("volumes", view.topology.volumes.count)
         json.field("volumesLackingCopies", health.count(.lost, .onlyStale, .underReplicated))
         json.array("servers") {
-            for server in view.topology.sortedServers { server.write(to: &$0) }
+            for server in view.topology.sortedServers { server.write(peers, to: &$0) }
         }
         json.array("absentServers") {
             for server in health.absentServers { server.write(to: &$0) }
@@ -50,6 +55,31 @@ extension ClusterView.LeaderHealth {
         json.field("volumesDiverged", health.count(.diverged))
         json.field("volumesInCompatibilityMode", health.count(.compatibility))
         json.field("catalog", view.topology.catalog.isEnabled)
+    }
+}
+
+extension ClusterSummary {
+    fileprivate func write(to json: inout JSONWriter) {
+        json.field("serversUp", serversUp)
+        json.field("serversDown", serversDown)
+        json.array("copies") { json in
+            for count in copies {
+                json.object {
+                    $0.field("copies", count.copies)
+                    $0.field("volumes", count.volumes)
+                }
+            }
+        }
+        json.field("freeBytes", freeBytes)
+        json.array("usable") { json in
+            for space in usable {
+                json.object {
+                    $0.field("replication", space.replication.description)
+                    $0.field("diskType", LayoutKey.shown(space.diskType))
+                    $0.field("bytes", space.bytes)
+                }
+            }
+        }
     }
 }
 
@@ -80,7 +110,7 @@ extension HealthIssue {
 }
 
 extension ServerNode {
-    fileprivate func write(to json: inout JSONWriter) {
+    fileprivate func write(_ peers: PeerVersions, to json: inout JSONWriter) {
         json.object {
             $0.field("address", url)
             $0.field("dataCenter", dataCenter)
@@ -92,6 +122,8 @@ extension ServerNode {
             let times = volumes.values.compactMap(\.status?.scrubbedAt)
             if let oldest = times.filter({ $0 > 0 }).min() { $0.field("scrubbedAt", oldest) }
             $0.field("volumesNeverScrubbed", times.count { $0 == 0 })
+            $0.field("state", state.rawValue)
+            if let version = peers.servers[link.connection] { $0.field("version", version) }
         }
     }
 }

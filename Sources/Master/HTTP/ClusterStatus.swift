@@ -1,4 +1,5 @@
 import Allocation
+import Cluster
 import HTTPServer
 import Model
 import Raft
@@ -47,6 +48,8 @@ struct MemberRow: Sendable, Hashable {
     var address: String
     var role: String
     var isLeader: Bool
+    /// Whether the member is this master.
+    var isOwn: Bool
     /// The number of log entries by which the member lags, if known (leader only).
     var behind: UInt64?
     /// Whether the member is not responding (leader only).
@@ -66,6 +69,38 @@ struct MemberRow: Sendable, Hashable {
             if hasRegressed { $0.field("HasLostEntries", true) }
             if isStalled { $0.field("IsStalled", true) }
         }
+    }
+}
+
+/// A Raft member with its state and version, as this master sees them.
+struct MasterRow {
+    let member: MemberRow
+    let state: NodeState
+    /// The software version; empty if it is unknown.
+    let version: String
+
+    var role: String { member.isLeader ? "leader" : member.role }
+
+    static func rows(_ core: MasterCore, _ view: MastersView, _ peers: PeerVersions) -> [MasterRow]
+    {
+        core.memberRows(view).map { member in
+            let version = member.isOwn ? core.configuration.version : peers.masters[member.address]
+            let state = Self.state(of: member, view, hasResponded: version != nil)
+            return MasterRow(member: member, state: state, version: state.isUp ? version ?? "" : "")
+        }
+    }
+
+    private static func state(of member: MemberRow, _ view: MastersView, hasResponded: Bool)
+        -> NodeState
+    {
+        if member.isOwn {
+            if view.raftStatus.timing.isDiskStalled { return .stalled }
+            return view.leader == nil ? .noLeader : .up
+        }
+        if member.hasRegressed { return .lostEntries }
+        if member.isStalled { return .stalled }
+        let isUp = view.isOwn ? !member.isSilent : hasResponded || member.isLeader
+        return isUp ? .up : .unresponsive
     }
 }
 
@@ -112,7 +147,7 @@ extension MasterCore {
             return MemberRow(
                 id: Hexadecimal.text(member.id), address: isOwn ? advertised : member.address,
                 role: member.role == .voter ? "voter" : "learner",
-                isLeader: raftStatus.leader?.id == member.id && view.leader != nil,
+                isLeader: raftStatus.leader?.id == member.id && view.leader != nil, isOwn: isOwn,
                 behind: view.isOwn && !isOwn
                     ? progress.map { raftStatus.lastIndex - min($0.match, raftStatus.lastIndex) }
                     : nil,

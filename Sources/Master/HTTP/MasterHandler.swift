@@ -23,6 +23,7 @@ struct MasterHandler: RequestHandler {
     func handle(_ request: HTTPRequest, _ exchange: Exchange) {
         let route = request.withPath { Route($0) }
         if let refusal = refusal(route.permission, request, exchange) {
+            if route == .filePage { return refuseFilePage(request, exchange) }
             return refusal.send(request, exchange)
         }
         if core.configuration.disableHTTP, !route.isAlwaysOn {
@@ -60,16 +61,8 @@ struct MasterHandler: RequestHandler {
         case .submit: submit(request, exchange)
         case .file: redirect(request, exchange)
         case .unclean: clean(request, exchange)
-        case .page, .ownPage: page(request, exchange)
-        case .clusterReport:
-            let showsCookies = showsCookies(request, exchange)
-            sendListing(request, exchange) {
-                var reply = simpleReply(route, request)
-                if !showsCookies {
-                    reply.body = ByteBuffer(bytes: CookieMask.json(reply.body.readableBytesView))
-                }
-                return reply
-            }
+        case .page, .ownPage, .volumePage, .filePage: page(route, request, exchange)
+        case .clusterReport: report(request, exchange)
         case .directories:
             sendListing(request, exchange) { simpleReply(route, request) }
         case .health, .favicon, .clusterStatus, .clusterHealth, .ready, .unknown,
@@ -249,6 +242,15 @@ extension Reply {
         switch refusal {
         case .noFreeSlots: reply.status = 406
         case .growing, .overloaded, .log(.overloaded), .notLeader: reply.retryAfter = 1
+        case .impossible:
+            // The status invites a retry, because the missing servers may be starting.
+            reply = .json(503, pretty: pretty) {
+                $0.object {
+                    $0.field("error", refusal.description)
+                    $0.field("cause", CauseName.refused.rawValue)
+                }
+            }
+            reply.retryAfter = 1
         case .warmingUp(let seconds): reply.retryAfter = seconds
         case .log: reply.status = 500
         }

@@ -116,7 +116,7 @@ extension StageName {
 }
 
 extension RoleName {
-    fileprivate init(_ role: CatalogReplica.Role?) {
+    init(_ role: CatalogReplica.Role?) {
         switch role {
         case .member: self = .member
         case .joining: self = .joining

@@ -17,6 +17,8 @@ enum Route: Sendable, Hashable, CaseIterable {
     ///
     /// `ownPage` is always this master's status page.
     case page, ownPage, favicon
+    /// The page of one volume, and the page that looks up a file id on its replicas.
+    case volumePage, filePage
     case statsCounter, statsMemory, statsTLS
     /// Any other path with a single segment, which is treated as a file id.
     case file
@@ -37,7 +39,7 @@ enum Route: Sendable, Hashable, CaseIterable {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .file, .page,
             .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
-            .replicas, .forgetServer, .ids, .placement:
+            .replicas, .forgetServer, .ids, .placement, .volumePage, .filePage:
             .leader
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .ownPage, .favicon,
             .statsCounter, .statsMemory, .statsTLS, .unclean, .unknown, .directories:
@@ -49,7 +51,7 @@ enum Route: Sendable, Hashable, CaseIterable {
     var isRepeatable: Bool {
         switch self {
         case .assign, .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .file, .page,
-            .moves, .drains, .jobs, .replicas, .ids, .placement:
+            .moves, .drains, .jobs, .replicas, .ids, .placement, .volumePage, .filePage:
             true
         default: false
         }
@@ -60,10 +62,11 @@ enum Route: Sendable, Hashable, CaseIterable {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .move, .moveStop,
             .moves, .drain, .drainStop, .drains, .balance, .directories, .job, .jobStop, .jobs,
-            .replicas, .forgetServer, .ids, .placement:
+            .replicas, .forgetServer, .ids, .placement, .filePage:
             .admin
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page, .ownPage,
-            .favicon, .statsCounter, .statsMemory, .statsTLS, .file, .unclean, .unknown:
+            .favicon, .statsCounter, .statsMemory, .statsTLS, .file, .unclean, .unknown,
+            .volumePage:
             .anyone
         }
     }
@@ -72,7 +75,7 @@ enum Route: Sendable, Hashable, CaseIterable {
     var isAlwaysOn: Bool {
         switch self {
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page, .ownPage,
-            .favicon, .statsTLS:
+            .favicon, .statsTLS, .volumePage:
             true
         default: false
         }
@@ -104,7 +107,7 @@ enum Route: Sendable, Hashable, CaseIterable {
         ("/cluster/healthz", .clusterHealth), ("/healthz", .health), ("/readyz", .ready),
         ("/", .page), ("/ui/index.html", .ownPage), ("/favicon.ico", .favicon),
         ("/stats/counter", .statsCounter), ("/stats/memory", .statsMemory),
-        ("/stats/tls", .statsTLS),
+        ("/stats/tls", .statsTLS), ("/ui/volume", .volumePage), ("/ui/file", .filePage),
     ]
 
     private static func rare(_ path: Span<UInt8>) -> Route {

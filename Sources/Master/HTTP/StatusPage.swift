@@ -7,29 +7,64 @@ import ReplicaControl
 /// The master's HTML status page, which shows health issues and their remedies first.
 enum StatusPage {
     /// The prefixes that keep the query parameters of the page's tables apart, one per table.
-    static let tables = ["", "s-", "c-", "m-", "j-", "a-"]
+    static let tables = ["", "s-", "c-", "m-", "j-", "a-", "r-"]
 
-    static func html(_ core: MasterCore, _ address: TableQuery) -> HTML {
-        let view = core.clusterView()
-        let masters = core.memberRows(view.masters)
-        var page = Page(
-            "weed master \(core.advertised)", healthIssues: core.healthIssues(view), verdict: "",
+    /// The maximum number of settings whose usable space is among the key figures.
+    private static let usableLimit = 3
+
+    /// Returns a page of this master that has no content yet.
+    static func frame(
+        _ core: MasterCore, about subject: String = "", _ issues: [HealthIssue] = [],
+        verdict: String
+    ) -> Page {
+        let name = "weed master \(core.advertised)"
+        return Page(
+            subject.isEmpty ? name : "\(subject) – \(name)", healthIssues: issues, verdict: verdict,
             sections: [],
             footer: "Version \(core.configuration.version), cluster \(core.topologyID)")
-        let own = Table<MemberRow>.masters(address).html(masters, of: masters.count)
+    }
+
+    /// Returns the link to the status page, further links, and the form that looks up a file id.
+    static func navigation(_ core: MasterCore, _ links: HTML = "") -> HTML {
+        #"<nav><a href="/">Cluster status</a> \#(links)</nav>\#(lookup(core))"#
+    }
+
+    private static func lookup(_ core: MasterCore) -> HTML {
+        core.configuration.disableHTTP ? "" : FilePage.form
+    }
+
+    /// Links to a server's own page by its internal address; the public one may serve only reads.
+    static func link(toServer address: String) -> HTML {
+        guard let url = PublicURL(server: address)?.url(path: "/ui/index.html") else {
+            return "\(address)"
+        }
+        return #"<a href="\#(url)">\#(address)</a>"#
+    }
+
+    static func html(
+        _ core: MasterCore, _ address: TableQuery, _ peers: PeerVersions = PeerVersions()
+    ) -> HTML {
+        let view = core.clusterView()
+        let masters = MasterRow.rows(core, view.masters, peers)
+        var page = frame(core, core.healthIssues(view), verdict: "")
+        if !masters.isEmpty {
+            page.facts = [
+                ("Masters up", "\(masters.count(where: \.state.isUp)) of \(masters.count)")
+            ]
+        }
+        let own = Table<MasterRow>.masters(address).html(masters, of: masters.count)
         page.sections.append(Page.Section(id: "masters", title: "Masters", body: own))
         if let leader = view.leader {
             let topology = leader.view.topology
             let volumes = VolumeTableRow.rows(topology)
-            describe(topology, volumes, on: &page)
+            let summary = ClusterSummary(
+                leader, defaultReplication: core.configuration.defaultReplication)
+            describe(summary, volumes, on: &page)
+            page.summary += lookup(core)
             if leader.health.isWarmingUp { page.verdict = "Checking replication" }
+            let disks = DiskRow.rows(leader, disconnected: summary.disconnected, peers)
+            page.sections += sections(disks, leader.health.absentServers, address, core.advertised)
             page.sections += sections(topology, volumes, address, core.advertised)
-            if case let absent = leader.health.absentServers, !absent.isEmpty {
-                let table = Table<AbsentServer>.absent(address).html(absent, of: absent.count)
-                page.sections.append(
-                    Page.Section(id: "absent", title: "Disconnected servers and disks", body: table)
-                )
-            }
             if case let jobs = leader.view.scheduler.jobs, !jobs.isEmpty {
                 let table = Table<Job>.jobs(address).html(jobs, of: jobs.count)
                 page.sections.append(Page.Section(id: "jobs", title: "Jobs", body: table))
@@ -48,7 +83,7 @@ enum StatusPage {
 
     /// Sets the page's headline and the cluster totals.
     private static func describe(
-        _ topology: Topology, _ volumes: [VolumeTableRow], on page: inout Page
+        _ summary: ClusterSummary, _ volumes: [VolumeTableRow], on page: inout Page
     ) {
         var (files, bytes, garbage, single) = (0 as UInt64, 0 as UInt64, 0 as UInt64, 0)
         for volume in volumes {
@@ -57,37 +92,55 @@ enum StatusPage {
             garbage &+= volume.garbage
             if volume.copies == 1, volume.files > 0 { single += 1 }
         }
-        if topology.servers.isEmpty {
+        let servers = summary.serversUp + summary.serversDown
+        guard servers > 0 else {
             page.verdict = "This master is ready"
             return
         }
-        let free = topology.servers.values.flatMap(\.diskSpace.values).reduce(0) { $0 &+ $1.free }
-        page.verdict = files > 0 ? "All files are fully replicated" : "Ready for the first file"
-        page.facts = [
-            ("Files", HTML.number(files)), ("Stored", Quantity.size(bytes)),
-            ("Garbage", Quantity.size(garbage)), ("Free", Quantity.size(free)),
-            ("Volumes", HTML.number(topology.volumes.count)),
-            ("Volume servers", HTML.number(topology.servers.count)),
+        if page.healthIssues.allSatisfy({ $0.effect == .note }) {
+            page.verdict =
+                volumes.isEmpty
+                ? "Ready for the first file" : "Healthy: \(CopyCount.actual(summary.copies))"
+        } else {
+            page.verdict = "The cluster needs attention"
+        }
+        page.facts += [
+            ("Servers up", "\(summary.serversUp) of \(servers)"), ("Files", HTML.number(files)),
+            ("Stored", Quantity.size(bytes)), ("Garbage", Quantity.size(garbage)),
+            ("Free, raw", Quantity.size(summary.freeBytes)),
         ]
+        page.facts += summary.usable.prefix(usableLimit).map { space in
+            let disk = space.diskType.isEmpty ? "" : " on \(space.diskType)"
+            return ("Usable with \(space.replication)\(disk)", Quantity.size(space.bytes))
+        }
         guard single > 0 else { return }
         page.summary = """
-            <p>\(Quantity.count(single, "volume")) \(single == 1 ? "has" : "have") only one \
-            replica, as configured: a disk failure would lose data. Upload with \
-            <code>replication=001</code> for two replicas.</p>
+            <p>A disk failure would lose files: \(Advice.count(single, "volume", "keeps", "keep")) \
+            them in one copy, as configured. Upload with <code>replication=001</code> for two copies.</p>
             """
+    }
+
+    private static func sections(
+        _ disks: [DiskRow], _ absent: [AbsentServer], _ address: TableQuery, _ master: String
+    ) -> [Page.Section] {
+        let servers = Table<DiskRow>.disks(address, master: master)
+        let found = disks.filter { $0.isFound(by: servers.search) }
+        let first = Page.Section(
+            id: "servers", title: "Volume servers and disks",
+            body: servers.html(found, of: disks.count))
+        guard !absent.isEmpty else { return [first] }
+        let table = Table<AbsentServer>.absent(address).html(absent, of: absent.count)
+        return [
+            first, Page.Section(id: "absent", title: "Disconnected servers and disks", body: table),
+        ]
     }
 
     private static func sections(
         _ topology: Topology, _ rows: [VolumeTableRow], _ address: TableQuery, _ master: String
     ) -> [Page.Section] {
-        let servers = Table<DiskRow>.disks(address, master: master)
         let volumes = Table<VolumeTableRow>.volumes(address, topology, master: master)
-        let (disks, layouts) = (DiskRow.rows(topology), topology.shownLayouts)
+        let layouts = topology.shownLayouts
         return [
-            Page.Section(
-                id: "servers", title: "Volume servers and disks",
-                body: servers.html(
-                    disks.filter { $0.isFound(by: servers.search) }, of: disks.count)),
             Page.Section(
                 id: "volumes", title: "Volumes",
                 body: volumes.html(

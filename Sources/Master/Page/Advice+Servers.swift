@@ -14,6 +14,16 @@ extension Advice {
         ].compactMap(\.self)
     }
 
+    /// Returns the issues of servers that affect the replicas of one volume.
+    func servers(of volume: VolumeHealth) -> [HealthIssue] {
+        let isDamaged = volume.has(.damaged) || volume.has(.incomplete)
+        let isReadOnly = volume.has(.readOnly)
+        return [
+            volume.has(.peerFailure) ? peerFailures : nil, silentServers, isDamaged ? damage : nil,
+            isReadOnly ? directories : nil,
+        ].compactMap(\.self)
+    }
+
     private var identityConflicts: HealthIssue? {
         guard !view.identityConflicts.isEmpty else { return nil }
         return HealthIssue(
@@ -164,7 +174,7 @@ extension Advice {
     ///
     /// Other disconnected servers appear in the issues of the affected volumes.
     private var absentServers: HealthIssue? {
-        let gone = health.absentServers.filter { $0.members == 0 && !$0.isRunning }
+        let gone = health.absentServers.filter { $0.members == 0 }
         guard let first = gone.first, !health.isWarmingUp else { return nil }
         return HealthIssue(
             .note,

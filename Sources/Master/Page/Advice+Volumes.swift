@@ -226,7 +226,8 @@ extension Advice {
             ($0.set.id, "its id is too far above the cluster's largest volume id")
         }
         for server in view.topology.sortedServers {
-            reasons += server.duplicateVolumes.map { id, places in
+            reasons += server.duplicateVolumes.filter { only == nil || only == $0.key }.map {
+                id, places in
                 (id, "\(UnwritableReason.twiceOnServer(server: server.url, directories: places))")
             }
         }

@@ -14,6 +14,8 @@ struct Advice {
     let master: String
     /// The reasons why the catalog cannot be enabled yet, one message each.
     let blockers: [String]
+    /// The volume that ``health`` describes, or `nil` if it describes the cluster.
+    var only: VolumeID?
 
     init(_ leader: ClusterView.LeaderHealth, master: String, _ blockers: [String]) {
         (view, health) = (leader.view, leader.health)

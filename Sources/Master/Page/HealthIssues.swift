@@ -36,7 +36,7 @@ extension MasterCore {
     private func noLeader(_ view: MastersView) -> HealthIssue {
         let others = view.raftStatus.membership.members.filter { $0.id != view.raftStatus.node }
             .map(\.address).sorted()
-        return HealthIssue(
+        var issue = HealthIssue(
             .unwritable, "No leader: uploads fail, reads continue",
             seconds: view.leaderlessSince?.secondsAgo, reasons: [view.raftStatus.whyNoLeader],
             remedy: "An election normally takes a few seconds. If no leader is elected, start "
@@ -44,6 +44,13 @@ extension MasterCore {
                 + " again, each with its `-mdir`. If they are running, check name resolution, the "
                 + "network and their disks. Only if the directories of most masters are "
                 + "permanently lost, see `weed help raft recover`, which can lose recent changes")
+        let voters = view.raftStatus.membership.members.count { $0.role == .voter }
+        if voters > 1, !view.raftStatus.waiting.isEmpty {
+            // Raft's own messages, which are the reason, already say what to do.
+            issue.remedy =
+                "An election needs \(voters / 2 + 1) of the \(voters) masters, each with its `-mdir`."
+        }
+        return issue
     }
 
     private func silentMasters(_ view: MastersView) -> [HealthIssue] {
@@ -84,7 +91,7 @@ extension MasterCore {
 }
 
 extension LeaderView {
-    fileprivate var warmUp: HealthIssue {
+    var warmUp: HealthIssue {
         let missing = awaited.isEmpty ? "" : ", \(awaited.count) still expected"
         return HealthIssue(
             .attention,

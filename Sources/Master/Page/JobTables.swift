@@ -12,7 +12,7 @@ extension Table<Job> {
             columns: [
                 Column("Job") { "\($0.id)" },
                 Column("Kind", "kind", by: { $0.kind.rawValue }) { "\($0.kind.rawValue)" },
-                Column("Volume") { "\($0.volume)" },
+                Column("Volume") { VolumePage.link($0.volume) },
                 Column("From") { "\($0.source?.url ?? "")" },
                 Column("To") { "\($0.target?.url ?? "")" },
                 Column("State", "state", by: { $0.state.rawValue }) { job in
@@ -35,8 +35,12 @@ extension Table<AbsentServer> {
         Table(
             "absent", prefix: "a-", at: address,
             columns: [
-                Column("Server") { "\($0.url)" },
-                Column("Directories") { "\($0.directories.map(\.path).joined(separator: ", "))" },
+                Column("Server") {
+                    $0.isRunning ? "\($0.url)<small>up, without these disks</small>" : "\($0.url)"
+                },
+                Column("Directories") {
+                    "\(Set($0.directories.map(\.path)).sorted().joined(separator: ", "))"
+                },
                 Column("Replicas still missed") { "\(HTML.number($0.members))" },
                 Column("Last seen") { server in
                     server.secondsAway.map { "\(Quantity.time($0)) ago" } ?? ""

@@ -1,5 +1,5 @@
+import Allocation
 import Cluster
-import HTTPClient
 import Model
 import Pages
 import Sockets
@@ -7,46 +7,58 @@ import ReplicaControl
 
 /// A row of the status page's server table: the totals for one disk type on one volume server.
 struct DiskRow {
-    let server: ServerNode
-    let type: String
-    let space: DiskSpace
+    let url: String
+    /// The data center and rack.
+    let place: String
+    var publicURL = ""
+    /// The server's state, or `nil` if it is disconnected; the fields below are then empty.
+    var state: NodeState?
+    var version = ""
+    var type = ""
+    var space = DiskSpace()
     /// The number of bytes that compaction would free.
-    let garbage: UInt64
-    let volumes: Int
+    var garbage: UInt64 = 0
+    var volumes = 0
+    var freeSlots = 0
 
-    /// Returns the rows of all servers, sorted by data center, rack and address.
-    static func rows(_ topology: Topology) -> [DiskRow] {
-        topology.sortedServers.flatMap { server -> [DiskRow] in
-            var (counts, garbage) = ([String: Int](), [String: UInt64]())
-            for held in server.volumes.values {
-                let type = LayoutKey.canonical(held.info.diskType)
-                counts[type, default: 0] += 1
-                garbage[type, default: 0] &+= held.info.deletedByteCount
-            }
-            let types = Set(server.maxVolumes.keys).union(server.diskSpace.keys)
-            return (types.isEmpty ? [""] : types).sorted().map {
-                DiskRow(
-                    server: server, type: $0, space: server.diskSpace[$0] ?? DiskSpace(),
-                    garbage: garbage[$0] ?? 0, volumes: counts[$0] ?? 0)
-            }
+    /// Returns the rows of the disconnected servers, followed by those of the connected ones.
+    static func rows(
+        _ leader: ClusterView.LeaderHealth, disconnected: [String], _ peers: PeerVersions
+    ) -> [DiskRow] {
+        var places: [String: String] = [:]
+        for row in leader.health.absentServers.flatMap(\.directories) {
+            places[row.url] = "\(row.dataCenter), \(row.rack)"
+        }
+        return disconnected.map { DiskRow(url: $0, place: places[$0] ?? "") }
+            + leader.view.topology.sortedServers.flatMap { rows(of: $0, peers) }
+    }
+
+    private static func rows(of server: ServerNode, _ peers: PeerVersions) -> [DiskRow] {
+        var garbage: [String: UInt64] = [:]
+        for held in server.volumes.values {
+            garbage[LayoutKey.canonical(held.info.diskType), default: 0] &+=
+                held.info.deletedByteCount
+        }
+        let types = Set(server.maxVolumes.keys).union(server.diskSpace.keys)
+        let version = peers.servers[server.link.connection] ?? "unknown"
+        return (types.isEmpty ? [""] : types).sorted().map { type -> DiskRow in
+            var row = DiskRow(url: server.url, place: "\(server.dataCenter), \(server.rack)")
+            (row.publicURL, row.state, row.version) = (server.publicURL, server.state, version)
+            (row.type, row.freeSlots) = (LayoutKey.shown(type), server.free(type))
+            row.space = server.diskSpace[type] ?? DiskSpace()
+            row.garbage = garbage[type] ?? 0
+            row.volumes = server.used[type] ?? 0
+            return row
         }
     }
 
-    /// Returns whether the server's address, data center, rack or state contains `text`.
+    var label: String { state?.label ?? "down" }
+
+    /// Returns whether the server's address, location, state or version contains `text`.
     func isFound(by text: String) -> Bool {
-        text.isEmpty || "\(server.names) \(state)".lowercased().contains(text.lowercased())
-    }
-
-    var limit: Int { server.maxVolumes[type] ?? 0 }
-
-    /// A short status label: "available", or the condition that keeps new volumes off the server.
-    var state: String {
-        if server.isSilent { return "not responding" }
-        if server.isInMaintenance { return "in maintenance" }
-        if server.isDrained { return "draining" }
-        if !server.problems.isEmpty { return "needs attention" }
-        if limit <= volumes { return "no free volume slots" }
-        return "available"
+        text.isEmpty
+            || "\(url) \(publicURL) \(place) \(label) \(version)".lowercased().contains(
+                text.lowercased())
     }
 }
 
@@ -58,24 +70,23 @@ extension ServerNode {
 extension Table<DiskRow> {
     static func disks(_ address: TableQuery, master: String) -> Table {
         Table(
-            "servers", prefix: "s-", at: address, find: "Address, data center, rack or state",
+            "servers", prefix: "s-", at: address, find: "Address, location, state or version",
             empty: """
                 <p>No volume server is connected. Start one with <code>weed volume \
                 -dir=&lt;directory&gt; -master=\(master.shellWord)</code></p>
                 """,
             columns: [
-                Column("Server", "url", by: { $0.server.url }) { row in
-                    // Link to the internal address, because the public one may serve only reads.
-                    let url = PublicURL(server: row.server.url)?.url(path: "/ui/index.html")
-                    return url.map { #"<a href="\#($0)">\#(row.server.url)</a>"# }
-                        ?? "\(row.server.url)"
+                Column("Server", "url", by: { $0.url }) { StatusPage.link(toServer: $0.url) },
+                Column("State", "state", by: { $0.label }) {
+                    $0.state?.isUp == true ? "\($0.label)" : "<strong>\($0.label)</strong>"
                 },
-                Column("Location", "place", by: { "\($0.server.dataCenter) \($0.server.rack)" }) {
-                    "\($0.server.dataCenter), \($0.server.rack)"
-                },
-                Column("Disk type", "type", by: { $0.type }) { "\(LayoutKey.shown($0.type))" },
-                Column("Volumes", "volumes", number: { UInt64($0.volumes) }) {
-                    "\(HTML.number($0.volumes)) of \(HTML.number($0.limit))"
+                Column("Version", "version", by: { $0.version }) { "\($0.version)" },
+                Column("Location", "place", by: { $0.place }) { "\($0.place)" },
+                Column("Disk type", "type", by: { $0.type }) { "\($0.type)" },
+                Column("Volumes", "volumes", number: { UInt64($0.volumes) }) { row in
+                    guard row.state != nil else { return "" }
+                    let slots = Quantity.count(row.freeSlots, "free slot")
+                    return "\(HTML.number(row.volumes))<small>\(slots)</small>"
                 },
                 Column("Used", "full", number: { UInt64($0.space.share * 10_000) }) { row in
                     let total = Double(row.space.total)
@@ -86,9 +97,8 @@ extension Table<DiskRow> {
                     $0.space.total > 0 ? "\(Quantity.size($0.space.free))" : ""
                 },
                 Column("Garbage", "garbage", number: { $0.garbage }) {
-                    "\(Quantity.size($0.garbage))"
+                    $0.state == nil ? "" : "\(Quantity.size($0.garbage))"
                 },
-                Column("State", "state", by: { $0.state }) { "\($0.state)" },
             ])
     }
 }
@@ -103,7 +113,9 @@ extension Table<VolumeTableRow> {
                 \(TLSEndpoint.masterHTTP.scheme)://\(master)/submit</code></p>
                 """,
             columns: [
-                Column("Volume", "id", number: { UInt64($0.id) }, rising: true) { "\($0.id)" },
+                Column("Volume", "id", number: { UInt64($0.id) }, rising: true) {
+                    VolumePage.link($0.id)
+                },
                 Column("Collection", "collection", by: topology.collection) {
                     "\(topology.collection(of: $0))"
                 },
@@ -117,10 +129,12 @@ extension Table<VolumeTableRow> {
                 Column("Garbage", "garbage", number: \.garbage) {
                     "\(Quantity.size($0.garbage))"
                 },
-                Column("Replicas") { row in
+                Column("Copies up") { row in
                     let keys = topology.volumes[row.id]?.lookup ?? ServerList()
-                    let urls = keys.compactMap { topology.servers[$0]?.url }
-                    return "\(urls.joined(separator: ", "))"
+                    let urls = keys.compactMap { topology.servers[$0] }.filter(\.state.isUp).map(
+                        \.url)
+                    return
+                        "\(urls.count) of \(row.copies)<small>\(urls.joined(separator: ", "))</small>"
                 },
                 Column("State", "state", by: { topology.volumes[$0.id]?.state ?? "" }) {
                     topology.volumes[$0.id]?.shownState ?? ""
@@ -156,22 +170,20 @@ extension Table<Layout> {
     }
 }
 
-extension Table<MemberRow> {
+extension Table<MasterRow> {
     static func masters(_ address: TableQuery) -> Table {
         Table(
             "masters", prefix: "m-", at: address,
             columns: [
-                Column("Master") { row in
-                    let url = PublicURL(server: row.address)?.url(path: "/ui/index.html") ?? ""
-                    return #"<a href="\#(url)">\#(row.address)</a>"#
-                },
-                Column("Role") { "\($0.isLeader ? "leader" : $0.role)" },
+                Column("Master") { StatusPage.link(toServer: $0.member.address) },
                 Column("State") { row in
-                    if row.isSilent { return "not responding" }
-                    guard let behind = row.behind else { return "" }
-                    return behind == 0 ? "up to date" : "\(HTML.number(behind)) entries behind"
+                    guard row.state == .up else { return "<strong>\(row.state.label)</strong>" }
+                    guard let behind = row.member.behind, behind > 0 else { return "up" }
+                    return "up, \(Quantity.count(behind, "entry", "entries")) behind"
                 },
-                Column("Id") { "\($0.id)" },
+                Column("Version") { $0.version.isEmpty ? "unknown" : "\($0.version)" },
+                Column("Role") { "\($0.role)" },
+                Column("Id") { "\($0.member.id)" },
             ])
     }
 }

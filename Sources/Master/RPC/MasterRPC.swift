@@ -335,7 +335,7 @@ extension RPCError {
                 message: "no volume server capacity registered yet for \(layout)")
         case .log(.overloaded): self.init(code: .resourceExhausted, message: "\(refusal)")
         case .noFreeSlots, .log: self.init(code: .unknown, message: "\(refusal)")
-        case .growing, .overloaded:
+        case .growing, .impossible, .overloaded:
             self.init(code: .resourceExhausted, message: "\(refusal)")
         case .warmingUp: self.init(code: .unavailable, message: "\(refusal)")
         case .notLeader(let cause):

@@ -3,6 +3,7 @@ import ClusterClient
 import Model
 import RPC
 import ReplicaControl
+import WireMessages
 
 extension RemoteVolumeServer: VolumeServerPeer {
     func call(
@@ -30,6 +31,16 @@ extension RemoteVolumeServer: VolumeServerPeer {
         case .discardCompaction(let id): try await vacuumCleanup(id)
         }
         return result
+    }
+
+    func version(timeout: Duration) async -> String? {
+        try? await channels.call(
+            address, timeout: timeout, VolumeServerPb_VolumeServer.volumeServerStatus, .init()
+        ).version
+    }
+
+    func stat(_ key: NeedleKey, in volume: VolumeName) async -> FileStatus {
+        await ReplicaReader(address: address, channels: channels).stat(key, in: volume)
     }
 
     /// Counts the files and deletes that this server's replica has and another replica lacks.

@@ -1,0 +1,25 @@
+internal import Model
+
+/// The number of volumes whose replication setting asks for a certain number of copies.
+package struct CopyCount: Sendable, Decodable {
+    package let copies: Int
+    package let volumes: Int
+
+    package init(copies: Int, volumes: Int) { (self.copies, self.volumes) = (copies, volumes) }
+
+    private var copiesText: String { copies == 1 ? "one copy" : "\(copies) copies" }
+
+    /// Describes a healthy cluster, as in `4 volumes have one copy, 1 volume has 2 copies`.
+    package static func actual(_ counts: [CopyCount]) -> String {
+        let parts = counts.map {
+            "\(Quantity.count($0.volumes, "volume has", "volumes have")) \($0.copiesText)"
+        }
+        return parts.isEmpty ? "0 volumes" : parts.joined(separator: ", ")
+    }
+
+    /// Describes the settings without claiming that they are met, as in `2 copies for 6 volumes`.
+    package static func configured(_ counts: [CopyCount]) -> String {
+        counts.map { "\($0.copiesText) for \(Quantity.count($0.volumes, "volume"))" }
+            .joined(separator: ", ")
+    }
+}

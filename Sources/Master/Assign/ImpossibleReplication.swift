@@ -1,0 +1,31 @@
+import Allocation
+import Cluster
+import Model
+
+extension Topology {
+    /// Explains why the cluster has too few servers, racks or data centers for a replication.
+    ///
+    /// The result is `nil` if it has enough. Disconnected servers count, because they may return.
+    func whyImpossible(_ replication: ReplicaPlacement) -> String? {
+        var known: [String: Location] = [:]
+        for row in catalog.directories.values {
+            known[row.url] = Location(dataCenter: row.dataCenter, rack: row.rack)
+        }
+        for server in connectedServers { known[server.url] = server.location }
+        let rooms = known.values.map { UsableSpace.Room($0, 1) }
+        guard !rooms.isEmpty, UsableSpace.bytes(replication, on: rooms) == 0 else { return nil }
+        let needs = [
+            (replication.otherDataCenters, "data centers"),
+            (replication.otherRacks, "racks in one data center"),
+            (replication.sameRack, "volume servers in one rack"),
+        ].filter { $0.0 > 0 }.map { "\($0.0 + 1) \($0.1)" }
+        let centers = Set(known.values.map(\.dataCenter)).count
+        return """
+            replication \(replication) needs \(needs.joined(separator: " and ")), but the cluster \
+            has \(Quantity.count(known.count, "volume server")) in \
+            \(Quantity.count(Set(known.values).count, "rack")) and \
+            \(Quantity.count(centers, "data center")). Choose another replication, or add volume \
+            servers with a suitable -dataCenter and -rack
+            """
+    }
+}

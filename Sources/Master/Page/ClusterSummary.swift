@@ -1,0 +1,53 @@
+import Cluster
+import Model
+import ReplicaControl
+
+/// The totals that the health report and the status page both show.
+struct ClusterSummary {
+    /// The maximum number of settings for which the usable space is computed.
+    private static let settingLimit = 16
+
+    let serversUp: Int
+    let serversDown: Int
+    /// The addresses of the known servers that have no connection to the leader.
+    let disconnected: [String]
+    /// The free disk space of the servers that are up.
+    let freeBytes: UInt64
+    /// The connected volumes by their configured number of copies, fewest copies first.
+    let copies: [CopyCount]
+    /// The usable space for each setting in use, the one with the most volumes first.
+    let usable: [UsableSpace]
+
+    init(_ leader: ClusterView.LeaderHealth, defaultReplication: ReplicaPlacement) {
+        let topology = leader.view.topology
+        let up = topology.servers.values.filter(\.state.isUp)
+        disconnected = Set(leader.health.absentServers.map(\.url) + leader.view.awaited)
+            .filter { topology.servers.keys(at: $0).isEmpty }.sorted()
+        serversUp = up.count
+        serversDown = topology.servers.count - up.count + disconnected.count
+        freeBytes = up.flatMap(\.diskSpace.values).reduce(UInt64(0)) { $0.saturatingAdd($1.free) }
+        var (byCopies, bySetting) = ([Int: Int](), [LayoutKey: Int]())
+        for layout in topology.shownLayouts {
+            let key = LayoutKey(replication: layout.key.replication, diskType: layout.key.diskType)
+            byCopies[key.replication.copies, default: 0] += layout.volumeCount
+            bySetting[key, default: 0] += layout.volumeCount
+        }
+        if bySetting.isEmpty { bySetting[LayoutKey(replication: defaultReplication)] = 0 }
+        copies = byCopies.sorted { $0.key < $1.key }.map { CopyCount(copies: $0, volumes: $1) }
+        usable = bySetting.sorted {
+            $0.value == $1.value ? $0.key.isBefore($1.key) : $0.value > $1.value
+        }
+        .prefix(Self.settingLimit).map { UsableSpace($0.key, in: topology) }
+    }
+}
+
+extension ServerNode {
+    var state: NodeState {
+        if isSilent { return .unresponsive }
+        if isLeaving { return .stopping }
+        if isInMaintenance { return .maintenance }
+        if isDrained { return .draining }
+        if !problems.isEmpty { return .attention }
+        return slots.free == 0 ? .noSlots : .up
+    }
+}
