@@ -48,7 +48,11 @@ enum ClusterCommand {
             }
             switch admin.format {
             case .text:
-                Terminal.out(report.text)
+                let completed = try ClusterClient.with(masters: masters) {
+                    client async throws(CommandFailure) in
+                    await VersionProbe.complete(report, client)
+                }
+                Terminal.out(completed.text)
                 let tls = try ClusterClient.with(masters: masters) {
                     client async throws(CommandFailure) in
                     await TLSReport.table(for: report, client)
