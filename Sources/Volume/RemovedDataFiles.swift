@@ -9,12 +9,15 @@ import ReplicaControl
 /// Finds the open volumes of one directory whose data file was unlinked, and which will be lost
 /// when they are closed.
 ///
-/// The check looks at the volumes that have changed or were swept. It also creates their missing
+/// The check looks at the volumes that a ``RemovalWatch`` names, and at those that have changed or
+/// were swept; without inotify, the sweep finds a removal later.
+/// It also creates their missing
 /// `.replica` (membership state) files, and forgets duplicates that have been removed from disk.
 final class RemovedDataFiles: Sendable {
     private let number: Int
     private let service: VolumeService
     private let feed: ChangeFeed
+    private let watch = Mutex<RemovalWatch?>(nil)
 
     init(in directory: Int, of service: VolumeService) {
         number = directory
@@ -26,7 +29,8 @@ final class RemovedDataFiles: Sendable {
     func run() -> [String] {
         let (store, settings) = (service.store, service.configuration.store)
         store.forgetRemovedDuplicates(in: number)
-        return store.volumes(feed.take(), inDirectory: number).compactMap { volume in
+        return store.volumes(suspects().union(feed.take()), inDirectory: number).compactMap {
+            volume in
             service.replicas.claim(volume)
             let name = VolumeName(collection: volume.collection, id: volume.id)
             // Check the store again to rule out a volume that was deleted meanwhile.
@@ -38,6 +42,20 @@ final class RemovedDataFiles: Sendable {
             return
                 "\(name).dat is open but no longer in its directory: drain this server before it stops"
         }
+    }
+
+    /// Returns the volumes whose data file may have been removed since the last call.
+    private func suspects() -> Set<VolumeID> {
+        guard let known = watch.withLock({ $0 }) else {
+            let started = RemovalWatch(service.configuration.store.directories[number].path)
+            watch.withLock { $0 = started }
+            return []
+        }
+        guard let names = known.takeNames() else {
+            return Set(service.store.volumes(inDirectory: number).map(\.id))
+        }
+        let stems = names.filter { $0.hasSuffix(".dat") }.map { String($0.dropLast(4)) }
+        return Set(stems.compactMap { VolumeName(baseName: $0)?.id })
     }
 }
 
