@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Glibc
 internal import Model
 internal import Platform
 internal import Synchronization
@@ -31,6 +32,11 @@ final class DataFile: Sendable {
         self.file = file
         self.superBlock = superBlock
         watch = WriteWatch(file)
+        // Every read would otherwise check the access time, and rewrite it after each append. Only
+        // the file's owner may turn that off, so a failure is ignored.
+        if let descriptor = file.systemDescriptor {
+            _ = fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | __O_NOATIME)
+        }
     }
 
     /// Reads the superblock of an open file.
