@@ -18,6 +18,7 @@ import time
 import unittest
 import urllib.parse
 import urllib.request
+from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -27,7 +28,7 @@ import private_network  # noqa: E402
 import skips  # noqa: E402
 
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
-PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "tools/README.md"]
+PAGES = [ROOT / "README.md", ROOT / "CHANGELOG.md", ROOT / "CONTRIBUTING.md", ROOT / "tools/README.md"]
 PAGES += sorted((ROOT / "docs").rglob("*.md"))
 PORTS = [port + grpc for port in (8080, 8081, 8082, 8083, 9333, 9334, 9335) for grpc in (0, 10000)]
 TIMEOUT = 120
@@ -64,6 +65,19 @@ def links(page):
             yield link, (page.parent / url.path).resolve() if url.path else page, url.fragment
 
 
+def broken_citations(text: str) -> Iterator[str]:
+    """The pages, anchors and quoted headings that source text cites and the manual lacks."""
+    for match in re.finditer(r"(docs/[\w/-]+\.(?:md|yaml))(?:#([\w-]+))?", text):
+        page = ROOT / match[1]
+        if not page.exists() or (match[2] and match[2] not in anchors(page)):
+            yield match[0]
+    for match in re.finditer(r'"([\w ]+)\\?" in (?:the manual|`?(docs/[\w/-]+\.md))', text):
+        pages = [page for page in PAGES if not match[2] or page == ROOT / match[2]]
+        heading = match[1].lower().replace(" ", "-")
+        if not any(heading in anchor for page in pages for anchor in anchors(page)):
+            yield match[0]
+
+
 class Links(unittest.TestCase):
     def test_links_resolve(self):
         broken = [
@@ -78,14 +92,22 @@ class Links(unittest.TestCase):
         listed = {target for _, target, _ in links(PAGES[0])}
         self.assertEqual([str(page.relative_to(ROOT)) for page in PAGES[1:] if page not in listed], [])
 
-    def test_pages_named_in_code_exist(self):
-        missing = []
+    def test_citations_in_code_resolve(self):
+        files = [ROOT / "Package.swift", *(ROOT / "docs").rglob("*.yaml")]
         for folder in ("Sources", "Tests", "deploy", "tools"):
-            for path in (path for path in (ROOT / folder).rglob("*") if path.is_file()):
-                for name in re.findall(r"\bdocs/[\w/-]+\.md", path.read_text("utf-8", "replace")):
-                    if not (ROOT / name).exists():
-                        missing.append(f"{path.relative_to(ROOT)}: {name}")
-        self.assertEqual(missing, [])
+            files += [path for path in (ROOT / folder).rglob("*") if path.is_file() and path.suffix != ".pyc"]
+        broken = [
+            f"{path.relative_to(ROOT)}: {citation}"
+            for path in files
+            for citation in broken_citations(path.read_text("utf-8", "replace"))
+        ]
+        self.assertEqual(broken, [])
+
+    def test_broken_citations_are_found(self):
+        forms = ["docs/{}.md", "docs/concepts.md#{}", '"{}" in `docs/concepts.md`', '\\"{}\\" in the manual']
+        for form, valid in zip(forms, ["concepts", "glossary", "Glossary", "Glossary"], strict=True):
+            self.assertEqual(list(broken_citations(form.format(valid))), [], form)
+            self.assertEqual(len(list(broken_citations(form.format("absent")))), 1, form)
 
 
 class GeneratedPages(unittest.TestCase):
