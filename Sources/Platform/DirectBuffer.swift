@@ -4,12 +4,27 @@ import Glibc
 ///
 /// It is a single huge page where possible, so that the disk gets one segment instead of 512.
 public final class DirectBuffer: Sendable {
+    /// How a range is divided into writes; simulations use smaller sizes.
+    package struct Geometry: Sendable {
+        /// The unit to which the offset and the length of a direct write are aligned.
+        package var pageBytes = Int(getpagesize())
+        /// The length of the largest write: a multiple of `pageBytes` that fits the buffer.
+        package var pieceBytes = DirectBuffer.capacity
+
+        package init() {}
+    }
+
     static let capacity = 2 << 20
+    let geometry: Geometry
     /// The address of a mapping of twice the capacity, of which only an aligned half is used.
     private let mapping: UInt
 
     /// Allocates the buffer, or returns `nil` if memory is exhausted.
-    public init?() {
+    public convenience init?() { self.init(Geometry()) }
+
+    package init?(_ geometry: Geometry) {
+        precondition(geometry.pieceBytes <= DirectBuffer.capacity, "a piece exceeds the buffer")
+        self.geometry = geometry
         let mapped = unsafe mmap(
             nil, 2 * DirectBuffer.capacity, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1,
             0)
@@ -29,8 +44,8 @@ public final class DirectBuffer: Sendable {
             count: DirectBuffer.capacity)
     }
 
-    /// Copies a range of the concatenated `parts` into the buffer, and returns the copy.
-    func gather(_ range: Range<Int>, of parts: [UnsafeRawBufferPointer]) -> UnsafeRawBufferPointer {
+    /// Copies a range of the concatenated `parts` to the start of the buffer.
+    func gather(_ range: Range<Int>, of parts: [UnsafeRawBufferPointer]) {
         var start = 0
         for index in unsafe parts.indices {
             let part = unsafe parts[index]
@@ -43,6 +58,5 @@ public final class DirectBuffer: Sendable {
             }
             start += part.count
         }
-        return unsafe UnsafeRawBufferPointer(rebasing: bytes[..<range.count])
     }
 }

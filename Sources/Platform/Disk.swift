@@ -24,6 +24,10 @@ public protocol DiskFile: AnyObject, Sendable {
     func writeUncached(
         _ parts: [UnsafeRawBufferPointer], at offset: UInt64, through buffer: DirectBuffer
     ) throws(DiskError)
+    /// Opens the file again for direct writes, which must consist of whole, aligned pages.
+    ///
+    /// Returns `nil` if that is not possible. A ``sync()`` of this file covers those writes.
+    func reopenDirect() -> (any DiskFile)?
     /// The file descriptor, for zero-copy sends; `nil` if the file has none.
     var systemDescriptor: CInt? { get }
     /// Returns whether the whole range is known to be in the page cache.
@@ -55,12 +59,18 @@ extension DiskFile {
         }
     }
 
-    /// Falls back to a buffered write.
+    /// Writes whole pages through ``reopenDirect()``, and the rest through the page cache.
     public func writeUncached(
         _ parts: [UnsafeRawBufferPointer], at offset: UInt64, through buffer: DirectBuffer
     ) throws(DiskError) {
-        try unsafe write(parts, at: offset)
+        guard let writer = DirectWriter(self, through: buffer) else {
+            return try unsafe write(parts, at: offset)
+        }
+        try unsafe writer.write(parts, at: offset)
     }
+
+    /// Returns `nil` by default.
+    public func reopenDirect() -> (any DiskFile)? { nil }
 
     /// Defaults to `nil`.
     public var systemDescriptor: CInt? { nil }

@@ -104,35 +104,9 @@ final class PosixFile: DiskFile {
         }
     }
 
-    func writeUncached(
-        _ parts: [UnsafeRawBufferPointer], at offset: UInt64, through buffer: DirectBuffer
-    ) throws(DiskError) {
+    func reopenDirect() -> (any DiskFile)? {
         let reopened = weed_reopen_direct(descriptor)
-        guard reopened >= 0 else { return try unsafe write(parts, at: offset) }
-        let direct = PosixFile(descriptor: reopened, path: path)
-        let total = unsafe parts.reduce(0) { $0 + $1.count }
-        // Preallocate to keep the range contiguous on disk. Its first and last pages may be
-        // buffered, and would otherwise be allocated later and elsewhere.
-        try reserve(at: offset, length: UInt64(total))
-        let page = Int(getpagesize())
-        var done = 0
-        while done < total {
-            let (position, left) = (offset + UInt64(done), total - done)
-            let intoPage = Int(position % UInt64(page))
-            // Partial pages use the cache, so that no page mixes direct and buffered I/O.
-            let isWhole = intoPage == 0 && left >= page
-            let count =
-                isWhole
-                ? min(left - left % page, DirectBuffer.capacity) : min(left, page - intoPage)
-            let piece = unsafe buffer.gather(done..<done + count, of: parts)
-            do {
-                try unsafe (isWhole ? direct : self).write(piece.bytes, at: position)
-            } catch  where error.code == EINVAL {
-                // The device needs a larger alignment, so fall back to a buffered write.
-                try unsafe write(piece.bytes, at: position)
-            }
-            done += count
-        }
+        return reopened >= 0 ? PosixFile(descriptor: reopened, path: path) : nil
     }
 
     /// The maximum number of buffers per system call (`IOV_MAX`).

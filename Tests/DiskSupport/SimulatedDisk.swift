@@ -30,6 +30,19 @@ final class SimulatedDisk: Disk {
         var files = 0
     }
 
+    /// How the file system treats direct I/O.
+    enum DirectSupport { case accepted, refusedAtOpen, refusedAtWrite }
+
+    /// What has happened to direct I/O.
+    struct DirectCounts {
+        var writes = 0
+        /// The writes whose bytes had just been read from a nameless file.
+        var spoolWrites = 0
+        var cuts = 0
+        var refusedOpens = 0
+        var refusedWrites = 0
+    }
+
     struct State {
         var names: [String: Inode] = [:]
         var durableNames: [String: Inode] = [:]
@@ -43,6 +56,10 @@ final class SimulatedDisk: Disk {
         var failNextSync: CInt?
         /// No file can grow.
         var isFull = false
+        var directSupport = DirectSupport.accepted
+        var direct = DirectCounts()
+        /// The value of `operations` at the last read of a nameless file.
+        var lastSpoolRead: Int?
     }
 
     /// Operations that claim success and do nothing: a planted bug.

@@ -146,8 +146,11 @@ final class SimulatedFile: DiskFile {
     let path: String
     let inode: Inode
     let disk: SimulatedDisk
+    /// Whether writes are direct; the disk's own cache can still lose them until a sync.
+    private let isDirect: Bool
 
-    init(path: String, inode: Inode, disk: SimulatedDisk) {
+    init(path: String, inode: Inode, disk: SimulatedDisk, isDirect: Bool = false) {
+        self.isDirect = isDirect
         self.path = path
         self.inode = inode
         self.disk = disk
@@ -162,6 +165,7 @@ final class SimulatedFile: DiskFile {
         into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64
     ) throws(DiskError) -> Int {
         if disk.isCut { throw disk.off("pread", path) }
+        if path.hasSuffix("(nameless)") { disk.state.withLock { $0.lastSpoolRead = $0.operations } }
         return unsafe inode.read(into: buffer, at: offset)
     }
 
@@ -174,7 +178,9 @@ final class SimulatedFile: DiskFile {
 
     func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) {
         let copy = unsafe bytes.withUnsafeBytes { unsafe Array($0) }
+        if isDirect { try admitDirectWrite(at: Int(offset), count: copy.count) }
         let strikes = try disk.begin("pwrite", path, offset, copy.count)
+        if isDirect, strikes { disk.state.withLock { $0.direct.cuts += 1 } }
         let grows = Int(offset) + copy.count > inode.length
         let fault = disk.state.withLock { state in
             defer { state.failNextWrite = nil }
@@ -186,6 +192,28 @@ final class SimulatedFile: DiskFile {
         }
         inode.write(copy, at: offset)
         if strikes { throw disk.strike("pwrite", path) }
+    }
+
+    func reopenDirect() -> (any DiskFile)? {
+        guard disk.state.withLock({ $0.directSupport }) != .refusedAtOpen else {
+            disk.state.withLock { $0.direct.refusedOpens += 1 }
+            return nil
+        }
+        return SimulatedFile(path: path, inode: inode, disk: disk, isDirect: true)
+    }
+
+    private func admitDirectWrite(at offset: Int, count: Int) throws(DiskError) {
+        precondition(
+            offset % SimulatedDisk.sector == 0 && count % SimulatedDisk.sector == 0,
+            "a direct write of \(count) bytes at \(offset) is not aligned")
+        guard disk.state.withLock({ $0.directSupport }) != .refusedAtWrite else {
+            disk.state.withLock { $0.direct.refusedWrites += 1 }
+            throw DiskError(call: "pwrite", path: path, code: EINVAL)
+        }
+        disk.state.withLock { state in
+            state.direct.writes += 1
+            if state.lastSpoolRead == state.operations { state.direct.spoolWrites += 1 }
+        }
     }
 
     func sync() throws(DiskError) {

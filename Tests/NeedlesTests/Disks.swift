@@ -5,7 +5,7 @@ import Synchronization
 /// What a call on a disk is about to do.
 enum DiskCall: Sendable, Equatable {
     case open, create, read, write, sync, truncate, reserve, copy, rename, remove, syncDirectory,
-        list, writeUncached
+        list, writeUncached, reopenDirect, writeDirect
 }
 
 /// The real file system, but calls can be made to fail.
@@ -99,8 +99,10 @@ final class FaultyFile: DiskFile {
     let inner: any DiskFile
     let disk: FaultyDisk
     var path: String { inner.path }
+    private let isDirect: Bool
 
-    init(inner: any DiskFile, disk: FaultyDisk) {
+    init(inner: any DiskFile, disk: FaultyDisk, isDirect: Bool = false) {
+        self.isDirect = isDirect
         self.inner = inner
         self.disk = disk
     }
@@ -122,7 +124,7 @@ final class FaultyFile: DiskFile {
 
     func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) {
         do throws(DiskError) {
-            try disk.check(.write, path)
+            try disk.check(isDirect ? .writeDirect : .write, path)
         } catch {
             let part = min(disk.partialBytes.withLock { $0 }, bytes.byteCount)
             try inner.write(bytes.extracting(0..<part), at: offset)
@@ -137,6 +139,12 @@ final class FaultyFile: DiskFile {
     ) throws(DiskError) {
         try unsafe inner.writeUncached(parts, at: offset, through: buffer)
         try disk.check(.writeUncached, path)
+    }
+
+    /// Succeeds even on a file system without direct I/O, so that tests take the same path there.
+    func reopenDirect() -> (any DiskFile)? {
+        guard (try? disk.check(.reopenDirect, path)) != nil else { return nil }
+        return FaultyFile(inner: inner.reopenDirect() ?? inner, disk: disk, isDirect: true)
     }
 
     func sync() throws(DiskError) {

@@ -4,6 +4,11 @@ struct Coverage: CustomStringConvertible {
     var writes = 0
     var deletes = 0
     var spools = 0
+    var directWrites = 0
+    var directSpoolWrites = 0
+    var cutsInDirectWrite = 0
+    var refusedDirectOpens = 0
+    var refusedDirectWrites = 0
     var emptyFiles = 0
     var acknowledged = 0
     var inFlightAtCut = 0
@@ -44,6 +49,11 @@ struct Coverage: CustomStringConvertible {
         writes += other.writes
         deletes += other.deletes
         spools += other.spools
+        directWrites += other.directWrites
+        directSpoolWrites += other.directSpoolWrites
+        cutsInDirectWrite += other.cutsInDirectWrite
+        refusedDirectOpens += other.refusedDirectOpens
+        refusedDirectWrites += other.refusedDirectWrites
         emptyFiles += other.emptyFiles
         acknowledged += other.acknowledged
         inFlightAtCut += other.inFlightAtCut

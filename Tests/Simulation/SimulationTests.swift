@@ -7,7 +7,7 @@ import Testing
 
 /// Power cuts over the real engine.
 ///
-/// `SIMULATION_SEED` and `SIMULATION_COUNT` choose other seeds.
+/// `SIMULATION_SEED` and `SIMULATION_COUNT` choose other seeds. Even seeds use direct writes.
 @Suite struct SimulationTests {
     static func number(_ name: String) -> UInt64? {
         unsafe getenv(name).flatMap { unsafe UInt64(String(cString: $0)) }
@@ -29,7 +29,8 @@ import Testing
                 }
                 guard let seed else { return }
                 if stopsAtFirst, result.withLock({ !$0.failures.isEmpty }) { return }
-                let world = World(seed: seed, mutant: mutant, checksDigest: checksDigest)
+                let world = World(
+                    seed: seed, mutant: mutant, checksDigest: checksDigest, isDirect: seed % 2 == 0)
                 do {
                     try world.run()
                 } catch {
@@ -74,12 +75,13 @@ import Testing
         11, 13, 17, 106, 113, 334, 566, 603, 1041, 1139, 1585, 1661, 10728, 31671, 325_951_073,
     ])
     func seedsThatFailedOnceHold(_ seed: UInt64) throws {
-        try World(seed: seed).run()
+        for isDirect in [false, true] { try World(seed: seed, isDirect: isDirect).run() }
     }
 
     @Test func theSameSeedGivesTheSameRun() throws {
         for seed in UInt64(1)...10 {
-            let (one, two) = (World(seed: seed), World(seed: seed))
+            let one = World(seed: seed, isDirect: seed % 2 == 0)
+            let two = World(seed: seed, isDirect: seed % 2 == 0)
             try one.run()
             try two.run()
             #expect(one.trace == two.trace, "seed \(seed)")

@@ -229,7 +229,8 @@ extension World {
             } else {
                 steps.append(
                     .write(
-                        key, version(), spooled: chance(10), forced: mode != .always && chance(15)))
+                        key, version(), spooled: chance(bypass == nil ? 10 : 40),
+                        forced: mode != .always && chance(15)))
             }
         }
         if steps.isEmpty { return }
@@ -238,12 +239,28 @@ extension World {
             disk.state.withLock { $0.failNextWrite = ENOSPC }
             coverage.fullDisks += 1
         }
+        if bypass != nil {
+            let support: SimulatedDisk.DirectSupport =
+                chance(80) ? .accepted : chance(50) ? .refusedAtOpen : .refusedAtWrite
+            disk.state.withLock { $0.directSupport = support }
+        }
+        defer { countDirectWrites() }
         let responses = try during(onlyDeletes ? .deletes : .batch) {
             try submit(steps, to: volume)
         }
         disk.state.withLock { $0.failNextWrite = nil }
         try settle(steps, responses, isFull: isFull)
         if disk.isCut { throw DiskError(call: "batch", path: "", code: ENXIO) }
+    }
+
+    private func countDirectWrites() {
+        let counts = disk.state.withLock { $0.direct }
+        disk.state.withLock { $0.direct = SimulatedDisk.DirectCounts() }
+        coverage.directWrites += counts.writes
+        coverage.directSpoolWrites += counts.spoolWrites
+        coverage.cutsInDirectWrite += counts.cuts
+        coverage.refusedDirectOpens += counts.refusedOpens
+        coverage.refusedDirectWrites += counts.refusedWrites
     }
 
     private func submit(

@@ -43,6 +43,8 @@ final class World {
     let checksDigest: Bool
     /// Whether the digest must be ready: it was, and the index has not been rebuilt since.
     var expectsDigest = false
+    /// Sends larger bodies past the page cache; `nil` if all writes are cached.
+    let bypass: CacheBypass?
     var generator: SeededGenerator
     var disk = SimulatedDisk()
     var oracle = Oracle()
@@ -60,7 +62,8 @@ final class World {
     private let clock = Shared<UInt64>(1_780_000_000_000_000_000)
     private let inline = WorkerPool(name: "inline", count: 0)
 
-    init(seed: UInt64, mutant: Mutant? = nil, checksDigest: Bool = false) {
+    init(seed: UInt64, mutant: Mutant? = nil, checksDigest: Bool = false, isDirect: Bool = false) {
+        bypass = isDirect ? World.makeBypass() : nil
         self.checksDigest = checksDigest
         self.seed = seed
         self.mutant = mutant
@@ -81,6 +84,16 @@ final class World {
 
     deinit { World.removeTree(root) }
 
+    /// Returns a bypass whose rate is exceeded for good, scaled to bodies of a few sectors.
+    private static func makeBypass() -> CacheBypass? {
+        var sizes = CacheBypass.Sizes(minimumBytes: 400, cachedSpoolBytes: 1000)
+        sizes.geometry.pageBytes = SimulatedDisk.sector
+        sizes.geometry.pieceBytes = 2 * SimulatedDisk.sector
+        let bypass = CacheBypass(bytesPerSecond: 1, sizes: sizes)
+        _ = bypass?.shouldBypass(1 << 30)
+        return bypass
+    }
+
     var indexDirectory: String { "\(root)/index-\(indexNumber)" }
     private var shadow: String { "\(root)/shadow" }
 
@@ -95,7 +108,7 @@ final class World {
         return VolumeEnvironment(
             disk: disk, sync: mode, committers: inline, maintainers: inline,
             logger: Logger.silent,
-            compactionBytesPerSecond: 0,
+            compactionBytesPerSecond: 0, bypass: bypass,
             // short, so that runs of a few writes begin it, outgrow it and end on it
             preallocation: Preallocation.Policy(bytes: 8 << 10, groupsBefore: 2),
             gatheredBytes: 600,

@@ -1,15 +1,23 @@
 internal import Platform
 internal import Synchronization
 
-/// Writes large files with direct I/O while the upload rate stays above a limit.
+/// Decides which large files are written with direct I/O, and provides the buffers for it.
 ///
 /// Copying into the page cache is the largest cost of a large upload, and evicts indexes and hot
 /// files. But files are often read soon after upload. So the cache is bypassed only when uploads
-/// arrive so fast that they would soon be evicted anyway.
+/// arrive so fast that they would soon be evicted anyway, or when a very large one must wait for
+/// the disk in any case.
 final class CacheBypass: Sendable {
-    /// The smallest body that may bypass the page cache; smaller ones benefit from its coalescing
-    /// of writes.
-    static let minimumBytes = 512 << 10
+    /// The sizes that govern direct writes; simulations use smaller ones.
+    struct Sizes: Sendable {
+        /// The smallest body that may bypass the page cache; smaller ones benefit from its
+        /// coalescing of writes.
+        var minimumBytes = 512 << 10
+        /// The size above which a synced ``Spool`` bypasses the page cache at any upload rate.
+        var cachedSpoolBytes = 8 << 20
+        var geometry = DirectBuffer.Geometry()
+    }
+
     /// The number of bytes by which a burst may exceed the rate and still be cached.
     static let burstBytes = 64 << 20
     /// The number of concurrent direct writes at which the disk counts as busy.
@@ -26,19 +34,21 @@ final class CacheBypass: Sendable {
     }
 
     private let bytesPerSecond: Double
+    private let sizes: Sizes
     private let state = Mutex(State())
 
     /// Creates a bypass for upload rates above `bytesPerSecond`; returns `nil` for 0, which
     /// disables bypassing.
-    init?(bytesPerSecond: Int) {
+    init?(bytesPerSecond: Int, sizes: Sizes = Sizes()) {
         guard bytesPerSecond > 0 else { return nil }
         self.bytesPerSecond = Double(bytesPerSecond)
+        self.sizes = sizes
     }
 
     /// Counts a body against the rate, and returns whether it should bypass the cache.
     func shouldBypass(_ bytes: Int, now: @autoclosure () -> ContinuousClock.Instant = .now) -> Bool
     {
-        bytes >= CacheBypass.minimumBytes && exceedsRate(adding: bytes, at: now())
+        bytes >= sizes.minimumBytes && exceedsRate(adding: bytes, at: now())
     }
 
     private func exceedsRate(adding bytes: Int, at now: ContinuousClock.Instant) -> Bool {
@@ -59,18 +69,47 @@ final class CacheBypass: Sendable {
         _ parts: [UnsafeRawBufferPointer], to file: any DiskFile, at offset: UInt64,
         syncFollows: Bool
     ) throws(DiskError) {
+        guard let buffer = beginWrite(syncFollows: syncFollows) else {
+            return try unsafe file.write(parts, at: offset)
+        }
+        defer { endWrite(buffer) }
+        try unsafe file.writeUncached(parts, at: offset, through: buffer)
+    }
+
+    /// Copies a spool with direct I/O to a reserved range of `file`, which is about to be synced.
+    ///
+    /// Blocks.
+    ///
+    /// - Returns: `false` if nothing was written, and the caller must copy through the page cache.
+    func copy(_ spool: Spool, to file: any DiskFile, at offset: UInt64) throws(DiskError) -> Bool {
+        let length = spool.length
+        guard length > sizes.cachedSpoolBytes || shouldBypass(Int(length)),
+            let buffer = beginWrite(syncFollows: true)
+        else { return false }
+        defer { endWrite(buffer) }
+        guard let writer = DirectWriter(file, through: buffer) else { return false }
+        try writer.copy(from: spool.file, to: offset, length: length)
+        return true
+    }
+
+    /// Counts a direct write and returns its buffer, or `nil` if the write must use the cache.
+    private func beginWrite(syncFollows: Bool) -> DirectBuffer? {
         let isAdmitted = state.withLock { state in
             guard syncFollows || state.writes < CacheBypass.busyWrites else { return false }
             state.writes += 1
             return true
         }
-        guard isAdmitted else { return try unsafe file.write(parts, at: offset) }
-        defer { state.withLock { $0.writes -= 1 } }
-        guard let buffer = state.withLock({ $0.buffers.popLast() }) ?? DirectBuffer() else {
-            return try unsafe file.write(parts, at: offset)
+        guard isAdmitted else { return nil }
+        let buffer = state.withLock { $0.buffers.popLast() } ?? DirectBuffer(sizes.geometry)
+        if buffer == nil { state.withLock { $0.writes -= 1 } }
+        return buffer
+    }
+
+    private func endWrite(_ buffer: DirectBuffer) {
+        state.withLock { state in
+            state.writes -= 1
+            state.buffers.append(buffer)
         }
-        defer { state.withLock { $0.buffers.append(buffer) } }
-        try unsafe file.writeUncached(parts, at: offset, through: buffer)
     }
 
     /// Frees the buffers once the rate is back below the limit.

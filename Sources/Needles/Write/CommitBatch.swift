@@ -255,14 +255,7 @@ struct CommitBatch: ~Copyable {
         do throws(DiskError) {
             try data.file.reserve(at: offset, length: length)
             try data.file.write(bytes.extracting(0..<headLength), at: offset)
-            for start in stride(from: 0, to: spool.length, by: Int(CommitBatch.writebackBytes)) {
-                let count = min(CommitBatch.writebackBytes, spool.length - start)
-                try data.file.copy(
-                    from: spool.file, at: start, to: dataStart + start, length: count)
-                if mustSync || write.forceSync {
-                    data.file.startWriteback(at: dataStart + start, length: count)
-                }
-            }
+            try copy(spool, to: dataStart, syncFollows: mustSync || write.forceSync)
             try data.file.write(
                 bytes.extracting(headLength..<bytes.byteCount), at: dataStart + spool.length)
             bufferStart = offset + length
@@ -270,6 +263,19 @@ struct CommitBatch: ~Copyable {
             throw fail(error)
         }
         return (size, time)
+    }
+
+    private func copy(_ spool: Spool, to offset: UInt64, syncFollows: Bool) throws(DiskError) {
+        if syncFollows, let bypass = volume.environment.bypass,
+            try bypass.copy(spool, to: data.file, at: offset)
+        {
+            return
+        }
+        for start in stride(from: 0, to: spool.length, by: Int(CommitBatch.writebackBytes)) {
+            let count = min(CommitBatch.writebackBytes, spool.length - start)
+            try data.file.copy(from: spool.file, at: start, to: offset + start, length: count)
+            if syncFollows { data.file.startWriteback(at: offset + start, length: count) }
+        }
     }
 
     private mutating func flush() {
