@@ -58,8 +58,11 @@ final class MonitoredFile: DiskFile {
     /// Bytes written so far, and how many of them a finished sync has covered.
     private let written = Atomic<UInt64>(0)
     private let synced = Atomic<UInt64>(0)
+    /// The file that was reopened to get this one, and whose sync covers this one's writes.
+    private let origin: MonitoredFile?
 
-    init(_ base: any DiskFile, _ monitor: DiskMonitor) {
+    init(_ base: any DiskFile, _ monitor: DiskMonitor, origin: MonitoredFile? = nil) {
+        self.origin = origin
         self.base = base
         self.monitor = monitor
     }
@@ -96,13 +99,13 @@ final class MonitoredFile: DiskFile {
     }
 
     func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) {
-        written.wrappingAdd(UInt64(bytes.byteCount), ordering: .relaxed)
+        noteWrite(UInt64(bytes.byteCount))
         try monitor.measure { () throws(DiskError) in try base.write(bytes, at: offset) }
     }
 
     func write(_ parts: [UnsafeRawBufferPointer], at offset: UInt64) throws(DiskError) {
         let bytes = unsafe parts.reduce(0) { $0 + $1.count }
-        written.wrappingAdd(UInt64(bytes), ordering: .relaxed)
+        noteWrite(UInt64(bytes))
         try monitor.measure { () throws(DiskError) in try unsafe base.write(parts, at: offset) }
     }
 
@@ -112,6 +115,16 @@ final class MonitoredFile: DiskFile {
         try monitor.measure { () throws(DiskError) in
             try unsafe base.writeUncached(parts, at: offset, through: buffer)
         }
+    }
+
+    func reopenDirect() -> (any DiskFile)? {
+        guard let direct = monitor.measure({ base.reopenDirect() }) else { return nil }
+        return MonitoredFile(direct, monitor, origin: self)
+    }
+
+    private func noteWrite(_ bytes: UInt64) {
+        written.wrappingAdd(bytes, ordering: .relaxed)
+        origin?.noteWrite(bytes)
     }
 
     func sync() throws(DiskError) {
@@ -140,7 +153,7 @@ final class MonitoredFile: DiskFile {
     func copy(
         from source: any DiskFile, at sourceOffset: UInt64, to offset: UInt64, length: UInt64
     ) throws(DiskError) {
-        written.wrappingAdd(length, ordering: .relaxed)
+        noteWrite(length)
         let source = (source as? MonitoredFile)?.base ?? source
         try monitor.measureLong { () throws(DiskError) in
             try base.copy(from: source, at: sourceOffset, to: offset, length: length)
