@@ -17,8 +17,6 @@ extension CommitBatch {
         private var first: [(key: NeedleKey, needle: Staged)] = []
         private var others: [NeedleKey: Staged] = [:]
 
-        init(capacity: Int) { first.reserveCapacity(min(capacity, Changes.linearSearchLimit)) }
-
         subscript(key: NeedleKey) -> Staged? {
             first.first { $0.key == key }?.needle ?? others[key]
         }
@@ -33,8 +31,15 @@ extension CommitBatch {
             }
         }
 
+        /// Removes all needles, and keeps the array's memory.
+        mutating func removeAll() {
+            first.removeAll(keepingCapacity: true)
+            if !others.isEmpty { others = [:] }
+        }
+
         func forEach(_ body: (NeedleKey, Staged) -> Void) {
             for (key, needle) in first { body(key, needle) }
+            guard !others.isEmpty else { return }
             for (key, needle) in others { body(key, needle) }
         }
     }

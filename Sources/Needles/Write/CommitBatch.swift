@@ -14,15 +14,22 @@ struct CommitBatch: ~Copyable {
     /// The chunk size for copying a ``Spool`` file; writeback of a chunk overlaps the next copy.
     private static let writebackBytes: UInt64 = 4 << 20
 
-    /// The largest buffer that is kept for reuse by the next batch.
-    private static let maximumSpareBytes = 16 << 10
+    /// The empty containers that a batch leaves for the next, so that a small one allocates nothing.
+    struct Spare: Sendable {
+        /// The capacity of the largest buffer that is kept.
+        static let maximumBytes = 16 << 10
+
+        var buffer = ByteBuffer()
+        var staged = Changes()
+        var pending: [PendingOperation] = []
+    }
 
     let volume: Volume
     private let generation: Volume.Generation
     private let readOnly: WriteRestrictions.Restriction?
     private let start: UInt64
     /// Encoded records that are yet to be written at `bufferStart`.
-    var buffer = ByteBuffer()
+    var buffer: ByteBuffer
     private var bufferStart: UInt64
     /// Large bodies that were not copied into `buffer`, each with the position in `buffer` at which
     /// it is inserted when the batch is written.
@@ -32,7 +39,7 @@ struct CommitBatch: ~Copyable {
     private var lastRecord: UInt64
     private(set) var counts: Counts
     private(set) var staged: Changes
-    private var pending: [PendingOperation] = []
+    private var pending: [PendingOperation]
     /// The clock reading for the write that is being staged.
     private var clock: UInt64 = 0
     private var mustSync: Bool
@@ -50,20 +57,32 @@ struct CommitBatch: ~Copyable {
     /// covers it.
     var needsCheckpoint = false
 
-    init(volume: Volume, count: Int) {
+    init(volume: Volume) {
         self.volume = volume
-        let state = volume.state.withLock {
-            ($0.generation, volume.refusesWrites($0), $0.end, $0.lastRecord, $0.counts, $0.tally)
+        // Separate variables are cheaper than a returned tuple, which the runtime would copy.
+        var readOnly: WriteRestrictions.Restriction?
+        var (end, lastRecord) = (UInt64(0), UInt64(0))
+        var counts = Counts()
+        var tally: DigestTally?
+        generation = volume.state.withLock { state in
+            readOnly = volume.refusesWrites(state)
+            end = state.end
+            lastRecord = state.lastRecord
+            counts = state.counts
+            tally = state.tally
+            return state.generation
         }
-        (generation, readOnly, start, lastRecord, counts, tally) = state
-        bufferStart = start
+        self.readOnly = readOnly
+        self.lastRecord = lastRecord
+        self.counts = counts
+        self.tally = tally
+        start = end
+        bufferStart = end
         mustSync = volume.environment.sync == .always
-        var spare = ByteBuffer()
-        volume.committer.spareBuffer.withLock { swap(&$0, &spare) }
-        spare.clear()
-        buffer = spare
-        pending.reserveCapacity(count)
-        staged = Changes(capacity: count)
+        let spare = volume.committer.spare.withLock { $0.take() } ?? Spare()
+        buffer = spare.buffer
+        staged = spare.staged
+        pending = spare.pending
     }
 
     var data: DataFile { generation.data }
@@ -148,9 +167,9 @@ struct CommitBatch: ~Copyable {
         _ write: Operation.Write, _ offset: UInt64, _ now: UInt64
     ) throws(NeedleError) -> (size: UInt32, time: UInt64) {
         let before = buffer.writerIndex
-        let isCopied = write.content.body.length < volume.environment.gatheredBytes
-        buffer.reserveCapacity(
-            minimumWritableBytes: (isCopied ? Int(write.content.body.length) : 0) + 256)
+        let length = write.content.body.length
+        let isCopied = length < volume.environment.gatheredBytes
+        buffer.reserveCapacity(minimumWritableBytes: (isCopied ? Int(length) : 0) + 256)
         let (size, headLength, time) = try Record.encode(
             (write.key, write.cookie), write.content, checksum: write.checksum,
             version: data.version, volumeTTL: data.superBlock.ttl, now: now, clock: clock,
@@ -293,7 +312,7 @@ struct CommitBatch: ~Copyable {
             }
             bufferStart = position
             buffer.clear()
-            bodies = []
+            if !bodies.isEmpty { bodies = [] }
             bodyBytes = 0
         } catch {
             fail(error)
@@ -359,12 +378,16 @@ struct CommitBatch: ~Copyable {
             }
         }
         if failure == nil, isChanged { publish() }
-        if buffer.capacity <= CommitBatch.maximumSpareBytes {
-            var spare = ByteBuffer()
-            swap(&spare, &buffer)
-            volume.committer.spareBuffer.withLock { $0 = spare }
-        }
         for operation in pending { operation.complete(failure) }
+        leaveSpare()
+    }
+
+    private mutating func leaveSpare() {
+        if buffer.capacity <= Spare.maximumBytes { buffer.clear() } else { buffer = ByteBuffer() }
+        staged.removeAll()
+        pending.removeAll(keepingCapacity: pending.capacity <= OperationQueue.maximumSpareCount)
+        let spare = Spare(buffer: buffer, staged: staged, pending: pending)
+        volume.committer.spare.withLock { $0 = spare }
     }
 
     private func publish() {

@@ -21,8 +21,8 @@ struct Committer: ~Copyable, Sendable {
     private static let maximumInlineRounds = 16
 
     private let queue = Mutex(OperationQueue())
-    /// The buffer that one ``CommitBatch`` leaves for the next to reuse.
-    let spareBuffer = Mutex(ByteBuffer())
+    /// The memory that one ``CommitBatch`` leaves for the next to reuse.
+    let spare = Mutex<CommitBatch.Spare?>(nil)
 
     /// Whether the volume is closing; long-running maintenance polls this to stop early.
     var isClosed: Bool { queue.withLock { $0.isClosed } }
@@ -120,57 +120,59 @@ struct Committer: ~Copyable, Sendable {
     /// Commits on the caller's thread for a few rounds, then hands over to a commit thread.
     private func drainInline(for volume: Volume) {
         var bytes = 0
+        var operations: [Operation] = []
         for _ in 0..<Self.maximumInlineRounds {
-            let operations = queue.withLock { queue -> [Operation]? in
+            let isInline = queue.withLock { queue in
                 guard queue.blockingCount == 0,
                     bytes < Self.maximumInlineBytes || queue.operations.isEmpty
-                else { return nil }
+                else { return false }
                 bytes += queue.bytes
-                let taken = queue.takeAll()
-                if taken.isEmpty { queue.isScheduled = false }
-                return taken
+                queue.takeAll(into: &operations)
+                if operations.isEmpty { queue.isScheduled = false }
+                return true
             }
-            guard let operations else { break }
+            guard isInline else { break }
             guard !operations.isEmpty else { return }
-            commit(operations[...], for: volume)
+            run(&operations, for: volume)
         }
         volume.environment.committers.submit { volume.committer.drain(for: volume) }
     }
 
     /// Commits until the queue is empty; operations that arrive during a batch form the next one.
     private func drain(for volume: Volume) {
+        var operations: [Operation] = []
         while true {
-            let operations = queue.withLock { queue in
-                let taken = queue.takeAll()
-                if taken.isEmpty { queue.isScheduled = false }
-                return taken
+            queue.withLock { queue in
+                queue.takeAll(into: &operations)
+                if operations.isEmpty { queue.isScheduled = false }
             }
             guard !operations.isEmpty else { return }
-            var rest = operations[...]
-            while !rest.isEmpty {
-                let batch = rest.prefix { !$0.isExclusive }
-                if batch.isEmpty, case .exclusive(let body)? = rest.popFirst() {
-                    body()
-                } else {
-                    commit(batch, for: volume)
-                    rest = rest.dropFirst(batch.count)
-                }
-            }
+            run(&operations, for: volume)
         }
     }
 
-    private func commit(_ operations: ArraySlice<Operation>, for volume: Volume) {
-        // Split the operations into batches, to bound the size of the write buffer.
-        var rest = operations
-        while !rest.isEmpty {
-            var bytes = 0
-            let part = rest.prefix { operation in
-                defer { bytes += operation.bytesInMemory }
-                return bytes < CommitBatch.bytes
+    /// Runs the operations in order, and empties the array.
+    ///
+    /// A batch ends before exclusive work, or at the size that bounds its write buffer.
+    private func run(_ operations: inout [Operation], for volume: Volume) {
+        var next = 0
+        while next < operations.count {
+            if case .exclusive(let body) = operations[next] {
+                body()
+                next += 1
+                continue
             }
-            commitBatch(part, for: volume)
-            rest = rest.dropFirst(part.count)
+            let first = next
+            var bytes = 0
+            while next < operations.count, bytes < CommitBatch.bytes, !operations[next].isExclusive
+            {
+                bytes += operations[next].bytesInMemory
+                next += 1
+            }
+            commitBatch(operations[first..<next], for: volume)
         }
+        operations.removeAll(
+            keepingCapacity: operations.capacity <= OperationQueue.maximumSpareCount)
     }
 
     private func commitBatch(_ operations: ArraySlice<Operation>, for volume: Volume) {
@@ -193,7 +195,7 @@ struct Committer: ~Copyable, Sendable {
             for operation in operations { operation.fail(error) }
             return
         }
-        var batch = CommitBatch(volume: volume, count: operations.count)
+        var batch = CommitBatch(volume: volume)
         for operation in operations { batch.stage(operation) }
         batch.finish()
         volume.environment.space.spend(bytes)

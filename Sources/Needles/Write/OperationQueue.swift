@@ -8,6 +8,8 @@ struct OperationQueue {
     static let maximumBytes = 64 << 20
     /// The bytes charged for a write in addition to its body.
     static let overheadBytes = 256
+    /// The capacity of the largest array of operations that is kept for reuse.
+    static let maximumSpareCount = 64
 
     var operations: [Operation] = []
     var bytes = 0
@@ -39,21 +41,22 @@ struct OperationQueue {
 
     /// Removes and returns the writes and deletes, leaving exclusive operations queued.
     mutating func takeChanges() -> [Operation] {
-        let all = takeAll()
+        var all: [Operation] = []
+        takeAll(into: &all)
         operations = all.filter(\.isExclusive)
         blockingCount = operations.count
         return all.filter { !$0.isExclusive }
     }
 
-    mutating func takeAll() -> [Operation] {
+    /// Moves all operations into the empty array `taken`, and reuses that array's memory.
+    mutating func takeAll(into taken: inout [Operation]) {
+        precondition(taken.isEmpty, "operations would be queued a second time")
         bytes = 0
         blockingCount = 0
         // Return early, so that polling an empty queue does not reallocate the array.
-        guard !operations.isEmpty else { return [] }
-        let taken = operations
-        operations = []
+        guard !operations.isEmpty else { return }
+        swap(&operations, &taken)
         operations.reserveCapacity(16)
-        return taken
     }
 }
 

@@ -20,6 +20,9 @@ final class Preallocation: Sendable {
     /// The largest batch that counts as small; above it the journal's cost is negligible.
     static let largestGroup: UInt64 = 64 << 10
 
+    /// The block that a vectored write repeats, so that no memory is cleared for each extension.
+    private static let zeros = [UInt8](repeating: 0, count: 64 << 10)
+
     private struct State {
         /// The file offset at which the preallocated zeros end, or 0 if there are none.
         var end: UInt64 = 0
@@ -46,9 +49,16 @@ final class Preallocation: Sendable {
             return group.upperBound
         }
         guard let start else { return }
-        let zeros = [UInt8](repeating: 0, count: policy.bytes)
         do throws(DiskError) {
-            try unsafe file.write(zeros.span.bytes, at: start)
+            try unsafe Preallocation.zeros.withUnsafeBufferPointer { (zeros) throws(DiskError) in
+                var parts: [UnsafeRawBufferPointer] = unsafe []
+                for done in stride(from: 0, to: policy.bytes, by: zeros.count) {
+                    let count = min(zeros.count, policy.bytes - done)
+                    unsafe parts.append(
+                        UnsafeRawBufferPointer(start: zeros.baseAddress, count: count))
+                }
+                try unsafe file.write(parts, at: start)
+            }
         } catch {
             // Partly written zeros are harmless, and the next batch will report a full disk.
             forget()

@@ -93,7 +93,7 @@ extension Volume {
         if !changes.isEmpty {
             environment.space.makeRoom(for: 0)
             try prepareForChange()
-            var batch = CommitBatch(volume: self, count: changes.count)
+            var batch = CommitBatch(volume: self)
             let staged = Result { () throws(NeedleError) in try batch.stage(reconciled: changes) }
             batch.finish()
             environment.space.spend(changes.reduce(0) { $0 + UInt64($1.bytes) })
