@@ -105,7 +105,9 @@ import Testing
 
     @Test func chunkedBodiesOfUnknownLength() async throws {
         try await ServiceFixture.run { server async throws in
-            for (id, size) in [("/3,01637037d6", 10), ("/3,02637037d6", 3 << 20)] {
+            let piece = UploadStream.memoryBytes
+            for (key, size) in zip(1..., [10, piece, piece + 1, 2 * piece - 1, 3 << 20]) {
+                let id = "/3,0\(key)637037d6"
                 let body = noise(size)
                 var sent = Array(
                     "PUT \(id) HTTP/1.1\r\nHost: x\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n"

@@ -7,8 +7,9 @@ import Synchronization
 
 /// Buffers one uploaded file: in memory at first, then in a spool (a temporary file).
 ///
-/// One disk job writes to the spool at a time, on a worker thread, and data that arrives meanwhile
-/// is batched for the next job. Confined to the request's event loop.
+/// The data is collected into pieces of equal size, and one fills while a worker thread writes
+/// another. Large, aligned writes let the kernel allocate its cache in large units. Confined to the
+/// request's event loop.
 final class SpoolWriter {
     /// The state shared with disk jobs.
     ///
@@ -29,7 +30,7 @@ final class SpoolWriter {
                     digest: isDigested ? UploadDigest(isGzip: isGzip, needsMD5: needsMD5) : nil))
         }
 
-        func write(_ pieces: [ByteBuffer], _ volume: Volume) throws(NeedleError) {
+        func write(_ piece: ByteBuffer, _ volume: Volume) throws(NeedleError) {
             try state.withLock { (state) throws(NeedleError) in
                 let spool: Spool
                 if let open = state.spool {
@@ -38,10 +39,8 @@ final class SpoolWriter {
                     spool = try volume.makeSpool()
                     state.spool = spool
                 }
-                for piece in pieces {
-                    try spool.append(piece)
-                    state.digest?.update(piece)
-                }
+                try spool.append(piece)
+                state.digest?.update(piece)
             }
         }
 
@@ -56,15 +55,18 @@ final class SpoolWriter {
     private let context: UploadContext
     private let headers: MultipartHeaders
     private let spoolState: SpoolState
-    /// The size below which pieces are coalesced into one buffer.
-    private static let copyBytes = 4 << 10
+    /// The size of a write to the spool; a file that fits in one piece stays in memory.
+    private static let pieceBytes = UploadStream.memoryBytes
+    /// The piece that receives new bytes.
+    private var filling = ByteBuffer()
+    /// Complete pieces that wait for a disk job; ``UploadStream/queueLimit`` bounds them.
     private var waiting: [ByteBuffer] = []
-    private var endsInCopy = false
-    /// The number of bytes queued for the next disk job.
+    /// The piece that was written last, whose memory the next one reuses.
+    private var spare: ByteBuffer?
+    /// The number of bytes that no disk job has taken yet.
     private(set) var waitingBytes = 0
     /// The total number of bytes received.
     private(set) var total: UInt64 = 0
-    private var usesSpool = false
     /// Whether a disk job is in progress.
     private(set) var isWritingToDisk = false
     private var isDiscarded = false
@@ -83,57 +85,53 @@ final class SpoolWriter {
         keep(bytes)
         waitingBytes += bytes.readableBytes
         total += UInt64(bytes.readableBytes)
-        guard usesSpool || waitingBytes > UploadStream.memoryBytes else { return }
-        usesSpool = true
-        writeWaiting(wrote)
+        if !waiting.isEmpty { writeWaiting(wrote) }
     }
 
-    /// Queues a piece, copying a small one so that it does not retain its whole receive buffer.
+    /// Copies bytes into pieces, which leaves the event loop its receive buffer.
     private func keep(_ bytes: ByteBuffer) {
-        guard bytes.readableBytes < SpoolWriter.copyBytes else {
-            endsInCopy = false
-            return waiting.append(bytes)
-        }
-        if endsInCopy, let last = waiting.indices.last {
-            waiting[last].writeImmutableBuffer(bytes)
-        } else {
-            waiting.append(ByteBuffer(bytes: bytes.readableBytesView))
-            endsInCopy = true
+        var rest = bytes
+        while rest.readableBytes > 0 {
+            if filling.readableBytes == SpoolWriter.pieceBytes {
+                waiting.append(filling)
+                filling = spare.take() ?? ByteBuffer()
+                filling.clear(minimumCapacity: SpoolWriter.pieceBytes)
+            }
+            let count = min(rest.readableBytes, SpoolWriter.pieceBytes - filling.readableBytes)
+            filling.writeImmutableBuffer(rest.readSlice(length: count) ?? ByteBuffer())
         }
     }
 
     /// Ends the upload, and calls `completion` with the file once all disk writes have finished.
     func finish(_ completion: @escaping (Result<UploadedFile, NeedleError>) -> Void) {
         guard !isDiscarded else { return }
-        guard usesSpool else { return completion(.success(inMemory())) }
+        guard total > SpoolWriter.pieceBytes else {
+            return completion(.success(UploadedFile(headers: headers, body: .bytes(filling))))
+        }
+        waiting.append(filling)
+        filling = ByteBuffer()
         onFinish = completion
         writeWaiting { _ in }
     }
 
     func discard() {
         isDiscarded = true
+        filling = ByteBuffer()
+        spare = nil
         waiting = []
         waitingBytes = 0
         onFinish = nil
         if !isWritingToDisk { _ = spoolState.take() }
     }
 
-    private func inMemory() -> UploadedFile {
-        var whole = waiting.first ?? ByteBuffer()
-        for piece in waiting.dropFirst() { whole.writeImmutableBuffer(piece) }
-        return UploadedFile(headers: headers, body: .bytes(whole))
-    }
-
     private func writeWaiting(_ wrote: @escaping (Result<Void, NeedleError>) -> Void) {
         guard !isWritingToDisk else { return }
         guard !waiting.isEmpty else { return complete() }
-        let pieces = waiting
-        waiting = []
-        waitingBytes = 0
-        endsInCopy = false
+        let piece = waiting.removeFirst()
+        waitingBytes -= piece.readableBytes
         isWritingToDisk = true
         let (spoolState, volume) = (spoolState, context.volume)
-        let write = { @Sendable in try spoolState.write(pieces, volume) }
+        let write = { @Sendable in try spoolState.write(piece, volume) }
         context.exchange.loop.run(write, on: context.handler.directories[volume].disk) {
             [self] result in
             let outcome = result.mapError { error -> NeedleError in
@@ -142,6 +140,7 @@ final class SpoolWriter {
                 guard error is PoolBusy else { return error as? NeedleError ?? .closed(volume.id) }
                 return volume.monitor?.stall.map { .io($0) } ?? .overloaded(volume.id)
             }
+            spare = onFinish == nil ? piece : nil
             written(outcome, wrote)
         }
     }

@@ -10,11 +10,14 @@ import Needles
 /// Backpressure limits the client to the speed of the disk. A spool has no directory entry, so a
 /// failed upload leaves nothing behind. Confined to the exchange's event loop.
 final class UploadStream: BodySink {
-    /// The number of bytes that a stream reserves from the memory budget.
-    static let reservedBytes = 512 << 10
+    /// The number of bytes that a stream reserves from the memory budget: the piece that fills, and
+    /// the piece that is being written.
+    static let reservedBytes = 2 * memoryBytes
     /// The maximum number of bytes buffered before a spool is created.
     static let memoryBytes = 256 << 10
     /// The number of bytes queued for the disk above which reading from the client pauses.
+    ///
+    /// The limit leaves room in the current piece for one more read from the socket.
     static let queueLimit = 192 << 10
 
     private let context: UploadContext
@@ -124,9 +127,12 @@ final class UploadStream: BodySink {
             return dropWriter()
         }
         writer.append(bytes) { [weak self] result in self?.wrote(result) }
-        // Pause only while a write to the spool is in flight, because its completion resumes
-        // reading.
-        if writer.isWritingToDisk, writer.waitingBytes > UploadStream.queueLimit { pause() }
+        if isBacklogged { pause() }
+    }
+
+    /// Whether reading must wait for the write in flight, whose completion resumes it.
+    private var isBacklogged: Bool {
+        writer.isWritingToDisk && writer.waitingBytes > UploadStream.queueLimit
     }
 
     /// Handles the result of a write to the spool.
@@ -136,7 +142,7 @@ final class UploadStream: BodySink {
             writer.discard()
             context.fail(error)
         }
-        if isDone || writer.waitingBytes <= UploadStream.queueLimit { resume() }
+        if isDone || !isBacklogged { resume() }
     }
 
     private func refuse(_ error: UploadError) {
