@@ -103,8 +103,22 @@ import Testing
         }
     }
 
+    @Test func anAbortedStreamReturnsTheMemoryOfItsLargePieces() async throws {
+        try await run(isSpooled: false) { server async throws in
+            let connection = try await server.connect()
+            let head = "PUT /3,01637037d6 HTTP/1.1\r\nHost: x\r\nContent-Length: 9000000\r\n\r\n"
+            try await connection.send(Array(head.utf8) + noise(1_200_000))
+            let expected = UploadStream.reservedBytes + SpoolWriter.extraBytes
+            for _ in 0..<2000 where server.service.budget.used < expected {
+                try await Task.sleep(nanoseconds: 10_000_000)
+            }
+            #expect(server.service.budget.used == expected)
+            connection.close()
+        }
+    }
+
     @Test func chunkedBodiesOfUnknownLength() async throws {
-        try await ServiceFixture.run { server async throws in
+        try await run(isSpooled: false) { server async throws in
             let piece = UploadStream.memoryBytes
             for (key, size) in zip(1..., [10, piece, piece + 1, 2 * piece - 1, 3 << 20]) {
                 let id = "/3,0\(key)637037d6"

@@ -7,9 +7,9 @@ import Synchronization
 
 /// Buffers one uploaded file: in memory at first, then in a spool (a temporary file).
 ///
-/// The data is collected into pieces of equal size, and one fills while a worker thread writes
-/// another. Large, aligned writes let the kernel allocate its cache in large units. Confined to the
-/// request's event loop.
+/// The data is collected into pieces, and one fills while a worker thread writes another. Large,
+/// aligned writes let the kernel allocate its cache in large units. Confined to the request's event
+/// loop.
 final class SpoolWriter {
     /// The state shared with disk jobs.
     ///
@@ -55,20 +55,26 @@ final class SpoolWriter {
     private let context: UploadContext
     private let headers: MultipartHeaders
     private let spoolState: SpoolState
-    /// The size of a write to the spool; a file that fits in one piece stays in memory.
-    private static let pieceBytes = UploadStream.memoryBytes
+    /// The size of a piece once a file has proved large, if the ``MemoryBudget`` is nearly unused.
+    private static let largePieceBytes = 1 << 20
+    /// The memory that two large pieces need beyond the stream's own reservation.
+    static let extraBytes = 2 * largePieceBytes - UploadStream.reservedBytes
+    /// The room that a piece keeps for one more read from the socket when reading pauses.
+    private static let readBytes = 64 << 10
+    /// The budget from which ``extraBytes`` were taken, while the pieces are large.
+    private var lender: MemoryBudget?
     /// The piece that receives new bytes.
     private var filling = ByteBuffer()
-    /// Complete pieces that wait for a disk job; ``UploadStream/queueLimit`` bounds them.
+    /// Complete pieces that wait for a disk job; ``isBacklogged`` bounds them.
     private var waiting: [ByteBuffer] = []
     /// The piece that was written last, whose memory the next one reuses.
     private var spare: ByteBuffer?
     /// The number of bytes that no disk job has taken yet.
-    private(set) var waitingBytes = 0
+    private var waitingBytes = 0
     /// The total number of bytes received.
     private(set) var total: UInt64 = 0
     /// Whether a disk job is in progress.
-    private(set) var isWritingToDisk = false
+    private var isWritingToDisk = false
     private var isDiscarded = false
     private var onFinish: ((Result<UploadedFile, NeedleError>) -> Void)?
 
@@ -79,12 +85,18 @@ final class SpoolWriter {
         spoolState = SpoolState(isGzip: headers.coding.isGzip, needsMD5: needsMD5)
     }
 
+    private var pieceBytes: Int {
+        lender == nil ? UploadStream.memoryBytes : SpoolWriter.largePieceBytes
+    }
+
+    /// Whether the caller must stop appending until the write in flight has completed.
+    var isBacklogged: Bool { isWritingToDisk && waitingBytes > pieceBytes - SpoolWriter.readBytes }
+
     /// Appends bytes; if that starts disk writes, `wrote` is called with their results.
     func append(_ bytes: ByteBuffer, _ wrote: @escaping (Result<Void, NeedleError>) -> Void) {
         guard !isDiscarded else { return }
         keep(bytes)
         waitingBytes += bytes.readableBytes
-        total += UInt64(bytes.readableBytes)
         if !waiting.isEmpty { writeWaiting(wrote) }
     }
 
@@ -92,20 +104,35 @@ final class SpoolWriter {
     private func keep(_ bytes: ByteBuffer) {
         var rest = bytes
         while rest.readableBytes > 0 {
-            if filling.readableBytes == SpoolWriter.pieceBytes {
+            if filling.readableBytes == pieceBytes {
                 waiting.append(filling)
+                enlargePieces()
                 filling = spare.take() ?? ByteBuffer()
-                filling.clear(minimumCapacity: SpoolWriter.pieceBytes)
+                filling.clear(minimumCapacity: pieceBytes)
             }
-            let count = min(rest.readableBytes, SpoolWriter.pieceBytes - filling.readableBytes)
+            let count = min(rest.readableBytes, pieceBytes - filling.readableBytes)
             filling.writeImmutableBuffer(rest.readSlice(length: count) ?? ByteBuffer())
+            total += UInt64(count)
         }
+    }
+
+    /// Switches to large pieces at an aligned offset, if seven eighths of the budget remain free.
+    private func enlargePieces() {
+        guard lender == nil, total % UInt64(SpoolWriter.largePieceBytes) == 0 else { return }
+        let budget = context.handler.budget(for: context.head, in: context.volume)
+        if budget.take(SpoolWriter.extraBytes, leaving: budget.capacity / 8 * 7) { lender = budget }
+    }
+
+    private func releaseMemory() {
+        spare = nil
+        lender?.release(SpoolWriter.extraBytes)
+        lender = nil
     }
 
     /// Ends the upload, and calls `completion` with the file once all disk writes have finished.
     func finish(_ completion: @escaping (Result<UploadedFile, NeedleError>) -> Void) {
         guard !isDiscarded else { return }
-        guard total > SpoolWriter.pieceBytes else {
+        guard total > UploadStream.memoryBytes else {
             return completion(.success(UploadedFile(headers: headers, body: .bytes(filling))))
         }
         waiting.append(filling)
@@ -117,11 +144,12 @@ final class SpoolWriter {
     func discard() {
         isDiscarded = true
         filling = ByteBuffer()
-        spare = nil
         waiting = []
         waitingBytes = 0
         onFinish = nil
-        if !isWritingToDisk { _ = spoolState.take() }
+        guard !isWritingToDisk else { return }
+        _ = spoolState.take()
+        releaseMemory()
     }
 
     private func writeWaiting(_ wrote: @escaping (Result<Void, NeedleError>) -> Void) {
@@ -140,7 +168,7 @@ final class SpoolWriter {
                 guard error is PoolBusy else { return error as? NeedleError ?? .closed(volume.id) }
                 return volume.monitor?.stall.map { .io($0) } ?? .overloaded(volume.id)
             }
-            spare = onFinish == nil ? piece : nil
+            spare = piece
             written(outcome, wrote)
         }
     }
@@ -166,6 +194,7 @@ final class SpoolWriter {
     private func complete() {
         guard let onFinish, let (spool, digest) = spoolState.take() else { return }
         self.onFinish = nil
+        releaseMemory()
         onFinish(
             .success(UploadedFile(headers: headers, body: .spool(spool), digest: digest)))
     }

@@ -15,10 +15,6 @@ final class UploadStream: BodySink {
     static let reservedBytes = 2 * memoryBytes
     /// The maximum number of bytes buffered before a spool is created.
     static let memoryBytes = 256 << 10
-    /// The number of bytes queued for the disk above which reading from the client pauses.
-    ///
-    /// The limit leaves room in the current piece for one more read from the socket.
-    static let queueLimit = 192 << 10
 
     private let context: UploadContext
     private var parser: MultipartParser?
@@ -127,12 +123,7 @@ final class UploadStream: BodySink {
             return dropWriter()
         }
         writer.append(bytes) { [weak self] result in self?.wrote(result) }
-        if isBacklogged { pause() }
-    }
-
-    /// Whether reading must wait for the write in flight, whose completion resumes it.
-    private var isBacklogged: Bool {
-        writer.isWritingToDisk && writer.waitingBytes > UploadStream.queueLimit
+        if writer.isBacklogged { pause() }
     }
 
     /// Handles the result of a write to the spool.
@@ -142,7 +133,7 @@ final class UploadStream: BodySink {
             writer.discard()
             context.fail(error)
         }
-        if isDone || !isBacklogged { resume() }
+        if isDone || !writer.isBacklogged { resume() }
     }
 
     private func refuse(_ error: UploadError) {
