@@ -88,6 +88,13 @@ import Testing
         #expect(warmUp.awaitedURLs.isEmpty && warmUp.secondsLeft(now: now) == nil)
     }
 
+    @Test func aForgottenServerIsNoLongerAwaited() {
+        let warmUp = WarmUp(
+            seconds: 15, awaited: ["forgotten:1": [DirectoryID("a")], "remembered:1": []], now: .now
+        )
+        #expect(warmUp.awaitedURLs(in: Catalog()) == ["remembered:1"])
+    }
+
     @Test func theWarmUpLastsWhileAwaitedServersKeepComing() {
         let start = ContinuousClock.now
         var warmUp = WarmUp(seconds: 15, awaited: ["a:1": [], "b:1": [], "c:1": []], now: start)

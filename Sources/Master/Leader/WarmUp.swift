@@ -48,6 +48,16 @@ struct WarmUp {
     /// The addresses of the servers that have not reported yet.
     var awaitedURLs: [String] { awaited?.keys.sorted() ?? [] }
 
+    /// Like ``awaitedURLs``, but without the servers that `catalog` has since forgotten, or now
+    /// lists at another address.
+    func awaitedURLs(in catalog: Catalog) -> [String] {
+        awaitedURLs.filter { url in
+            let directories = awaited?[url] ?? []
+            return directories.isEmpty
+                || directories.contains { catalog.directories[$0]?.url == url }
+        }
+    }
+
     /// Returns whether the server at `url` may still be expected to report.
     func isAwaiting(_ url: String) -> Bool { awaited.map { $0[url] != nil } ?? true }
 

@@ -33,7 +33,11 @@ struct LeaderView {
         foreignClusterRefusal = shared.foreignClusterRefusal
         identityConflicts = shared.identityConflicts.reasons(now: .now)
         secondsLeft = leader.warmUp.secondsLeft(now: .now)
-        awaited = leader.warmUp.awaitedURLs
+        let isWarmingUp = secondsLeft != nil
+        // The warm-up does not record servers that report after its end.
+        awaited = leader.warmUp.awaitedURLs(in: shared.topology.catalog).filter {
+            isWarmingUp || shared.topology.server(at: $0) == nil
+        }
     }
 
     /// Returns a volume's health, or `nil` if neither the catalog nor a server knows the volume.
