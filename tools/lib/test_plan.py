@@ -69,6 +69,7 @@ def quick() -> list[Step]:
         SETUP,
         Step("tidy", "tools/tidy && tools/lint-python", ("setup",), Lane.SIDE),
         Step("runner", "Tests/System/runner.py", ("setup",), Lane.SIDE),
+        Step("openapi-routes", "Tests/System/openapi_routes.py", ("setup",), Lane.SIDE),
         BUILD,
         Step("api", "tools/api-check", BUILT),
         *process_checks(".build/debug/weed", BUILT, {"failover": "Tests/System/failover.py"}),
@@ -120,7 +121,7 @@ def system() -> list[Step]:
     release = "true" if os.environ.get("WEED_BINARY") else "tools/build"
     binary = ".build/release/weed"
     checks = {path.stem: f"Tests/System/{path.name}" for path in sorted((ROOT / "Tests/System").glob("*.py"))
-              if path.stem not in ("runner", "library", "thread_sanitizer")}
+              if path.stem not in ("runner", "library", "openapi_routes", "thread_sanitizer")}
     checks |= {name: f"tools/{name}" for name in [
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
         "metrics-check", "move-check", "package-check", "real-input"]}
