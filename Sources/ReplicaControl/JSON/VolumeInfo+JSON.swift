@@ -3,7 +3,7 @@ public import Model
 extension JSONWriter {
     /// Writes a volume's JSON object for the status responses of masters and volume servers.
     ///
-    /// The keys are documented in `docs/reference/http.md`.
+    /// The keys are documented in `docs/reference/openapi.yaml`.
     public mutating func value(_ volume: VolumeInfo) {
         object {
             $0.field("Collection", volume.collection)
