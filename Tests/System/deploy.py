@@ -1,21 +1,24 @@
 #!/usr/bin/env python3
-"""Runs the command lines and probes of the examples in deploy/cluster: deploy.py [systemd|compose|kubernetes]
+"""Runs the command lines and probes of the examples in deploy: deploy.py [container|systemd|compose|kubernetes]
 
 Each host is a network namespace with a hosts file and a data directory of its own. No container engine or
 service manager takes part. Needs root; WEED_BINARY names the binary.
 """
 
+import contextlib
 import ctypes
 import ipaddress
 import json
 import os
 import re
+import select
 import shlex
 import signal
 import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from pathlib import Path
 
@@ -64,6 +67,30 @@ class Host:
 
     def succeeds(self, command):
         return subprocess.run([*self.enter, *command], capture_output=True, timeout=30).returncode == 0
+
+    def forward(self, mapping: str, from_inside: bool = False) -> None:
+        """Publishes a port, given as address:outer:inner.
+
+        A container engine connects from the bridge, and `kubectl port-forward` from inside the pod.
+        """
+        address, outer, inner = mapping.split(":")
+        listener = socket.create_server((address, int(outer)))
+
+        def relay(client: socket.socket) -> None:
+            target = ("127.0.0.1" if from_inside else self.address, int(inner))
+            with client, contextlib.suppress(OSError), socket.create_connection(target, 10) as server:
+                other = {client: server, server: client}
+                while data := (ready := select.select(other, [], [])[0][0]).recv(65536):
+                    other[ready].sendall(data)
+
+        def accept() -> None:
+            if from_inside:
+                with open(f"/proc/{self.holder.pid}/ns/net") as namespace:
+                    assert ctypes.CDLL(None).setns(namespace.fileno(), CLONE_NEWNET) == 0
+            while True:
+                threading.Thread(target=relay, args=[listener.accept()[0]], daemon=True).start()
+
+        threading.Thread(target=accept, daemon=True).start()
 
     def container(self, arguments, environment, probes):
         """A server as the image starts it."""
@@ -132,6 +159,26 @@ def curl(*arguments):
     return done.stdout if done.returncode == 0 else None
 
 
+def use_from_host(lab: Lab, is_advertised: bool) -> None:
+    """Stores, reads and deletes through the published ports alone, which the master must name if they are advertised."""
+    submitted = json.loads(lab.wait("an upload from the host", lambda: curl("-F", "file=text", "127.0.0.1:9333/submit")))
+    url = submitted["fileUrl"] if is_advertised else f"127.0.0.1:8080/{submitted['fid']}"
+    assert url.startswith("127.0.0.1:"), url
+    assert curl(url) == "text"
+    assert curl("-F", "file=other", url) and curl(url) == "other"
+    assert curl("-X", "DELETE", url)
+    if is_advertised:
+        subprocess.run([WEED, "upload", "-master=127.0.0.1:9333", "-usePublicUrl", __file__], stdout=subprocess.DEVNULL, check=True)
+
+
+def container(lab: Lab) -> None:
+    options, arguments = re.search(r"podman run (.*) weed (server.*)", (ROOT / "deploy/Containerfile").read_text()).groups()
+    host = Host(lab, "container")
+    host.container(arguments.split(), {}, [])
+    for mapping in re.findall(r"-p (\S+)", options):
+        host.forward(mapping)
+
+
 def systemd(lab):
     for _ in range(3):
         host = Host(lab, f"machine{len(lab.hosts)}")
@@ -156,6 +203,8 @@ def compose(lab):
         kind, *check = service["healthcheck"]["test"]
         assert kind == "CMD" and service["volumes"] == [f"{name}:/data"]
         host.container(service["command"], service["environment"], [lambda h=host, c=check: h.succeeds(c)])
+        for mapping in service["ports"]:
+            host.forward(mapping)
 
 
 def kubelet(host, container, probe):
@@ -182,9 +231,11 @@ def kubernetes(lab):
             arguments = [re.sub(r"\$\((\w+)\)", lambda m, e=environment: e[m[1]], word) for word in container["args"]]
             probes = [kubelet(host, container, container[f"{k}Probe"]) for k in ("startup", "liveness", "readiness")]
             host.container(arguments, environment, probes)
+            for port in re.findall(rf"port-forward {fields['metadata.name']} (\d+)", (EXAMPLES / "kubernetes.yaml").read_text()):
+                host.forward(f"127.0.0.1:{port}:{port}", from_inside=True)
 
 
-def exercise(lab, renumbers):
+def exercise(lab, name):
     """One cluster forms, outlives its leader, and takes that master and a volume server back."""
     masters = [server for server in lab.servers if server.role == "master"]
     volumes = [server for server in lab.servers if server.role == "volume"]
@@ -208,12 +259,14 @@ def exercise(lab, renumbers):
     assert (len(masters), len(volumes)) == (3, 3)
     healthy()
     store(masters[0])
+    if name != "systemd":
+        use_from_host(lab, is_advertised=name == "compose")
     leader = lab.wait("a leader", lambda: next((m for m in masters if status(m).get("IsLeader")), None))
     leader.kill()
     store(next(master for master in masters if master is not leader))
     volumes[0].kill()
     for server in leader, volumes[0]:
-        if renumbers:
+        if name != "systemd":
             server.host.renumber()
         server.start()
     healthy()
@@ -227,7 +280,7 @@ def exercise(lab, renumbers):
 
 
 def main():
-    examples = {"systemd": systemd, "compose": compose, "kubernetes": kubernetes}
+    examples = {"container": container, "systemd": systemd, "compose": compose, "kubernetes": kubernetes}
     if len(sys.argv) == 1:
         # They mostly wait, so they run side by side.
         runs = [subprocess.Popen([sys.executable, __file__, name]) for name in examples]
@@ -241,7 +294,10 @@ def main():
         lab = Lab(directory, subnet if name == "compose" else "10.0.0.0/24")
         try:
             examples[name](lab)
-            exercise(lab, renumbers=name != "systemd")
+            if name == "container":
+                use_from_host(lab, is_advertised=True)
+            else:
+                exercise(lab, name)
         finally:
             lab.close()
     print(f"deploy: {name} ok")

@@ -1,7 +1,9 @@
 # Three masters and three volume servers. Build the image as deploy/Containerfile describes, then:
 #     docker compose -f deploy/cluster/compose.yaml up -d --wait
 #     docker compose -f deploy/cluster/compose.yaml exec master1 weed cluster status
-# The servers advertise their service names, so clients must be on the network `weed`.
+#     curl -F file=@README.md http://127.0.0.1:9333/submit
+# Clients on the host use each volume server's `publicUrl` (weed upload -usePublicUrl). Clients on the network `weed` use its `url`.
+# The white list admits the host, whose requests arrive from the network's gateway.
 name: weed
 
 x-master: &master
@@ -36,26 +38,32 @@ services:
   master1:
     <<: *master
     command: [master, -ip=master1]
+    ports: ["127.0.0.1:9333:9333"]
     volumes: ["master1:/data"]
   master2:
     <<: *master
     command: [master, -ip=master2]
+    ports: ["127.0.0.1:9334:9333"]
     volumes: ["master2:/data"]
   master3:
     <<: *master
     command: [master, -ip=master3]
+    ports: ["127.0.0.1:9335:9333"]
     volumes: ["master3:/data"]
   volume1:
     <<: *volume
-    command: [volume, -ip=volume1]
+    command: [volume, -ip=volume1, "-publicUrl=127.0.0.1:8080"]
+    ports: ["127.0.0.1:8080:8080"]
     volumes: ["volume1:/data"]
   volume2:
     <<: *volume
-    command: [volume, -ip=volume2]
+    command: [volume, -ip=volume2, "-publicUrl=127.0.0.1:8081"]
+    ports: ["127.0.0.1:8081:8080"]
     volumes: ["volume2:/data"]
   volume3:
     <<: *volume
-    command: [volume, -ip=volume3]
+    command: [volume, -ip=volume3, "-publicUrl=127.0.0.1:8082"]
+    ports: ["127.0.0.1:8082:8080"]
     volumes: ["volume3:/data"]
 
 volumes:

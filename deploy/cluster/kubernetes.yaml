@@ -1,6 +1,11 @@
 # Three masters and three volume servers, each on a node of its own. Before `kubectl apply -f`, set the image (built from
 # deploy/Containerfile), the storage sizes, and -whiteList, which must contain the pod network.
 #     kubectl exec weed-master-0 -- weed cluster status
+# The servers advertise names that only pods can resolve. From outside, forward two ports; any volume server serves any file:
+#     kubectl port-forward weed-master-0 9333 &
+#     kubectl port-forward weed-volume-0 8080 &
+#     curl -F file=@README.md http://127.0.0.1:9333/submit
+#     curl http://127.0.0.1:8080/<fid>
 ---
 apiVersion: v1
 kind: Service
