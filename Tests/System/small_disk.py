@@ -125,7 +125,7 @@ class Package(DiskTest):
         # The packaged configuration names /var/lib/weed; this namespace gets a /var/lib of its own.
         self.mount(Path("/var/lib"), 1)
         data = self.mount(Path("/var/lib/weed"), 2000)
-        server = self.start("server", WEED_OPTIONS=str(root / "etc/weed/weed.toml"))
+        server = self.start("server", WEED_OPTIONS=str(root / "usr/share/weed/weed.toml"))
         self.eventually(lambda: VOLUME.encode() in request("GET", f"{MASTER}/dir/status")[1], "the server")
         tree = sorted(path for path in (ROOT / "Sources").rglob("*") if path.is_file())
         self.assertGreater(len(tree), 100)
