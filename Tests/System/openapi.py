@@ -146,6 +146,8 @@ class Tour:
         manifest = {"name": "a.txt", "mime": "text/plain", "size": 4, "chunks": [{"fid": fid, "offset": 0, "size": 4}]}
         call("volume", "uploadFile", 201, body=json.dumps(manifest).encode(), fid=f"{fid}_1", cm="true")
         assert call("volume", "readFile", fid=f"{fid}_1") == b"text"
+        call("master", "getVolumePage", id=volume)
+        call("master", "getFilePage", fid=fid)
         call("volume", "preflight", fid=fid)
         call("volume", "deleteFile", 202, fid=fid)
         call("volume", "deleteFile", 404, fid=fid)

@@ -88,7 +88,7 @@ class Description(unittest.TestCase):
         requests = {"UploadForm", "ChunkManifest", "Chunk"}
         names = {field for name in schemas.keys() - requests for field in schemas[name].get("properties", {})}
         pattern = r'\.(?:field|key|object|array|list)\(\s*"(\w+)"'
-        written = set(re.findall(pattern, source("Master/HTTP", "Master/Page", "Volume", "ReplicaControl")))
+        written = set(re.findall(pattern, source("Master", "Volume", "ReplicaControl")))
         self.assertIn("fid", written)
         self.assertEqual(written - names, set())
         self.assertEqual(names - set(re.findall(r'"(\w+)"', source("."))), set())

@@ -86,10 +86,7 @@ paths:
         "500":
           description: The master cannot write its log.
           content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
-        "503":
-          description: There is no leader, or volumes are being created or could not be created. Try again.
-          headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
-          content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
+        "503": {$ref: "#/components/responses/NotAssigned"}
 
   /submit:
     post:
@@ -131,7 +128,7 @@ paths:
         "500":
           description: No volume can take the file, or the volume server failed.
           content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
-        "503": {$ref: "#/components/responses/Unavailable"}
+        "503": {$ref: "#/components/responses/NotAssigned"}
 
   /dir/lookup:
     x-any-method: true
@@ -577,8 +574,8 @@ paths:
       tags: [status]
       summary: Get the health report
       description: >-
-        `weed cluster status` prints this report. Ask the leader: only it reports volumes and volume servers. Each request goes
-        through all volumes.
+        `weed status` prints this report. Ask the leader: only it reports volumes and volume servers. Each request goes through
+        all volumes.
       x-permission: {master: anyone}
       parameters:
         - $ref: "#/components/parameters/pretty"
@@ -610,10 +607,14 @@ paths:
       parameters:
         - $ref: "#/components/parameters/pretty"
       responses:
-        "200": {description: The topology., content: {application/json: {schema: {$ref: "#/components/schemas/TopologyStatus"}}}}
+        "200":
+          description: >-
+            The topology. From 256 KiB on, the response is chunked. It ends early, with unterminated JSON, if the leader changes,
+            the client stalls, or 30 minutes pass.
+          content: {application/json: {schema: {$ref: "#/components/schemas/TopologyStatus"}}}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/NeedsAdmin"}
-        "503": {$ref: "#/components/responses/Unavailable"}
+        "503": {$ref: "#/components/responses/NoListing"}
 
   /status:
     x-any-method: true
@@ -696,10 +697,14 @@ paths:
       parameters:
         - $ref: "#/components/parameters/pretty"
       responses:
-        "200": {description: The volumes., content: {application/json: {schema: {$ref: "#/components/schemas/VolumeListing"}}}}
+        "200":
+          description: >-
+            The volumes. From 256 KiB on, the response is chunked. It ends early, with unterminated JSON, if the leader changes,
+            the client stalls, or 30 minutes pass.
+          content: {application/json: {schema: {$ref: "#/components/schemas/VolumeListing"}}}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/NeedsAdmin"}
-        "503": {$ref: "#/components/responses/Unavailable"}
+        "503": {$ref: "#/components/responses/NoListing"}
 
   /vol/replicas:
     get:
@@ -722,10 +727,14 @@ paths:
           schema: {type: integer, format: int64, minimum: 1}
         - $ref: "#/components/parameters/pretty"
       responses:
-        "200": {description: One page., content: {application/json: {schema: {$ref: "#/components/schemas/ReplicaListing"}}}}
+        "200":
+          description: >-
+            One page. From 256 KiB on, the response is chunked. It ends early, with unterminated JSON, if the leader changes, the
+            client stalls, or 30 minutes pass.
+          content: {application/json: {schema: {$ref: "#/components/schemas/ReplicaListing"}}}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/NeedsAdmin"}
-        "503": {$ref: "#/components/responses/Unavailable"}
+        "503": {$ref: "#/components/responses/NoListing"}
 
   /vol/lookup:
     x-any-method: true
@@ -1260,6 +1269,47 @@ paths:
       responses:
         "200": {description: "The icon, as `image/svg+xml`."}
 
+  /ui/volume:
+    get:
+      operationId: getVolumePage
+      tags: [pages]
+      summary: Show a volume's settings, problems, replicas and jobs
+      x-permission: {master: anyone}
+      parameters:
+        - {name: id, in: query, required: true, description: The volume., schema: {$ref: "#/components/schemas/VolumeId"}}
+      responses:
+        "200": {description: The page., content: {text/html: {schema: {type: string}}}}
+        "400": {description: The id is invalid., content: {text/html: {schema: {type: string}}}}
+        "404": {description: The volume is unknown., content: {text/html: {schema: {type: string}}}}
+        "503":
+          description: There is no leader, or a new leader has not heard of the volume yet. The body is a page or an `Error`.
+          headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
+
+  /ui/file:
+    get:
+      operationId: getFilePage
+      tags: [pages]
+      summary: Show which replicas have a file intact
+      description: >-
+        Each replica reads the file and verifies its checksum, within 10 s. A wrong cookie counts as a missing file.
+        `-disableHttp` turns this page off.
+      x-permission: {master: admin}
+      parameters:
+        - {name: fid, in: query, required: true, description: The file., schema: {$ref: "#/components/schemas/FileId"}}
+      responses:
+        "200": {description: "The page, also if no replica has the file.", content: {text/html: {schema: {type: string}}}}
+        "400": {description: The file id is invalid., content: {text/html: {schema: {type: string}}}}
+        "401":
+          description: The caller is not admitted.
+          headers: {X-Weed-Refusal: {$ref: "#/components/headers/X-Weed-Refusal"}}
+          content: {text/html: {schema: {type: string}}}
+        "404": {description: The volume is unknown., content: {text/html: {schema: {type: string}}}}
+        "503":
+          description: >-
+            There is no leader, a new leader has not heard of the volume yet, or 4 lookups are running. The body is a page or an
+            `Error`.
+          headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
+
 components:
   securitySchemes:
     bearerToken:
@@ -1672,6 +1722,18 @@ components:
         The volume or the masters are unavailable, the local replica may be stale, or too many images wait. The file may exist.
         Try again.
       headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
+    NotAssigned:
+      description: >-
+        There is no leader, or volumes are being created or could not be created. Try again, unless `cause` is `refused`: then the
+        known servers cannot satisfy the replication setting.
+      headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
+      content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
+    NoListing:
+      description: >-
+        There is no leader, or too many large listings are running. With more than 2,000 replicas, 8 run at once, and 256 more
+        wait for up to 20 s.
+      headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
+      content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
 
   schemas:
     FileId:
@@ -1706,7 +1768,7 @@ components:
     Cause:
       type: string
       enum: [busy, refused, notFound, invalid, overloaded, failed, unreachable, stale, cancelled]
-      description: Why a job was refused or has failed. After `refused`, another attempt does not help.
+      description: Why a request was refused or a job has failed. After `refused`, another attempt does not help.
 
     Error:
       type: object
@@ -1874,6 +1936,21 @@ components:
           type: array
           items: {$ref: "#/components/schemas/AbsentServer"}
           description: Known servers and disks that are not connected.
+        serversUp: {type: integer, format: int64, description: The volume servers that are up.}
+        serversDown:
+          type: integer
+          format: int64
+          description: Those that are disconnected, unresponsive or stopping. A removed server counts until it is forgotten.
+        freeBytes: {type: integer, format: int64, description: The raw free space of the servers that are up.}
+        copies:
+          type: array
+          items: {$ref: "#/components/schemas/CopyCount"}
+          description: The connected volumes by their configured number of copies.
+        usable:
+          type: array
+          items: {$ref: "#/components/schemas/UsableSpace"}
+          description: >-
+            Up to 16 settings in use, those with the most volumes first. The entries are alternatives, not parts of a sum.
 
     Trouble:
       type: object
@@ -1890,15 +1967,20 @@ components:
 
     ReportedMaster:
       type: object
-      required: [address, role]
+      required: [address, role, state]
       properties:
         address: {type: string}
         role: {type: string, enum: [leader, voter, learner]}
         behind: {type: integer, format: int64, description: The log entries that this master lacks. Only the leader knows.}
+        state:
+          type: string
+          enum: [up, unresponsive, stalled, lostEntries, noLeader]
+          description: A `stalled` master stores no log entries. `noLeader` means that the reporting master knows no leader.
+        version: {type: string, description: Such as `0.2.0` or `SeaweedFS 4.48`. It is omitted if the server did not answer.}
 
     ReportedServer:
       type: object
-      required: [address, dataCenter, rack, volumes, maxVolumes, diskBytes, freeBytes, volumesNeverScrubbed]
+      required: [address, dataCenter, rack, volumes, maxVolumes, diskBytes, freeBytes, volumesNeverScrubbed, state]
       properties:
         address: {type: string}
         dataCenter: {type: string}
@@ -1912,6 +1994,11 @@ components:
         freeBytes: {type: integer, format: int64, description: Their free space.}
         scrubbedAt: {type: integer, format: int64, description: "The oldest last scrub of its scrubbed volumes, in Unix seconds."}
         volumesNeverScrubbed: {type: integer, format: int64}
+        state:
+          type: string
+          enum: [up, unresponsive, stopping, maintenance, draining, attention, noSlots]
+          description: "`attention` means that a directory has a problem."
+        version: {type: string, description: Such as `0.2.0` or `SeaweedFS 4.48`. It is omitted if the server did not answer.}
 
     AbsentServer:
       type: object
@@ -2544,3 +2631,23 @@ components:
         diskType: {type: string}
         bytes: {type: integer, format: int64, description: The bytes that it stores.}
         wanted: {type: integer, format: int64, description: Its target in bytes.}
+
+    CopyCount:
+      type: object
+      required: [copies, volumes]
+      properties:
+        copies: {type: integer, format: int64}
+        volumes: {type: integer, format: int64}
+
+    UsableSpace:
+      type: object
+      required: [replication, diskType, bytes]
+      properties:
+        replication: {$ref: "#/components/schemas/Replication"}
+        diskType: {type: string}
+        bytes:
+          type: integer
+          format: int64
+          description: >-
+            An upper bound of what can still be stored. It ignores `-minFreeSpace`, and servers that share a file system each
+            count it.
