@@ -176,6 +176,14 @@ import ReplicaControl
         }
     }
 
+    @Test func aDeleteThatIsRefusedWithoutABodyIsAnError() async throws {
+        try await withCluster(reply: { $0.respond(401, body: .empty) }) { master, _, _ in
+            _ = try await http(master.port, "GET", "/vol/grow?count=1")
+            let response = try await http(master.port, "POST", "/delete?fid=1,01637037d6")
+            #expect(response.body.contains("returned status 401"))
+        }
+    }
+
     @Test func filesAreDeletedWhereTheyAre() async throws {
         try await withCluster(reply: { exchange in
             exchange.respond(202, body: .bytes(ByteBuffer(string: #"{"size":42}"#)))

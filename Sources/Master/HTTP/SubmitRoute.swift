@@ -5,8 +5,8 @@ import HTTPClient
 import HTTPServer
 import Metrics
 import Model
-import Sockets
 import ReplicaControl
+import Sockets
 
 /// The JSON body of a volume server's response to an upload or delete.
 private struct UploadResponse: Decodable {
@@ -230,19 +230,24 @@ extension MasterHandler {
             throw PeerError(.notFound, "volume id \(fid.volume) not found")
         }
         let headers = authorization(fid) + [(name: "Content-Length", value: "0")]
-        let outcome: UploadResponse
+        let response: ClientResponse
         do throws(ClientError) {
-            outcome = UploadResponse(
-                try await clients.volumes.send {
-                    ClientRequest(
-                        address: address,
-                        head: ClientRequest.head(
-                            "DELETE", "/\(fid)", to: address, headers: headers))
-                })
+            response = try await clients.volumes.send {
+                ClientRequest(
+                    address: address,
+                    head: ClientRequest.head("DELETE", "/\(fid)", to: address, headers: headers))
+            }
         } catch {
             throw PeerError(.unreachable, error.volumeServerMessage)
         }
+        let outcome = UploadResponse(response)
         if let error = outcome.error { throw PeerError(.failed, error) }
+        // Some refusals have no body, such as that of a white list.
+        guard (200..<300).contains(response.status) || response.status == 404 else {
+            let reason = response.head.header(AccessControl.refusalHeader).map { ": \($0)" } ?? ""
+            throw PeerError(
+                .failed, "volume server \(address) returned status \(response.status)\(reason)")
+        }
         return outcome.size ?? 0
     }
 }
