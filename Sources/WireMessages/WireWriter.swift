@@ -2,7 +2,12 @@
 public struct WireWriter {
     private(set) var bytes: [UInt8]
 
-    init(room: Int = 0) { bytes = [UInt8](repeating: 0, count: room) }
+    init(room: Int = 0) {
+        // Most messages fit into this capacity, and so need only one allocation.
+        bytes = []
+        bytes.reserveCapacity(room + 128)
+        bytes.append(contentsOf: repeatElement(0, count: room))
+    }
 
     // MARK: Values
 
