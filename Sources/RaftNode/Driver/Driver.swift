@@ -258,8 +258,9 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
             core?.pause(now: time)
             post(.call { $0.tick() })
         } else {
+            let slowTick = lastSlowTick
             tick()
-            settle(time)
+            settle(time, isMinorTick: lastSlowTick == slowTick)
         }
     }
 
@@ -283,24 +284,33 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
 
     /// Carries out pending work within the turn's limits, publishes the status and flushes the
     /// connections.
-    func settle(_ time: Milliseconds) {
+    ///
+    /// A minor tick is one that only advanced the core's clock. Most of them change nothing, and
+    /// then there is nothing to publish.
+    func settle(_ time: Milliseconds, isMinorTick: Bool = false) {
         guard !settling else { return }
         settling = true
         defer { settling = false }
+        let before = status
+        var isIdle = isMinorTick
         for round in 1... {
             let acted = runBootstrap(time)
             let stepped = runCore(time)
             let informed = propagateStatus(time)
             let changed = runJoinCoordinator(time)
             guard acted || stepped || informed || changed else { break }
+            isIdle = false
             guard round < Self.roundsPerTurn, now - time < Self.turnLimit else {
                 post(.call { _ in })
                 break
             }
         }
         continueShutdownTransfer(time)
-        publish(time)
-        connect()
+        let isSteady = stopped == nil && handOverUntil == 0 && responses.isEmpty && !isStateNew
+        if !isIdle || !isSteady || status == nil || status != before {
+            publish(time)
+            connect()
+        }
         continueTransfers(time)
         transport.flush()
     }
