@@ -51,6 +51,21 @@ public struct RPCWriter<Element: WireMessage>: Sendable {
     public func write(_ message: Element) async throws { try await outbox.write(message.framed) }
 }
 
+/// Sends the response of a unary call in parts, so that it is never in memory as a whole.
+package struct RPCPartWriter: Sendable {
+    let outbox: Outbox
+
+    /// Announces the length of the encoded message, which the parts must add up to.
+    package func begin(length: Int) async throws {
+        var prefix = [UInt8](repeating: 0, count: Framing.prefixBytes)
+        Framing.setLength(length, in: &prefix)
+        try await outbox.write(prefix)
+    }
+
+    /// Sends the next bytes, suspending while the send buffer is full.
+    package func write(_ part: [UInt8]) async throws { try await outbox.write(part) }
+}
+
 /// The maximum number of fields in a message, and the error text for exceeding it.
 public struct FieldLimit: Sendable {
     let count: Int
@@ -64,8 +79,12 @@ public struct FieldLimit: Sendable {
 }
 
 extension WireMessage {
-    /// The serialized message, preceded by space for the gRPC length prefix.
-    var framed: [UInt8] { serializedBytes(behind: Framing.prefixBytes) }
+    /// The serialized message, preceded by the gRPC length prefix.
+    var framed: [UInt8] {
+        var bytes = serializedBytes(behind: Framing.prefixBytes)
+        Framing.setLength(bytes.count - Framing.prefixBytes, in: &bytes)
+        return bytes
+    }
 
     /// Decodes a received message, mapping failures to gRPC statuses.
     init(call bytes: [UInt8], limit: FieldLimit? = nil) throws(RPCError) {

@@ -1,12 +1,12 @@
-internal import Sockets
+package import Sockets
 
 /// A sendable handle to a value that is confined to an event loop.
-struct OnLoop<Value>: @unchecked Sendable {
+package struct OnLoop<Value>: @unchecked Sendable {
     // `@unchecked`: the value is accessed only on the loop's thread.
     let loop: Loop
     private let value: Value
 
-    init(_ value: Value, on loop: Loop) {
+    package init(_ value: Value, on loop: Loop) {
         self.value = value
         self.loop = loop
     }
@@ -18,5 +18,5 @@ struct OnLoop<Value>: @unchecked Sendable {
     }
 
     /// Schedules `work` on the loop, in submission order.
-    func run(_ work: @escaping @Sendable (Value) -> Void) { loop.execute { work(value) } }
+    package func run(_ work: @escaping @Sendable (Value) -> Void) { loop.execute { work(value) } }
 }

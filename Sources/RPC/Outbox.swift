@@ -26,8 +26,7 @@ final class Outbox: Sendable {
     /// Sends the response headers without waiting for the first message.
     func open() { call() }
 
-    /// Queues a message that starts with room for the gRPC prefix; suspends while the queue is
-    /// full.
+    /// Queues a framed message or a part of one; suspends while the queue is full.
     func write(_ message: [UInt8]) async throws {
         let (mustCall, isFull) = try state.withLock { state in
             if let end = state.end { throw end }

@@ -14,13 +14,18 @@ import WireMessages
         private let loop = Loops.manual().next()
         private let socket = ScriptedSocket()
         let rules: ServerRules
+        private(set) weak var server: ServerConnection?
 
         init(_ service: SmallMaster = SmallMaster(), isAdmitted: Bool = true) {
             var routes = RPCRoutes()
             Gated(service) { isAdmitted }.register(in: &routes)
             let rules = ServerRules(routes: routes, fast: FastPath(), messageBytes: 1 << 20)
             self.rules = rules
-            loop.open(socket) { $0.events = ServerConnection($0, rules: rules) }
+            loop.open(socket) {
+                let connection = ServerConnection($0, rules: rules)
+                $0.events = connection
+                server = connection
+            }
             exchange()
         }
 
@@ -39,6 +44,14 @@ import WireMessages
                 guard !response.isEmpty else { return }
                 heard = response
                 _ = client.receive(ByteBuffer(bytes: response))
+            }
+        }
+
+        /// Passes the client's frames to the server's session, as if the client did not read.
+        func deliverWithoutResponses() {
+            loop.perform {
+                server?.connection.write(ByteBuffer(repeating: 0, count: 16 << 20))
+                while let bytes = client.takeOutput() { server?.received(bytes) }
             }
         }
 
@@ -157,6 +170,22 @@ import WireMessages
         let call = try pair.call([], RawCaller.framed([1, 2, 3], length: 10))
         pair.pass(1)
         #expect(call.response.status == 7)
+    }
+
+    @Test(
+        "A refused call buffers nothing while its refusal waits",
+        arguments: [RawCaller.assign, "/no/method"])
+    func refusedButOpen(path: String) throws {
+        let pair = Pair()
+        let head: HeaderList = [
+            ":method": "POST", ":path": path, "content-type": "application/grpc",
+        ]
+        let call = RawStream(id: try #require(pair.client.request(head)), session: pair.client)
+        pair.client.begin(call)
+        call.outgoing.add(RawCaller.framed(Array(repeating: 0, count: 2 << 20), length: 1 << 30))
+        pair.deliverWithoutResponses()
+        #expect(call.outgoing.count == 0)
+        #expect(pair.server?.streams[call.id]?.incoming.count == 0)
     }
 
     @Test("The lists of a request take limited memory, at any depth")

@@ -256,6 +256,8 @@ extension HTTP2Session {
             guard session.output.readableBytes < HTTP2Session.outputBytes else {
                 return Int(NGHTTP2_ERR_WOULDBLOCK.rawValue)
             }
+            // The three frames of a small response then need one allocation.
+            if session.output.capacity == 0 { session.output = ByteBuffer(capacity: 512) }
             unsafe session.output.writeBytes(UnsafeRawBufferPointer(start: data, count: count))
             return count
         }

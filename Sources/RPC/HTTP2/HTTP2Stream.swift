@@ -20,6 +20,7 @@ class HTTP2Stream {
     /// The maximum size of a received message.
     var messageLimit = Int.max
     private(set) var incoming = IncomingMessage()
+    private var isDiscardingInput = false
 
     var outgoing = OutgoingMessages()
     /// Whether the local side ends once ``outgoing`` is drained.
@@ -56,7 +57,7 @@ class HTTP2Stream {
     final func receive(_ bytes: UnsafeBufferPointer<UInt8>) {
         var rest = unsafe bytes[...]
         do throws(RPCError) {
-            while unsafe !rest.isEmpty {
+            while unsafe !rest.isEmpty, !isDiscardingInput {
                 guard
                     let message = try unsafe incoming.take(
                         &rest, limit: messageLimit, to: path)
@@ -67,9 +68,18 @@ class HTTP2Stream {
             }
             if incoming.hasBegun { receivedPart() }
         } catch {
+            discardInput()
             refuse(error)
         }
         consumed(bytes.count)
+    }
+
+    /// Drops the incomplete message and all further input, because the call is decided.
+    ///
+    /// The stream stays open until its last frame is sent, which a peer that does not read delays.
+    final func discardInput() {
+        isDiscardingInput = true
+        if incoming.hasBegun { incoming = IncomingMessage() }
     }
 
     /// Returns `count` received bytes to the peer's flow-control window.
@@ -85,10 +95,10 @@ class HTTP2Stream {
 
     // MARK: Output
 
-    /// Queues a message whose first five bytes are reserved for the length prefix.
+    /// Queues a framed message or a part of one.
     final func send(_ message: [UInt8]) {
         guard session != nil, !isFinished else { return }
-        outgoing.append(message)
+        outgoing.add(message)
     }
 
     /// Ends the local side after the queued messages.
@@ -164,16 +174,6 @@ struct OutgoingMessages {
     /// The number of queued bytes.
     private(set) var count = 0
 
-    /// Adds a message, and writes its length into its first five bytes.
-    mutating func append(_ message: consuming [UInt8]) {
-        let length = UInt32(message.count - Framing.prefixBytes)
-        for index in 0..<4 {
-            message[1 + index] = UInt8(truncatingIfNeeded: length >> (24 - 8 * index))
-        }
-        add(message)
-    }
-
-    /// Adds bytes without writing a length prefix.
     mutating func add(_ bytes: [UInt8]) {
         guard !bytes.isEmpty else { return }
         count += bytes.count

@@ -47,6 +47,14 @@ enum Framing {
     /// The response to a request whose content type is not gRPC.
     static let unsupported: HeaderList = [":status": "415"]
 
+    /// Writes a message's length into the prefix at the start of `bytes`.
+    static func setLength(_ length: Int, in bytes: inout [UInt8]) {
+        let length = UInt32(length)
+        for index in 0..<4 {
+            bytes[1 + index] = UInt8(truncatingIfNeeded: length >> (24 - 8 * index))
+        }
+    }
+
     /// Returns the trailers of a failed call, preceded by the response headers if `isFirst` is set.
     static func trailers(_ error: RPCError, isFirst: Bool) -> HeaderList {
         var fields = isFirst ? responseHead : HeaderList()

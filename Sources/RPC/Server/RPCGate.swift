@@ -22,14 +22,19 @@ public struct RPCGate: Sendable {
 extension ServerRules {
     /// Returns whether `caller` can be authorized for a method without waiting for DNS.
     func admits(_ caller: Caller, to path: String) -> Bool {
-        guard let gate = routes.gate else { return true }
-        return routes.permissions[path].map { gate.refusal($0, caller) == nil } ?? false
+        admits(caller, needing: methods[path]?.permission)
+    }
+
+    /// Returns whether `caller` has a method's permission, without waiting for DNS.
+    func admits(_ caller: Caller, needing permission: Permission?) -> Bool {
+        guard let gate else { return true }
+        return permission.map { gate.refusal($0, caller) == nil } ?? false
     }
 
     /// Throws unless `caller` is authorized; a method that declares no permission is always denied.
     func admit(_ caller: Caller, to path: String) async throws(RPCError) {
-        guard let gate = routes.gate else { return }
-        guard let permission = routes.permissions[path] else {
+        guard let gate else { return }
+        guard let permission = methods[path]?.permission else {
             throw RPCError(code: .permissionDenied, message: "\(path) declares no permission")
         }
         guard let refusal = gate.refusal(permission, caller) else { return }

@@ -50,6 +50,16 @@ public struct RPCRoutes: Sendable {
         }
     }
 
+    /// Registers a unary method that encodes its response itself, in parts.
+    package mutating func unaryInParts<Request, Response>(
+        _ method: UnaryMethod<Request, Response>,
+        _ respond: @escaping @Sendable (Request, RPCPartWriter, ServerContext) async throws -> Void
+    ) {
+        handlers[method.path] = .responses { bytes, outbox, context in
+            try await respond(Request(call: bytes), RPCPartWriter(outbox: outbox), context)
+        }
+    }
+
     /// Registers a server-streaming method.
     public mutating func serverStreaming<Request, Response>(
         _ method: ServerStreamingMethod<Request, Response>,

@@ -20,7 +20,9 @@ final class ServerCall: HTTP2Stream {
     private var encoding = "identity"
     private var timeout: String?
 
-    private var handler: RPCRoutes.Handler?
+    private var method: ServerRules.Method?
+    /// Whether ``admitEarly()`` has run.
+    private var hasCheckedCaller = false
     /// The request of a unary or server-streaming method.
     private var request: [UInt8]?
     /// Whether at least one complete message has arrived.
@@ -52,12 +54,16 @@ final class ServerCall: HTTP2Stream {
             unsafe name.elementsEqual(
                 UnsafeBufferPointer(start: other.utf8Start, count: other.utf8CodeUnitCount))
         }
+        func starts(with other: StaticString) -> Bool {
+            unsafe value.starts(
+                with: UnsafeBufferPointer(start: other.utf8Start, count: other.utf8CodeUnitCount))
+        }
         func text() -> String { unsafe String(decoding: value, as: UTF8.self) }
-        guard handler == nil else { return }
+        guard method == nil else { return }
         switch name.count {
         case 5 where isNamed(":path"): path = text()
-        case 7 where isNamed(":method"): isPost = text() == "POST"
-        case 12 where isNamed("content-type"): isCall = text().hasPrefix("application/grpc")
+        case 7 where isNamed(":method"): isPost = value.count == 4 && starts(with: "POST")
+        case 12 where isNamed("content-type"): isCall = starts(with: "application/grpc")
         case 12 where isNamed("grpc-timeout"): timeout = text()
         case 13 where isNamed("grpc-encoding"): encoding = text()
         case 16 where isNamed("x-weed-forwarded"): context.caller.isForwarded = text() == "1"
@@ -66,7 +72,7 @@ final class ServerCall: HTTP2Stream {
     }
 
     override func headEnded(isLast: Bool) {
-        guard handler == nil, !hasResponded else {
+        guard method == nil, !hasResponded else {
             // A second header block is valid only as trailers.
             if !isLast { session?.reset(id, NGHTTP2_PROTOCOL_ERROR) }
             return
@@ -85,7 +91,7 @@ final class ServerCall: HTTP2Stream {
             trailers.add("grpc-accept-encoding", "identity")
             return refuse(with: trailers)
         }
-        guard let handler = rules.routes.handlers[path] else {
+        guard let method = rules.methods[path] else {
             let name = path.prefix(RPCSettings.pathBytes)
             return refuse(
                 RPCError(
@@ -94,8 +100,8 @@ final class ServerCall: HTTP2Stream {
                         ? "\(name.dropFirst()) is not implemented by this server"
                         : "invalid method name \"\(name)\": expected /package.Service/Method"))
         }
-        self.handler = handler
-        messageLimit = RPCSettings.requestLimit(path, longest: rules.messageBytes)
+        self.method = method
+        messageLimit = method.messageBytes
         if let timeout, let limit = Framing.duration(timeout) {
             deadline = loop.after(limit) { [weak self] in
                 self?.refuse(
@@ -105,15 +111,13 @@ final class ServerCall: HTTP2Stream {
                             "deadline exceeded (grpc-timeout \(timeout)): increase the timeout"))
             }
         }
-        if case .stream(let respond) = handler { begin(respond) }
-        if !isLast {
-            connection?.unfinished.append(self)
-            if inbox == nil { admitEarly() }
-        }
+        if case .stream(let respond) = method.handler { begin(respond) }
+        if !isLast { connection?.unfinished.append(self) }
     }
 
     /// Rejects an unauthorized caller without waiting for the whole request.
     private func admitEarly() {
+        hasCheckedCaller = true
         guard !rules.admits(context.caller, to: path) else { return }
         let box = OnLoop(self, on: loop)
         let (rules, caller, path) = (rules, context.caller, path)
@@ -160,6 +164,7 @@ final class ServerCall: HTTP2Stream {
     /// Charges a pending request to the memory budget, and starts a timeout if it is incomplete.
     func waitForRest() {
         guard !hasResponded, let connection else { return }
+        if !hasInputEnded, inbox == nil, !hasCheckedCaller { admitEarly() }
         let isWaiting = !hasInputEnded && (inbox == nil || incoming.hasBegun || !hasMessage)
         let bytes = (request?.count ?? 0) + (incoming.hasBegun ? incoming.count : 0)
         guard isWaiting || bytes > ServerCall.overhead else { return }
@@ -207,7 +212,7 @@ final class ServerCall: HTTP2Stream {
 
     override func inputEnded() {
         stopWaiting()
-        guard !hasResponded, let handler else { return }
+        guard !hasResponded, let method else { return }
         guard !incoming.hasBegun else {
             return refuse(
                 RPCError(
@@ -217,10 +222,10 @@ final class ServerCall: HTTP2Stream {
         guard let request else {
             return refuse(wrongCount("received none"))
         }
-        switch handler {
+        switch method.handler {
         case .unary(let respond):
-            if let fast = rules.fast.methods[path], request.count <= fast.requestBytes,
-                rules.admits(context.caller, to: path),
+            if let fast = method.fast, request.count <= fast.requestBytes,
+                rules.admits(context.caller, needing: method.permission),
                 let bytes = fast.respond(request, context.caller)
             {
                 return succeed(bytes)
@@ -325,10 +330,17 @@ final class ServerCall: HTTP2Stream {
         task?.cancel()
     }
 
-    private func end(_ trailers: HeaderList) {
+    /// Stops reading the request, and frees what has arrived of it.
+    private func markResponded() {
         hasResponded = true
         stopWaiting()
+        discardInput()
+        request = nil
         releaseBudget()
+    }
+
+    private func end(_ trailers: HeaderList) {
+        markResponded()
         finish(trailers)
         if hasSentHead {
             session?.resume(id)
@@ -340,9 +352,7 @@ final class ServerCall: HTTP2Stream {
 
     /// Sends a response that consists only of headers.
     private func refuse(with head: HeaderList) {
-        hasResponded = true
-        stopWaiting()
-        releaseBudget()
+        markResponded()
         session?.respond(id, head, hasBody: false)
         session?.flush()
     }

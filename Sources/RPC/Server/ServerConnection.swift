@@ -1,3 +1,4 @@
+internal import Access
 internal import Sockets
 internal import Synchronization
 
@@ -22,10 +23,8 @@ final class ServerConnection: HTTP2Connection {
     override func accept(_ id: Int32) -> HTTP2Stream? { ServerCall(id: id, connection: self) }
 
     override func receivedAll() {
-        guard !unfinished.isEmpty else { return }
-        let calls = unfinished
-        unfinished = []
-        for call in calls { call.waitForRest() }
+        for call in unfinished { call.waitForRest() }
+        unfinished.removeAll(keepingCapacity: true)
     }
 
     /// Stops accepting calls, and closes the connection when the running ones finish.
@@ -56,17 +55,40 @@ final class ServerConnection: HTTP2Connection {
 
 /// The configuration and state shared by all calls of a server.
 final class ServerRules: Sendable {
-    let routes: RPCRoutes
-    let fast: FastPath
-    /// The maximum size of a request message.
-    let messageBytes: Int
+    /// Everything about one method, so that a call looks up its path only once.
+    final class Method: Sendable {
+        let handler: RPCRoutes.Handler
+        let fast: FastPath.Method?
+        let permission: Permission?
+        /// The maximum size of a request message.
+        let messageBytes: Int
+
+        init(
+            _ handler: RPCRoutes.Handler, fast: FastPath.Method?, permission: Permission?,
+            messageBytes: Int
+        ) {
+            self.handler = handler
+            self.fast = fast
+            self.permission = permission
+            self.messageBytes = messageBytes
+        }
+    }
+
+    /// The methods by `:path`.
+    let methods: [String: Method]
+    let gate: RPCGate?
     let room = RequestMemoryBudget()
     let register = ConnectionRegistry()
 
     init(routes: RPCRoutes, fast: FastPath, messageBytes: Int) {
-        self.routes = routes
-        self.fast = fast
-        self.messageBytes = messageBytes
+        var methods: [String: Method] = [:]
+        for (path, handler) in routes.handlers {
+            methods[path] = Method(
+                handler, fast: fast.methods[path], permission: routes.permissions[path],
+                messageBytes: RPCSettings.requestLimit(path, longest: messageBytes))
+        }
+        self.methods = methods
+        gate = routes.gate
     }
 }
 
