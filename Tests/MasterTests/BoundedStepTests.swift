@@ -119,7 +119,7 @@ import Testing
             ReportedReplica(info: info, status: status),
         ]
         for replica in replicas { _ = table.update(replica) }
-        #expect(table.values == replicas)
+        #expect(Array(table.values) == replicas)
     }
 
     @Test func aServerGetsNoMoreVolumesThanItMayReport() throws {

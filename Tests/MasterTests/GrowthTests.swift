@@ -51,9 +51,11 @@ import WireMessages
         let core = try await makeCore()
         let servers = (0..<2).map { FakeServer("s\($0):1", slots: ["": 20]) }
         for server in servers { try await core.report(server.report, from: server) }
-        var request = try assignRequest(replication: "001")
+        var message = MasterPb_AssignRequest.with { $0.replication = "001" }
+        var request = try core.assignRequest(message)
         #expect(MasterPb_AssignResponse(try await core.assign(request)).replicas.count == 1)
-        request.fileBytes = 4096
+        message.expectedDataSize = 4096
+        request = try core.assignRequest(message)
         let response = MasterPb_AssignResponse(try await core.assign(request))
         #expect(response.replicas.isEmpty && !response.location.url.isEmpty)
         await settled(core)

@@ -187,9 +187,11 @@ import ReplicaControl
         let layout = LayoutKey(replication: try ReplicaPlacement(parsing: "001"))
         _ = await core.volumeCreator.grow(GrowthPlan(layout: layout, volumes: 12)) {}
         core.disconnected(servers[0].id)
+        var request = try assignRequest(replication: "001")
+        request.listsReplicas = true
         for _ in 0..<200 {
-            let given = try #require(core.assignNow(try assignRequest(replication: "001")))
-            #expect(!given.copies.map(\.url).contains("s0:1"))
+            let given = try #require(core.assignNow(request))
+            #expect((given.others + [given.target]).map(\.url).sorted() == ["s1:1", "s2:1"])
         }
         // Back with the same volumes, it is written to with its first report.
         let before = core.topology.layouts[0].slots.count

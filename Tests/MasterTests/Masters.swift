@@ -13,10 +13,10 @@ struct Masters {
     private let servers: [HTTPServer]
     private let clients: [MasterClients]
 
-    init() async throws {
+    init(change: (inout MasterConfiguration) -> Void = { _ in }) async throws {
         var (cores, servers, clients) = ([MasterCore](), [HTTPServer](), [MasterClients]())
         for node in 1...2 {
-            let core = try makeMember(cluster, NodeID(node))
+            let core = try makeMember(cluster, NodeID(node), change: change)
             let own = MasterClients(loops: .shared)
             let server = try await HTTPServer.start(
                 host: "127.0.0.1", port: 0, loops: .shared, logger: silent,

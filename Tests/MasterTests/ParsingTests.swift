@@ -77,9 +77,10 @@ import Testing
     }
 
     @Test func volumeNumbersAreShownInRanges() {
-        #expect(Topology.ranges([1, 2, 3, 4, 5, 7]) == " 1-5 7")
-        #expect(Topology.ranges([]) == "")
-        #expect(Topology.ranges([3]) == " 3")
-        #expect(Topology.ranges([1, 2, 9, .max - 1, .max]) == " 1-2 9 4294967294-4294967295")
+        #expect(DirectoryStatus.ranges([1, 2, 3, 4, 5, 7]) == " 1-5 7")
+        #expect(DirectoryStatus.ranges([]) == "")
+        #expect(DirectoryStatus.ranges([3]) == " 3")
+        #expect(
+            DirectoryStatus.ranges([1, 2, 9, .max - 1, .max]) == " 1-2 9 4294967294-4294967295")
     }
 }

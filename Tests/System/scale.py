@@ -3,7 +3,8 @@
 
 The binary is WEED_BINARY. The masters adopt the volumes, each with fences and an activation. Then the leader is
 killed, all masters are restarted, and a wiped master rejoins by snapshot and takes over. Fails if the catalog differs
-afterwards, if there was a further election, or if a server got a directive or any other call.
+afterwards, if there was a further election, if a server got a directive or any other call, or if /vol/status took
+more than 100 MB of extra memory.
 """
 
 import argparse
@@ -37,6 +38,7 @@ OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 # Raft keeps fewer entries than this, so an empty master needs a snapshot.
 COMPACTED_ENTRIES = 13_000
 COMPARED_ROWS, TIMEOUT = 1_000_000, 1800
+LISTING_BYTES = 100_000_000
 
 
 class Cluster:
@@ -213,13 +215,38 @@ class Cluster:
         say(f"at rest: {(after - before) / seconds:.1%} of a core, {anonymous + mapped >> 20} MiB resident "
             f"({mapped >> 20} MiB of files), {(anonymous + mapped) // self.replicas} B per replica")
 
+    def read_listing(self, master: Server, path: str) -> tuple[int, int]:
+        """Reads and discards a listing; returns its size and the peak growth of the master's anonymous memory."""
+        def anonymous() -> int:
+            return int(re.findall(r"RssAnon:\s+(\d+)", Path(f"/proc/{master.pid}/status").read_text())[0]) << 10
+
+        def sample() -> None:
+            while not done.wait(0.01):
+                samples.append(anonymous())
+
+        samples, size, done = [anonymous()], 0, threading.Event()
+        threading.Thread(target=sample, daemon=True).start()
+        with OPENER.open(f"http://{LOOPBACK}:{master.port}{path}", timeout=TIMEOUT) as response:
+            while piece := response.read(1 << 20):
+                size += len(piece)
+        done.set()
+        return size, max(*samples, anonymous()) - samples[0]
+
     def measure_listings(self):
-        for path in ("/cluster/report", "/dir/status", "/", "/vol/status"):
+        # /vol/status comes first, so that it cannot reuse memory that another listing has freed.
+        leader = self.leader
+        paths = ("/vol/status", "/dir/status", "/vol/replicas", "/cluster/report", "/")
+        forwarded = [(master, "/vol/status") for master in self.masters if master is not leader][:1]
+        for master, path in [(leader, path) for path in paths] + forwarded:
+            name = path if master is leader else f"{path} on a follower"
             wrk, began = self.load(TIMEOUT), time.monotonic()
-            self.fetch(path)
+            size, growth = self.read_listing(master, path)
             took = time.monotonic() - began
             time.sleep(0.2)
-            say(f"{path}: {took:.2f} s; meanwhile {assign_rate(wrk)}")
+            say(f"{name}: {size / 1e6:.1f} MB in {took:.2f} s with {growth / 1e6:.0f} MB of extra memory; "
+                f"meanwhile {assign_rate(wrk)}")
+            if path == "/vol/status" and growth > LISTING_BYTES:
+                self.problems.append(f"{name} took more than {LISTING_BYTES / 1e6:.0f} MB of extra memory")
         for place in ("rack=rack0", "dataNode=simulated-0"):
             wrk = self.load(TIMEOUT, f"&{place}")
             time.sleep(3)

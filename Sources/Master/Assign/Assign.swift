@@ -17,6 +17,8 @@ struct AssignRequest: Sendable {
     var fileBytes: UInt64 = 0
     /// Bytes to reserve on disk for a new volume.
     var preallocate: UInt64 = 0
+    /// Whether the response lists the volume's other replicas.
+    var listsReplicas = false
 
     /// The maximum number of file ids per request.
     static let countLimit: UInt64 = 1_000_000
@@ -27,11 +29,8 @@ struct Assigned: Sendable {
     let fid: FileID
     let count: UInt64
     let target: AssignTarget
-    /// The replicas to list in the response, including `target`.
-    ///
-    /// The list is empty if the request gave a file size. SeaweedFS filers and S3 gateways send a
-    /// size, and would bypass replication by writing directly to every listed replica.
-    let copies: [AssignTarget]
+    /// The replicas other than `target`; empty without ``AssignRequest/listsReplicas``.
+    let others: [AssignTarget]
     /// Whether the caller should reserve more needle keys.
     var needsKeys = false
     /// Whether the caller should create volumes ahead of demand.
@@ -96,53 +95,80 @@ extension MasterShared {
     /// Picks a volume and takes needle keys for a request, without waiting for anything.
     ///
     /// If the caller has already reserved keys for this request, `reserved` is the first of them.
-    mutating func assign(_ request: AssignRequest, key reserved: NeedleKey? = nil) -> AssignAttempt
-    {
-        guard leader?.term != nil else { return .notLeading }
+    /// `time` comes from a coarse clock.
+    mutating func assign(
+        _ request: AssignRequest, key reserved: NeedleKey? = nil,
+        time: UInt64 = CoarseClock.nanoseconds
+    ) -> AssignAttempt {
         guard let layout = topology.layouts.find(request.layout),
-            let (position, copies, choice) = pickConnected(layout, request.constraint)
-        else { return .noVolume }
-        guard let key = reserved ?? leader?.keys.take(request.count) else { return .noKeys }
+            let (position, target) = pickConnected(layout, request.constraint, time)
+        else { return leader?.term == nil ? .notLeading : .noVolume }
+        guard let (key, needsKeys) = leader?.keys.take(request.count, unless: reserved) else {
+            return leader?.term == nil ? .notLeading : .noKeys
+        }
         let (volume, wantsRoom) = topology.layouts[layout].assign(
             position, count: request.count, bytes: request.fileBytes)
         assigned &+= 1
-        // SeaweedFS filers and S3 gateways, which send a file size, write directly to every listed
-        // replica. Such a write has no epoch, and would keep the volume in compatibility mode.
-        let named = request.fileBytes > 0 ? [] : copies
+        var others: [AssignTarget] = []
+        if request.listsReplicas {
+            for server in topology.layouts[layout].slots[position].servers
+            where server != target.server {
+                if let other = topology.target(of: server) { others.append(other) }
+            }
+        }
         return .assigned(
             Assigned(
                 fid: FileID(volume: volume, key: key, cookie: cookies.next()),
-                count: request.count, target: copies[choice], copies: named,
-                needsKeys: leader?.keys.startRefill() ?? false,
+                count: request.count, target: target, others: others, needsKeys: needsKeys,
                 needsVolumes: wantsRoom))
     }
 
-    /// Picks a writable volume whose servers are all connected; `targets[choice]` gets the upload.
+    /// Picks a writable volume whose servers are all connected, and the one that gets the upload.
     private mutating func pickConnected(
-        _ layout: Int, _ constraint: PlacementConstraint
-    ) -> (position: Int, targets: [AssignTarget], choice: Int)? {
-        for _ in 0..<Topology.refreshLimit {
-            guard let position = pick(layout, constraint) else { return nil }
-            let slot = topology.layouts[layout].slots[position]
-            let targets = topology.targets(slot.servers)
-            guard targets.count == slot.servers.count else {
-                // A server has just disconnected, and its volume is still listed as writable.
-                topology.refresh(slot.volume)
-                continue
+        _ layout: Int, _ constraint: PlacementConstraint, _ time: UInt64
+    ) -> (position: Int, target: AssignTarget)? {
+        attempts: for _ in 0..<Topology.refreshLimit {
+            guard let position = pick(layout, constraint, time) else { return nil }
+            var choice: AssignTarget?
+            var fitting: UInt64 = 0
+            for server in topology.layouts[layout].slots[position].servers {
+                guard let target = topology.target(of: server) else {
+                    // A server has just disconnected, and its volume is still listed as writable.
+                    topology.refresh(topology.layouts[layout].slots[position].volume)
+                    continue attempts
+                }
+                guard constraint.isAnywhere || topology.matches(server, constraint) else {
+                    continue
+                }
+                // Reservoir sampling gives each fitting server the same chance without an array.
+                fitting += 1
+                if fitting == 1 || picks.next(upperBound: fitting) == 0 { choice = target }
             }
-            let choice =
-                constraint.isAnywhere
-                ? targets.indices.randomElement(using: &picks)
-                : targets.indices.filter { topology.matches(targets[$0].server, constraint) }
-                    .randomElement(using: &picks)
-            return choice.map { (position, targets, $0) }
+            if let choice { return (position, choice) }
+            // The volume or its server has left the place since the run began.
+            topology.layouts[layout].endRuns()
         }
         return nil
     }
 
-    private mutating func pick(_ layout: Int, _ constraint: PlacementConstraint) -> Int? {
-        if constraint.isAnywhere { return topology.layouts[layout].pick(random: &picks) }
-        return topology.pick(in: layout, on: constraint, random: &picks)
+    private mutating func pick(_ layout: Int, _ place: PlacementConstraint, _ time: UInt64) -> Int?
+    {
+        if place.isAnywhere { return topology.layouts[layout].pick(random: &picks, time: time) }
+        if let position = topology.layouts[layout].continueRun(on: place, time: time) {
+            return position
+        }
+        guard let choice = topology.pick(in: layout, on: place, random: &picks) else { return nil }
+        return topology.layouts[layout].beginRun(at: choice, on: place, time: time)
+    }
+}
+
+extension KeyWindows {
+    /// Returns the first key of an assign, and whether the caller must reserve the next window.
+    fileprivate mutating func take(
+        _ count: UInt64, unless reserved: NeedleKey?
+    ) -> (key: NeedleKey, needsRefill: Bool)? {
+        guard let key = reserved ?? take(count) else { return nil }
+        return (key, startRefill())
     }
 }
 

@@ -32,7 +32,7 @@ extension MasterCore {
         let ids = await ListingExecutor.run { [self] in
             let topology = topology
             return
-                (collection.map { topology.volumes(ofCollection: $0).map(\.id) }
+                (collection.map { topology.volumes(ofCollection: $0) }
                 ?? topology.volumes.keys).filter { volume == nil || $0 == volume }
         }
         let busy = await executor.vacuum(ids, threshold: threshold).busy
@@ -101,7 +101,7 @@ extension MasterCore {
         ids: [VolumeID], servers: [(url: String, peer: any VolumeServerPeer)]
     ) {
         let topology = topology
-        let open = topology.volumes(ofCollection: name).map(\.id)
+        let open = topology.volumes(ofCollection: name)
         var ids = Set(open.filter { $0 <= topology.acceptedVolumeID })
         topology.catalog.forEachRow { row in
             guard row.collection.isExactly(name) else { return }

@@ -82,8 +82,16 @@ extension MasterHandler {
         _ route: Route, _ parameters: Parameters, _ request: HTTPRequest, _ exchange: Exchange
     ) {
         switch route {
-        case .status: sendListing(request, exchange) { directoryStatus(parameters) }
-        case .volumeStatus: sendListing(request, exchange) { volumeStatus(parameters) }
+        case .status: sendDirectoryStatus(parameters, request, exchange)
+        case .volumeStatus: sendVolumeStatus(parameters, request, exchange)
+        case .replicas: sendReplicas(parameters, request, exchange)
+        case .volumeVacuum:
+            Task {
+                guard let refusal = await vacuumVolumes(parameters) else {
+                    return sendDirectoryStatus(parameters, request, exchange)
+                }
+                refusal.sendLater(request, exchange)
+            }
         case .volumeLookup: volumeLookup(parameters).send(request, exchange)
         case .collectionInfo: sendListing(request, exchange) { collectionInfo(parameters) }
         default:
@@ -91,7 +99,6 @@ extension MasterHandler {
                 let reply =
                     switch route {
                     case .volumeGrow: await growVolumes(parameters)
-                    case .volumeVacuum: await vacuumVolumes(parameters)
                     case .collectionDelete: await deleteCollection(parameters)
                     case .delete: await deleteFiles(parameters)
                     default: Reply.notFound
@@ -101,25 +108,40 @@ extension MasterHandler {
         }
     }
 
-    private func directoryStatus(_ parameters: Parameters) -> Reply {
-        .json(pretty: parameters.isPretty) {
-            $0.object { json in
-                json.key("Topology")
-                core.topology.writeStatus(to: &json)
-                json.field("TopologyId", core.topologyID)
-                json.field("Version", core.configuration.version)
+    private func sendDirectoryStatus(
+        _ parameters: Parameters, _ request: HTTPRequest, _ exchange: Exchange
+    ) {
+        ListingResponse.start(request, exchange, on: core, pretty: parameters.isPretty) { stream in
+            let topology = try stream.listing.snapshot().topology
+            try await stream.object {
+                try await DirectoryStatus(topology: topology, stream: stream).write()
+                stream.json.field("TopologyId", core.topologyID)
+                stream.json.field("Version", core.configuration.version)
             }
         }
     }
 
-    private func volumeStatus(_ parameters: Parameters) -> Reply {
-        .json(pretty: parameters.isPretty) {
-            $0.object { json in
-                json.field("Version", core.configuration.version)
-                json.key("Volumes")
-                core.topology.writeVolumes(to: &json)
+    private func sendVolumeStatus(
+        _ parameters: Parameters, _ request: HTTPRequest, _ exchange: Exchange
+    ) {
+        ListingResponse.start(request, exchange, on: core, pretty: parameters.isPretty) { stream in
+            try await stream.object {
+                stream.json.field("Version", core.configuration.version)
+                try await VolumeStatus(stream).write()
             }
         }
+    }
+
+    private func sendReplicas(
+        _ parameters: Parameters, _ request: HTTPRequest, _ exchange: Exchange
+    ) {
+        guard request.method == .get || request.method == .head else {
+            return Reply.methodNotAllowed("GET, HEAD").send(request, exchange)
+        }
+        ListingResponse.start(
+            request, exchange, on: core, pretty: parameters.isPretty,
+            isNarrow: !parameters["volumeId"].isEmpty
+        ) { try await $0.listing.snapshot().writeReplicas(parameters, to: $0) }
     }
 
     private func collectionInfo(_ parameters: Parameters) -> Reply {
@@ -127,7 +149,9 @@ extension MasterHandler {
         let pretty = parameters.isPretty
         if name.isEmpty { return .error(400, "collection is required", pretty: pretty) }
         let version = core.configuration.version
-        let topology = core.topology
+        guard let topology = try? core.leaderTopology() else {
+            return Refusal.lostLeadership.reply(pretty: pretty)
+        }
         let layouts = topology.shownLayouts.filter { $0.key.collection.isExactly(name) }
         guard !layouts.isEmpty else {
             return .error(400, "collection \(name) does not exist", pretty: pretty)
@@ -173,7 +197,8 @@ extension MasterHandler {
         return .json(pretty: pretty) { $0.object { $0.field("count", report.copies) } }
     }
 
-    private func vacuumVolumes(_ parameters: Parameters) async -> Reply {
+    /// Compacts the volumes, and returns an error response if that fails.
+    private func vacuumVolumes(_ parameters: Parameters) async -> Reply? {
         let text = parameters["garbageThreshold"]
         var threshold = core.configuration.garbageThreshold
         if !text.isEmpty {
@@ -189,7 +214,7 @@ extension MasterHandler {
             reply.retryAfter = 60
             return reply
         }
-        return await ListingExecutor.run { directoryStatus(parameters) }
+        return nil
     }
 
     private func deleteCollection(_ parameters: Parameters) async -> Reply {

@@ -20,8 +20,10 @@ extension ByteBuffer {
             unsafe text.write(0x2c)
             // The key is written without leading zero bytes, but with at least one byte.
             let keyDigits = max(2, (71 - fid.key.leadingZeroBitCount) / 8 * 2)
-            unsafe text.write(hexadecimal: fid.key, digits: keyDigits)
-            unsafe text.write(hexadecimal: UInt64(fid.cookie), digits: 8)
+            let (high, low) = (UInt32(fid.key >> 32), UInt32(truncatingIfNeeded: fid.key))
+            if keyDigits > 8 { unsafe text.write(hexadecimal: high, digits: keyDigits - 8) }
+            unsafe text.write(hexadecimal: low, digits: min(keyDigits, 8))
+            unsafe text.write(hexadecimal: fid.cookie, digits: 8)
             return unsafe text.count
         }
     }
@@ -62,12 +64,17 @@ extension ByteBuffer {
         unsafe count += digits
     }
 
-    mutating func write(hexadecimal number: UInt64, digits: Int) {
-        var shift = UInt64(digits * 4)
-        while shift > 0 {
-            shift -= 4
-            let digit = UInt8(truncatingIfNeeded: number >> shift) & 15
-            unsafe write(digit < 10 ? 0x30 + digit : 0x57 + digit)
-        }
+    /// Writes the last `digits` of eight hexadecimal digits; it needs room for all eight.
+    mutating func write(hexadecimal number: UInt32, digits: Int) {
+        // Spread the nibbles over the bytes of a word, and convert them to ASCII all at once.
+        var word = UInt64(number)
+        word = (word | word << 16) & 0x0000_ffff_0000_ffff
+        word = (word | word << 8) & 0x00ff_00ff_00ff_00ff
+        word = (word | word << 4) & 0x0f0f_0f0f_0f0f_0f0f
+        let letters: UInt64 = ((word &+ 0x0606_0606_0606_0606) >> 4) & 0x0101_0101_0101_0101
+        word &+= 0x3030_3030_3030_3030 &+ letters &* 0x27
+        word &<<= UInt64(64 - 8 * digits)
+        unsafe memory.storeBytes(of: word.bigEndian, toByteOffset: count, as: UInt64.self)
+        unsafe count += digits
     }
 }

@@ -50,7 +50,7 @@ extension MasterHandler {
         let isWriting = method == .post || method == .put
         switch route {
         case .volumeAccept: break
-        case .moves, .drains, .jobs, .replicas, .placement:
+        case .moves, .drains, .jobs, .placement:
             guard isReading else { return .methodNotAllowed("GET, HEAD") }
         case .balance, .ids:
             guard isReading || isWriting else { return .methodNotAllowed("GET, HEAD, POST") }
@@ -72,7 +72,6 @@ extension MasterHandler {
         case .job: return .object("job", try core.submitJob(parameters), 202, pretty: pretty)
         case .jobStop: return .object("job", try core.stopJob(parameters), pretty: pretty)
         case .jobs: return .list("jobs", try core.jobs(parameters), pretty: pretty)
-        case .replicas: return try core.requireLeader().replicas(parameters)
         case .ids: return try await core.ids(parameters, isWriting: isWriting)
         case .placement: return try core.placement(parameters)
         case .move: return .object("move", try core.move(parameters), 202, pretty: pretty)

@@ -22,6 +22,13 @@ struct MasterHandler: RequestHandler {
 
     func handle(_ request: HTTPRequest, _ exchange: Exchange) {
         let route = request.withPath { Route($0) }
+        if route == .assign, assignDirectly(request, exchange) { return }
+        authorize(route, request, exchange)
+    }
+
+    /// Serves or forwards a request if the client may make it.
+    @inline(never)
+    private func authorize(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
         if let refusal = refusal(route.permission, request, exchange) {
             if route == .filePage { return refuseFilePage(request, exchange) }
             return refusal.send(request, exchange)
@@ -69,12 +76,12 @@ struct MasterHandler: RequestHandler {
             .statsCounter, .statsMemory, .statsTLS:
             simpleReply(route, request).send(request, exchange)
         case .status, .volumeStatus, .volumeGrow, .volumeVacuum, .volumeLookup,
-            .collectionDelete, .collectionInfo, .delete:
+            .collectionDelete, .collectionInfo, .delete, .replicas:
             withParameters(request, exchange) { parameters in
                 administer(route, parameters, request, exchange)
             }
         case .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
-            .replicas, .forgetServer, .volumeAccept, .ids, .placement:
+            .forgetServer, .volumeAccept, .ids, .placement:
             withParameters(request, exchange) { parameters in
                 Task(executorPreference: ListingExecutor.shared) {
                     let reply = await operate(route, parameters, request.method)
@@ -105,8 +112,7 @@ struct MasterHandler: RequestHandler {
         _ permission: Permission, _ request: HTTPRequest, _ exchange: Exchange
     ) -> Reply? {
         let policy = core.policy
-        let caller = Caller(
-            exchange.remoteAddress, ip: exchange.remoteIP, hasCertificate: exchange.isPeerVerified)
+        let caller = caller(of: exchange)
         if policy.grants(permission, to: caller) { return nil }
         if let mark = request.header("x-weed-forwarded"),
             core.masters.isMember(mark, at: caller.address)
@@ -115,6 +121,11 @@ struct MasterHandler: RequestHandler {
         }
         let refusal = policy.refusal(of: caller, on: "master")
         return policy.hasWhiteList ? Reply(status: 401, refusal: refusal) : .error(401, refusal)
+    }
+
+    private func caller(of exchange: Exchange) -> Caller {
+        Caller(
+            exchange.remoteAddress, ip: exchange.remoteIP, hasCertificate: exchange.isPeerVerified)
     }
 
     // MARK: Parameters
@@ -155,6 +166,16 @@ struct MasterHandler: RequestHandler {
     }
 
     // MARK: Assign
+
+    /// The fast path: serves an assign that has no parameters, and needs no token and no wait.
+    private func assignDirectly(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
+        guard MasterHandler.isBare(request), !core.configuration.disableHTTP, core.isLeading,
+            core.configuration.access.admitsWithoutToken(caller(of: exchange)),
+            let assigned = core.assignNow(plainAssign)
+        else { return false }
+        sendPlain(assigned, exchange)
+        return true
+    }
 
     private func assign(_ request: HTTPRequest, _ exchange: Exchange) {
         if MasterHandler.isBare(request) {
@@ -207,6 +228,10 @@ struct MasterHandler: RequestHandler {
             reply.token = token
             return reply.send(request, exchange)
         }
+        sendPlain(assigned, exchange)
+    }
+
+    private func sendPlain(_ assigned: Assigned, _ exchange: Exchange) {
         var buffer = exchange.takeRecordBuffer(capacity: 96 + assigned.target.fragment.count)
         buffer.write(assigned)
         sendJSON(buffer, exchange)

@@ -8,34 +8,36 @@ extension LeaderView {
     /// The maximum number of volumes in one response.
     private static let pageLimit = 10_000
 
-    func replicas(_ parameters: Parameters) throws(Refusal) -> Reply {
+    func writeReplicas(_ parameters: Parameters, to stream: JSONStream) async throws {
         let named = try parameters.number("volumeId", as: VolumeID.self)
         let first = try parameters.number("from", as: VolumeID.self) ?? 0
         let asked = try parameters.number("limit", as: Int.self) ?? .max
         let limit = min(max(asked, 1), LeaderView.pageLimit)
         let (node, kinds) = (parameters["node"], try LeaderView.issues(parameters["issue"]))
-        var (volumes, next) = ([VolumeHealth](), VolumeID?.none)
+        var (scanned, written, next) = (0, 0, VolumeID?.none)
+        stream.json.begin(.object)
+        stream.json.key("volumes")
+        stream.json.begin(.array)
         for id in named.map({ [$0] }) ?? topology.volumeIDs where id >= first {
+            scanned += 1
+            if scanned.isMultiple(of: LeaderView.pageLimit) { try await stream.listing.pause() }
             guard let volume = health(of: id),
                 named != nil || volume.set.isLive || !volume.issues.isEmpty,
                 kinds.isEmpty || kinds.contains(where: volume.has),
                 node.isEmpty || volume.set.replicas.contains(where: { url(of: $0) == node })
             else { continue }
-            guard volumes.count < limit else {
+            guard written < limit else {
                 next = id
                 break
             }
-            volumes.append(volume)
+            written += 1
+            stream.json.object { write(volume, to: &$0) }
+            try await stream.sendIfFull()
         }
-        return .json(pretty: parameters.isPretty) { json in
-            json.object { json in
-                json.array("volumes") { json in
-                    for volume in volumes { json.object { write(volume, to: &$0) } }
-                }
-                if let next { json.field("next", next) }
-                json.field("isWarmingUp", conditions.isWarmingUp)
-            }
-        }
+        stream.json.end(.array)
+        if let next { stream.json.field("next", next) }
+        stream.json.field("isWarmingUp", conditions.isWarmingUp)
+        stream.json.end(.object)
     }
 
     private static func issues(_ text: String) throws(Refusal) -> [VolumeIssue.Kind] {

@@ -41,7 +41,6 @@ struct Reply: Sendable {
     ) -> Reply {
         var json = JSONWriter(pretty: pretty)
         body(&json)
-        // The exact capacity matters for volume listings, which can reach hundreds of megabytes.
         var buffer = ByteBuffer(capacity: json.bytes.count)
         buffer.writeBytes(json.bytes)
         return Reply(status: status, contentType: Reply.json, body: buffer)
@@ -59,7 +58,12 @@ struct Reply: Sendable {
 
     /// Sends the response; must be called on the exchange's event loop.
     func send(_ request: HTTPRequest, _ exchange: Exchange) {
-        exchange.respond(HTTPStatus(status), body: responseBody(request)) { headers in
+        send(responseBody(request), to: exchange)
+    }
+
+    /// Sends the status and the headers with another body.
+    func send(_ body: ResponseBody, to exchange: Exchange) {
+        exchange.respond(HTTPStatus(status), body: body) { headers in
             if let contentType {
                 headers.add("Content-Type", contentType)
                 headers.add("X-Content-Type-Options", "nosniff")

@@ -11,8 +11,7 @@ extension MasterRPC {
     func collectionList(
         request: MasterPb_CollectionListRequest, context: ServerContext
     ) async throws -> MasterPb_CollectionListResponse {
-        try core.requireLeadership()
-        let topology = core.topology
+        let topology = try core.leaderTopology()
         // Setting neither flag selects both kinds of volume.
         let isAll = request.includeNormalVolumes == request.includeEcVolumes
         var names: [String] = []
@@ -45,7 +44,7 @@ extension MasterRPC {
         let layout = try core.layout(
             collection: request.collection, replication: request.replication, ttl: request.ttl,
             diskType: request.diskType)
-        let topology = core.topology
+        let topology = try core.leaderTopology()
         let usage = topology.usage(ofCollection: request.collection)
         let slots = topology.slots
         let limit = topology.volumeSizeLimit
@@ -63,8 +62,7 @@ extension MasterRPC {
     func collectionStatistics(
         request: MasterPb_CollectionStatisticsRequest, context: ServerContext
     ) async throws -> MasterPb_CollectionStatisticsResponse {
-        try core.requireLeadership()
-        let topology = core.topology
+        let topology = try core.leaderTopology()
         let names = ExactName.distinct(topology.shownLayouts.map(\.key.collection))
         return .with {
             $0.collections = names.map { name in
@@ -84,39 +82,47 @@ extension MasterRPC {
 
     // MARK: Volumes
 
-    func volumeList(
-        request: MasterPb_VolumeListRequest, context: ServerContext
-    ) async throws -> MasterPb_VolumeListResponse {
-        try core.requireLeadership()
-        return core.topology.listing(VolumeFilter(request))
+    func volumeList(request: MasterPb_VolumeListRequest, response: RPCPartWriter) async throws {
+        try await list(request) { try await VolumeListEncoder($0, $1).send(to: response) }
     }
 
     func volumeListStream(
-        request: MasterPb_VolumeListRequest,
-        response: RPCWriter<MasterPb_VolumeListStreamResponse>, context: ServerContext
+        request: MasterPb_VolumeListRequest, response: RPCWriter<MasterPb_VolumeListStreamResponse>
+    ) async throws {
+        try await list(request) { listing, filter in
+            func send(_ message: MasterPb_VolumeListStreamResponse) async throws {
+                try await listing.send { try await response.write(message) }
+            }
+            let topology = try listing.snapshot().topology
+            try await send(.with { $0.header = topology.outline(filter) })
+            guard !filter.isTopologyOnly else { return }
+            for server in topology.sortedServers {
+                for (disk, shards) in server.shardsByDisk(filter) {
+                    for batch in shards.batches() {
+                        try await send(
+                            .batch(of: server, disk) { $0.ecShardInfos = batch.map(\.message) })
+                    }
+                }
+                let disks = server.volumesByDisk(filter, in: topology)
+                for (disk, ids) in disks.sorted(by: { $0.key < $1.key }) {
+                    for batch in ids.batches() {
+                        let volumes = topology.messages(batch, on: server)
+                        try await send(.batch(of: server, disk) { $0.volumeInfos = volumes })
+                    }
+                }
+            }
+        }
+    }
+
+    private func list(
+        _ request: MasterPb_VolumeListRequest,
+        _ send: @escaping @Sendable (Listing, VolumeFilter) async throws -> Void
     ) async throws {
         try core.requireLeadership()
-        let topology = core.topology
-        var filter = VolumeFilter(request)
-        let names = filter.isTopologyOnly ? nil : filter
-        filter.isTopologyOnly = true
-        try await response.write(.with { $0.header = topology.listing(filter) })
-        guard let names else { return }
-        for server in topology.sortedServers {
-            for (disk, shards) in server.shardsByDisk(names) {
-                for start in stride(from: 0, to: shards.count, by: VolumeFilter.batch) {
-                    let batch = shards[start..<min(start + VolumeFilter.batch, shards.count)]
-                    try await response.write(
-                        .batch(of: server, disk) { $0.ecShardInfos = batch.map(\.message) })
-                }
-            }
-            for (disk, volumes) in server.volumesByDisk(names, in: topology) {
-                for start in stride(from: 0, to: volumes.count, by: VolumeFilter.batch) {
-                    let batch = volumes[start..<min(start + VolumeFilter.batch, volumes.count)]
-                    try await response.write(
-                        .batch(of: server, disk) { $0.volumeInfos = batch.map(\.message) })
-                }
-            }
+        let filter = await ListingExecutor.run { VolumeFilter(request) }
+        try await Listing.run(on: core, isNarrow: filter.isNarrow(core.configuration.listingLimits))
+        {
+            try await send($0, filter)
         }
     }
 

@@ -68,7 +68,9 @@ extension MasterRPC {
         }
         routes.unary(MasterPb_Seaweed.statistics, MasterRPC.offLoop(statistics))
         routes.unary(MasterPb_Seaweed.collectionStatistics, MasterRPC.offLoop(collectionStatistics))
-        routes.unary(MasterPb_Seaweed.volumeList, MasterRPC.offLoop(volumeList))
+        routes.unaryInParts(MasterPb_Seaweed.volumeList) { request, response, _ in
+            try await volumeList(request: request, response: response)
+        }
         routes.unary(MasterPb_Seaweed.getAdminLockStatus) {
             try await getAdminLockStatus(request: $0, context: $1)
         }
@@ -78,8 +80,9 @@ extension MasterRPC {
         routes.unary(MasterPb_Seaweed.listClusterNodes) {
             try await listClusterNodes(request: $0, context: $1)
         }
-        routes.serverStreaming(
-            MasterPb_Seaweed.volumeListStream, MasterRPC.offLoop(volumeListStream))
+        routes.serverStreaming(MasterPb_Seaweed.volumeListStream) { request, response, _ in
+            try await volumeListStream(request: request, response: response)
+        }
         routes.bidirectional(MasterPb_Seaweed.keepConnected) {
             try await keepConnected(request: $0, response: $1, context: $2)
         }
@@ -123,7 +126,7 @@ extension MasterRPC {
 
     /// Moves a handler with a response stream off the event loop.
     private static func offLoop<Request: Sendable, Response>(
-        on executor: any TaskExecutor = ListingExecutor.shared,
+        on executor: any TaskExecutor,
         _ respond:
             @escaping @Sendable (Request, RPCWriter<Response>, ServerContext) async throws ->
             Void

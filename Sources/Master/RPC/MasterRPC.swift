@@ -208,9 +208,12 @@ extension MasterCore {
             dataCenter: message.dataCenter, rack: message.rack, node: message.dataNode)
         assignRequest.volumes = min(Int(message.writableVolumeCount), Parameters.volumesLimit)
         assignRequest.fileBytes = message.expectedDataSize
-        let isKnown = shared.withLock { shared in
-            message.dataCenter.isEmpty || shared.topology.racks[message.dataCenter] != nil
-        }
+        // SeaweedFS filers and S3 gateways, which send a file size, write directly to every listed
+        // replica. Such a write has no epoch, and would keep the volume in compatibility mode.
+        assignRequest.listsReplicas = message.expectedDataSize == 0
+        let isKnown =
+            message.dataCenter.isEmpty
+            || shared.withLock { $0.topology.racks[message.dataCenter] != nil }
         guard isKnown else {
             throw RPCError(
                 code: .unknown,
@@ -310,11 +313,7 @@ extension MasterPb_AssignResponse {
         fid = assigned.fid.description
         count = assigned.count
         location = MasterPb_Location(assigned.target)
-        if assigned.copies.count > 1 {
-            replicas = assigned.copies.filter { $0 !== assigned.target }.map {
-                MasterPb_Location($0)
-            }
-        }
+        replicas = assigned.others.map { MasterPb_Location($0) }
     }
 }
 

@@ -25,6 +25,11 @@ struct VolumeFilter: Sendable {
         tier = request.remoteStorageName
     }
 
+    /// Returns whether the filter selects few volumes, however many there are.
+    func isNarrow(_ limits: ListingLimits) -> Bool {
+        isTopologyOnly || !volumes.isEmpty && volumes.count <= limits.smallReplicas
+    }
+
     func takes(_ id: VolumeID, of name: String) -> Bool {
         (collection.isEmpty || name.isExactly(collection))
             && (!isDefaultCollectionOnly || name.isEmpty)
@@ -51,9 +56,8 @@ extension Topology {
     /// An empty `name` means all collections. With `isExact`, it means only the default collection.
     func usage(ofCollection name: String, isExact: Bool = false) -> CollectionUsage {
         var usage = CollectionUsage()
-        for entry in name.isEmpty && !isExact ? Array(volumes.values) : volumes(ofCollection: name)
-        {
-            let copies = infos(entry)
+        for id in name.isEmpty && !isExact ? volumes.keys : volumes(ofCollection: name) {
+            let copies = volumes[id].map { infos($0) } ?? []
             guard let largest = copies.max(by: { $0.size < $1.size }) else { continue }
             usage.volumes += 1
             usage.files =
@@ -90,16 +94,15 @@ extension Topology {
         ExactName.distinct(servers.values.flatMap(\.shards.collections))
     }
 
-    /// Builds the `VolumeList` response.
-    func listing(_ filter: VolumeFilter) -> MasterPb_VolumeListResponse {
-        let servers = sortedServers
+    /// Builds the `VolumeList` response without volumes, in the order of ``serversByPlace``.
+    func outline(_ filter: VolumeFilter) -> MasterPb_VolumeListResponse {
         var whole = MasterPb_TopologyInfo.with { $0.id = "topo" }
-        for (center, racks) in racks.sorted(by: { $0.key < $1.key }) {
-            var centerInfo = MasterPb_DataCenterInfo.with { $0.id = center }
-            for rack in racks.sorted() {
-                var rackInfo = MasterPb_RackInfo.with { $0.id = rack }
-                for server in servers where server.dataCenter == center && server.rack == rack {
-                    let node = server.listing(filter, in: self)
+        for center in serversByPlace {
+            var centerInfo = MasterPb_DataCenterInfo.with { $0.id = center.name }
+            for rack in center.racks {
+                var rackInfo = MasterPb_RackInfo.with { $0.id = rack.name }
+                for server in rack.servers {
+                    let node = server.outline(filter)
                     rackInfo.diskInfos.add(node.diskInfos)
                     rackInfo.dataNodeInfos.append(node)
                 }
@@ -112,20 +115,21 @@ extension Topology {
         return .with {
             $0.topologyInfo = whole
             $0.volumeSizeLimitMb = volumeSizeLimit >> 20
-            guard !filter.isTopologyOnly else { return }
-            for entry in volumes.values {
-                guard let reason = entry.reason,
-                    filter.takes(entry.id, of: layouts[entry.layout].key.collection)
-                else { continue }
-                $0.unwritableReasons[entry.id] = reason.description
-            }
+        }
+    }
+
+    /// Returns the entries of a server's volumes, whose ids come from `volumesByDisk`.
+    func messages(
+        _ ids: ArraySlice<VolumeID>, on server: ServerNode
+    ) -> [MasterPb_VolumeInformationMessage] {
+        ids.compactMap { id in
+            server.volumes[id].flatMap { listed($0.info, on: server.key) }?.message
         }
     }
 }
 
 extension ServerNode {
-    fileprivate func listing(_ filter: VolumeFilter, in topology: Topology) -> MasterPb_DataNodeInfo
-    {
+    fileprivate func outline(_ filter: VolumeFilter) -> MasterPb_DataNodeInfo {
         var disks: [String: MasterPb_DiskInfo] = [:]
         let shards = shardsByDisk(filter)
         for type in Set(maxVolumes.keys).union(used.keys).union(shards.keys) {
@@ -145,12 +149,6 @@ extension ServerNode {
         for held in volumes.values where !held.info.isReadOnly {
             disks[LayoutKey.canonical(held.info.diskType)]?.activeVolumeCount += 1
         }
-        if !filter.isTopologyOnly {
-            for (type, volumes) in volumesByDisk(filter, in: topology) {
-                disks[type]?.volumeInfos = volumes.map(\.message)
-            }
-            for (type, list) in shards { disks[type]?.ecShardInfos = list.map(\.message) }
-        }
         return .with {
             // Admin tools use the id as the server's address.
             $0.id = url
@@ -166,17 +164,24 @@ extension ServerNode {
         return Dictionary(grouping: taken) { LayoutKey.canonical($0.diskType) }
     }
 
-    /// Returns the matching volumes, grouped by disk type and sorted by id.
-    func volumesByDisk(
-        _ filter: VolumeFilter, in topology: Topology
-    ) -> [(type: String, volumes: [VolumeInfo])] {
-        let taken = volumes.values.lazy.map(\.info).filter {
-            filter.takes($0.id, of: $0.collection)
+    /// Returns the sorted ids of the matching volumes, by disk type.
+    func volumesByDisk(_ filter: VolumeFilter, in topology: Topology) -> [String: [VolumeID]] {
+        let isNamed = !filter.volumes.isEmpty && filter.volumes.count < volumes.count
+        var ids: [String: [VolumeID]] = [:]
+        for id in isNamed ? filter.volumes.sorted() : volumes.keys.sorted() {
+            guard let info = volumes[id]?.info, filter.takes(id, of: info.collection),
+                topology.listed(info, on: key) != nil
+            else { continue }
+            ids[LayoutKey.canonical(info.diskType), default: []].append(id)
         }
-        .compactMap { topology.listed($0, on: key) }
-        let byType = Dictionary(grouping: Array(taken)) { LayoutKey.canonical($0.diskType) }
-        return byType.sorted { $0.key < $1.key }
-            .map { ($0.key, $0.value.sorted { $0.id < $1.id }) }
+        return ids
+    }
+}
+
+extension Array {
+    /// Splits the array into slices of at most `length` elements.
+    func batches(of length: Int = VolumeFilter.batch) -> [ArraySlice<Element>] {
+        stride(from: 0, to: count, by: length).map { self[$0...].prefix(length) }
     }
 }
 

@@ -23,6 +23,7 @@ final class MasterCore: Sendable {
     let leading = Atomic(false)
     let masters: MasterGroup
     let streams = StreamCounter()
+    let listings = ListingSlots()
     /// Notified when a heartbeat has been applied, and when a leader term ends.
     let heartbeatApplied = Broadcast()
     let volumeCreator: VolumeCreator
@@ -83,6 +84,15 @@ final class MasterCore: Sendable {
 
     /// A snapshot of the topology, so that long listings do not hold the lock.
     var topology: Topology { shared.withLock { $0.topology } }
+
+    /// Returns a snapshot of the topology, or throws unless this master leads.
+    ///
+    /// The check is part of the snapshot, because a deposed leader's topology is empty.
+    func leaderTopology() throws(ProposalError) -> Topology {
+        let snapshot: Topology? = shared.withLock { $0.leader?.term == nil ? nil : $0.topology }
+        guard let snapshot else { throw .notLeader(cause: whyNotLeader) }
+        return snapshot
+    }
 
     // MARK: Needle keys
 

@@ -131,8 +131,9 @@ extension MasterShared {
     /// yet reported to a new leader.
     func allPlaces(of id: VolumeID, collection: String = "") -> [ServerLocation] {
         let places = places(of: id, collection: collection)
-        guard retryAfter != nil, let entry = topology.volumes[id],
-            places.count < topology.layouts[entry.layout].key.replication.copies
+        // `retryAfter` comes last, because it copies the leader's state and reads the clock.
+        guard let layout = topology.volumes[id]?.layout,
+            places.count < topology.layouts[layout].key.replication.copies, retryAfter != nil
         else { return places }
         if let awaited = awaitedMembers(of: id, collection: collection) {
             return places + awaited.filter { !places.contains($0) }

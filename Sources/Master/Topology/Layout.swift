@@ -59,11 +59,11 @@ struct WritableSlot {
 ///
 /// The time limit spreads a client's sequential uploads over all servers, whatever the file size.
 struct AssignRun {
+    /// The constraint that the assigns of the run have in common.
+    var place: PlacementConstraint
     let volume: VolumeID
     /// The volume's index in ``Layout/slots`` when the run began.
     let position: Int
-    /// The clock tick in which the run began.
-    let time: UInt64
     /// The number of files left in the run; kept small so that a burst reaches several servers.
     var files: Int64 = 128
     /// The number of bytes left in the run, based on estimated file sizes.
@@ -80,8 +80,10 @@ struct Layout {
     private(set) var slots = PagedArray<WritableSlot>()
     /// Maps every volume to its index in `slots`, or to -1 if it is not writable.
     private var positions = VolumeTable<Int32>()
-    /// The volume that the next files go to.
-    private var run: AssignRun?
+    /// The volumes that the next files go to, with at most one run for each constraint.
+    private var runs: [AssignRun] = []
+    /// The clock tick in which the runs began.
+    private var runTime: UInt64 = 0
     /// The most recently reported average file size, used as the estimate for empty volumes.
     private var averageFile = Layout.assumedFileBytes
     /// The number of writable volumes that are nearly full.
@@ -105,6 +107,9 @@ struct Layout {
 
     /// The file size to assume while all volumes are empty.
     static let assumedFileBytes: Int64 = 1024
+
+    /// The maximum number of runs in one tick; assigns with further constraints get none.
+    static let runLimit = 64
 
     init(key: LayoutKey) { self.key = key }
 
@@ -173,16 +178,47 @@ struct Layout {
         random: inout some RandomNumberGenerator, time: UInt64 = CoarseClock.nanoseconds
     ) -> Int? {
         guard slots.count > 1 else { return slots.isEmpty ? nil : 0 }
-        if let run, run.time == time, run.files > 0, run.bytes > 0, run.position < slots.count,
-            slots[run.position].volume == run.volume, !slots[run.position].isCrowded
-        {
-            return run.position
-        }
+        if let position = continueRun(on: PlacementConstraint(), time: time) { return position }
         let first = Int(random.next(upperBound: UInt64(slots.count)))
         let second = Int(random.next(upperBound: UInt64(slots.count)))
-        let choice = roomier(first, second)
-        run = AssignRun(volume: slots[choice].volume, position: choice, time: time)
-        return choice
+        return beginRun(at: roomier(first, second), on: PlacementConstraint(), time: time)
+    }
+
+    /// Returns the position of the volume whose run serves `place`, if that run is not over.
+    func continueRun(on place: PlacementConstraint, time: UInt64) -> Int? {
+        guard time == runTime else { return nil }
+        for index in runs.indices where runs[index].place == place {
+            return isOpen(run: index) ? runs[index].position : nil
+        }
+        return nil
+    }
+
+    /// Begins a run for `place`, and returns the position of its volume.
+    ///
+    /// That volume is `choice`, unless another run already writes to the same servers. Sharing
+    /// that run saves those servers a sync, and does not change how many files they get.
+    mutating func beginRun(at choice: Int, on place: PlacementConstraint, time: UInt64) -> Int {
+        if time != runTime { endRuns() }
+        runTime = time
+        runs.removeAll { $0.place == place }
+        let shared = runs.indices.first {
+            isOpen(run: $0) && slots[runs[$0].position].servers == slots[choice].servers
+        }
+        var run =
+            shared.map { runs[$0] }
+            ?? AssignRun(place: place, volume: slots[choice].volume, position: choice)
+        run.place = place
+        if runs.count < Layout.runLimit { runs.append(run) }
+        return run.position
+    }
+
+    mutating func endRuns() { runs.removeAll(keepingCapacity: true) }
+
+    /// Returns whether a run has files left, and its volume still has room for them.
+    private func isOpen(run index: Int) -> Bool {
+        let position = runs[index].position
+        return runs[index].files > 0 && runs[index].bytes > 0 && position < slots.count
+            && slots[position].volume == runs[index].volume && !slots[position].isCrowded
     }
 
     /// Returns the position whose volume has more room; the first one on a tie.
@@ -246,7 +282,7 @@ struct Layout {
         return (slots[position].volume, wantsRoom)
     }
 
-    /// Deducts the estimated size of assigned files from the volume's room and from the run.
+    /// Deducts the estimated size of assigned files from the volume's room and from its runs.
     mutating func charge(_ position: Int, count: UInt64, bytes: UInt64) {
         let usual = slots[position].averageFile
         let each = bytes > 0 ? Int64(clamping: bytes) : usual > 0 ? usual : averageFile
@@ -254,10 +290,10 @@ struct Layout {
         let (rest, underflow) = slots[position].remaining
             .subtractingReportingOverflow(overflow ? .max : sum)
         slots[position].remaining = underflow ? .min : rest
-        guard var run, run.volume == slots[position].volume else { return }
-        run.files = run.files.subtractingReportingOverflow(Int64(clamping: count)).partialValue
-        run.bytes = overflow ? 0 : run.bytes.subtractingReportingOverflow(sum).partialValue
-        self.run = run
+        for index in runs.indices where runs[index].position == position {
+            runs[index].files = max(0, runs[index].files - Int64(clamping: count))
+            runs[index].bytes = overflow ? 0 : max(0, runs[index].bytes - sum)
+        }
     }
 }
 

@@ -48,7 +48,9 @@ struct LayoutKey: Sendable, Hashable {
 
     static func == (left: Self, right: Self) -> Bool {
         left.replication == right.replication && left.ttl == right.ttl
-            && left.diskType == right.diskType && left.collection.isExactly(right.collection)
+            && left.diskType == right.diskType
+            && (left.collection.isEmpty
+                ? right.collection.isEmpty : left.collection.isExactly(right.collection))
     }
 
     /// Normalizes a disk type for comparison: case is ignored, and `hdd` becomes the empty string.

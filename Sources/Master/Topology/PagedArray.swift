@@ -1,26 +1,34 @@
 /// An array stored in pages, so that growth and copy-on-write never copy all elements.
 struct PagedArray<Element>: RandomAccessCollection, MutableCollection {
-    private static var pageLength: Int { 256 }
-
+    private let pageBits: Int
     private var pages: [[Element]] = []
     private(set) var endIndex = 0
 
+    /// Creates an empty array; `pageBits` is the base-2 logarithm of the elements per page.
+    init(pageBits: Int = 8) { self.pageBits = pageBits }
+
     var startIndex: Int { 0 }
+    private var mask: Int { (1 &<< pageBits) &- 1 }
 
     subscript(index: Int) -> Element {
-        _read { yield pages[index / Self.pageLength][index % Self.pageLength] }
-        _modify { yield &pages[index / Self.pageLength][index % Self.pageLength] }
+        _read { yield pages[index &>> pageBits][index & mask] }
+        _modify {
+            let (page, offset) = (index &>> pageBits, index & mask)
+            yield &pages[page][offset]
+        }
     }
 
     mutating func append(_ element: Element) {
-        if endIndex.isMultiple(of: Self.pageLength) { pages.append([]) }
+        if endIndex & mask == 0 { pages.append([]) }
+        // Only the first page grows gradually, so that a short array stays small.
+        if pages.count > 1 { pages[pages.count - 1].reserveCapacity(mask + 1) }
         pages[pages.count - 1].append(element)
         endIndex += 1
     }
 
     mutating func removeLast() -> Element {
         endIndex -= 1
-        defer { if endIndex.isMultiple(of: Self.pageLength) { pages.removeLast() } }
+        defer { if endIndex & mask == 0 { pages.removeLast() } }
         return pages[pages.count - 1].removeLast()
     }
 }

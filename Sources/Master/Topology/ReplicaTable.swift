@@ -56,7 +56,8 @@ struct ReplicaTable {
     /// The maximum number of profiles cached for reuse; a miss only costs memory.
     private static let profileLimit = 16
 
-    private var rows: [Row] = []
+    /// The pages are small, because a heartbeat copies each page that it changes during a listing.
+    private var rows = PagedArray<Row>(pageBits: 5)
     private var positions: [VolumeID: UInt32] = [:]
     /// The cached profiles, from least to most recently used.
     private var profiles: [Profile] = []
@@ -65,7 +66,9 @@ struct ReplicaTable {
 
     var count: Int { rows.count }
     var keys: [VolumeID] { rows.map(\.id) }
-    var values: [ReportedReplica] { rows.map(\.replica) }
+    var values: some RandomAccessCollection<ReportedReplica> {
+        rows.indices.lazy.map { rows[$0].replica }
+    }
 
     func contains(_ id: VolumeID) -> Bool { positions[id] != nil }
 
@@ -76,8 +79,7 @@ struct ReplicaTable {
     subscript(id: VolumeID) -> ReportedReplica? { positions[id].map { rows[Int($0)].replica } }
 
     mutating func reserveCapacity(_ count: Int) {
-        guard count > rows.capacity else { return }
-        rows.reserveCapacity(count)
+        guard count > positions.capacity else { return }
         positions.reserveCapacity(count)
     }
 
@@ -86,8 +88,6 @@ struct ReplicaTable {
         let row = Row(replica, profile(of: replica))
         digest &+= replica.listed.digest
         guard let position = positions[row.id] else {
-            // Tables grow slowly, so doubling the capacity would waste memory.
-            if rows.count == rows.capacity { rows.reserveCapacity(rows.count * 9 / 8 + 8) }
             positions[row.id] = UInt32(rows.count)
             rows.append(row)
             return nil

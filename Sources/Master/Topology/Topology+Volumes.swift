@@ -65,7 +65,8 @@ extension Topology {
 
     /// Returns the locations that a lookup of the volume lists.
     func places(_ entry: VolumeEntry) -> [ServerLocation] {
-        entry.lookup.compactMap(location(of:))
+        // Passing the method itself would copy the topology into a closure.
+        entry.lookup.compactMap { location(of: $0) }
     }
 
     func location(of key: ServerKey) -> ServerLocation? {
@@ -74,12 +75,15 @@ extension Topology {
 
     /// Returns the upload addresses of the given servers, omitting disconnected and stopping ones.
     func targets(_ keys: ServerList) -> [AssignTarget] {
-        keys.compactMap { key in
-            guard let index = servers.index(forKey: key), !servers.values[index].isLeaving else {
-                return nil
-            }
-            return servers.values[index].target
+        keys.compactMap { target(of: $0) }
+    }
+
+    /// Returns the upload address of a server, unless it is disconnected or stopping.
+    func target(of key: ServerKey) -> AssignTarget? {
+        guard let index = servers.index(forKey: key), !servers.values[index].isLeaving else {
+            return nil
         }
+        return servers.values[index].target
     }
 
     func server(at url: String) -> ServerNode? {
@@ -144,10 +148,17 @@ extension Topology {
         }
     }
 
+    /// The servers of every known rack, sorted as ``sortedServers``.
+    var serversByPlace: [(name: String, racks: [(name: String, servers: [ServerNode])])] {
+        let groups = Dictionary(grouping: sortedServers) { [$0.dataCenter, $0.rack] }
+        return racks.sorted { $0.key < $1.key }.map { center, names in
+            (center, names.sorted().map { ($0, groups[[center, $0]] ?? []) })
+        }
+    }
+
     /// The volumes of a collection, ascending.
-    func volumes(ofCollection name: String) -> [VolumeEntry] {
+    func volumes(ofCollection name: String) -> [VolumeID] {
         layouts.filter { $0.key.collection.isExactly(name) }.flatMap(\.volumes).sorted()
-            .compactMap { volumes[$0] }
     }
 
     /// Traps if the derived tables disagree with the reported replicas; for tests.

@@ -1,0 +1,111 @@
+import RPC
+import Synchronization
+
+/// The reason why a listing was refused or aborted.
+enum ListingError: Error, Equatable, CustomStringConvertible, RPCErrorConvertible {
+    case lostLeadership
+    case busy(limit: Int)
+    case stalled(Duration)
+    case tooSlow(Duration)
+
+    var description: String {
+        switch self {
+        case .lostLeadership: Refusal.lostLeadership.text
+        case .busy(let limit): "this master is already sending \(limit) large listings: try again"
+        case .stalled(let time):
+            "the listing was not read for \(time.components.seconds) seconds: read it without pauses"
+        case .tooSlow(let time):
+            "the listing took over \(time.components.seconds) seconds: read it faster, or ask for less"
+        }
+    }
+
+    var rpcErrorMessage: String { description }
+
+    var rpcErrorCode: RPCError.Code {
+        switch self {
+        case .lostLeadership: .unavailable
+        case .busy: .resourceExhausted
+        case .stalled, .tooSlow: .deadlineExceeded
+        }
+    }
+}
+
+/// A listing in progress, which is produced from one snapshot as fast as its reader takes it.
+///
+/// Reading the live topology instead could list a replica that is being moved twice, or not at all.
+final class Listing: Sendable {
+    private let core: MasterCore
+    private let term: LeaderTerm
+    private let isLarge: Bool
+    /// When the wait for the reader began; `nil` while the next piece is being produced.
+    private let waitStart = Mutex<ContinuousClock.Instant?>(nil)
+
+    private init(_ core: MasterCore, _ term: LeaderTerm, isLarge: Bool) {
+        self.core = core
+        self.term = term
+        self.isLarge = isLarge
+    }
+
+    var limits: ListingLimits { core.configuration.listingLimits }
+
+    /// Runs `body` on the ``ListingExecutor``, and cancels it when a limit or the term runs out.
+    ///
+    /// `isNarrow` says that the request selects few volumes, however many the cluster has.
+    static func run(
+        on core: MasterCore, isNarrow: Bool = false,
+        _ body: @escaping @Sendable (Listing) async throws -> Void
+    ) async throws {
+        let limits = core.configuration.listingLimits
+        let (term, size) = core.shared.withLock {
+            ($0.leader?.term, $0.topology.replicaCount + $0.topology.shardLocations.count)
+        }
+        guard let term else { throw ListingError.lostLeadership }
+        let listing = Listing(core, term, isLarge: !isNarrow && size > limits.smallReplicas)
+        if listing.isLarge { try await core.listings.acquire(limits) }
+        defer { if listing.isLarge { core.listings.release() } }
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask(executorPreference: ListingExecutor.shared) { try await body(listing) }
+            group.addTask { try await listing.enforceLimits() }
+            defer { group.cancelAll() }
+            try await group.next()
+        }
+    }
+
+    /// Takes the snapshot, which the caller should release as early as it can.
+    func snapshot() throws -> LeaderView {
+        guard let view = core.leaderView, core.isCurrent(term) else {
+            throw ListingError.lostLeadership
+        }
+        return view
+    }
+
+    /// Runs `write`, which passes a piece to the reader and may wait for it.
+    func send(_ write: () async throws -> Void) async throws {
+        try await pause()
+        waitStart.withLock { $0 = .now }
+        defer { waitStart.withLock { $0 = nil } }
+        try await write()
+    }
+
+    /// Lets health checks and other listings use the thread; throws if the listing is aborted.
+    func pause() async throws {
+        try Task.checkCancellation()
+        if isLarge { await Task.yield() }
+    }
+
+    /// Throws once the listing must be aborted.
+    private func enforceLimits() async throws {
+        let end = ContinuousClock.now + limits.totalTimeout
+        while core.isCurrent(term) {
+            let now = ContinuousClock.now
+            let stall = (waitStart.withLock { $0 } ?? now) + limits.stallTimeout
+            guard now < stall else { throw ListingError.stalled(limits.stallTimeout) }
+            guard now < end else { throw ListingError.tooSlow(limits.totalTimeout) }
+            await core.masters.raftStatusChanged.wait(within: min(stall, end) - now) {
+                !core.isCurrent(term)
+            }
+            try Task.checkCancellation()
+        }
+        throw ListingError.lostLeadership
+    }
+}
