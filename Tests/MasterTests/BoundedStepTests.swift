@@ -81,10 +81,9 @@ import Testing
         let found = core.shared.withLock { [topology, request] shared in
             let own = exchange(&shared.topology, with: topology)
             defer { shared.topology = own }
-            return (0..<100).map { _ -> VolumeID? in
-                guard case .assigned(let assigned) = shared.assign(request, key: 1) else {
-                    return nil
-                }
+            return (0..<100).map { (tick: UInt64) -> VolumeID? in
+                let attempt = shared.assign(request, key: 1, time: tick)
+                guard case .assigned(let assigned) = attempt else { return nil }
                 return assigned.fid.volume
             }
         }

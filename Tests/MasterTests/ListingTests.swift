@@ -52,6 +52,10 @@ extension Topology {
         var random = SeededGenerator(seed: seed)
         func below(_ limit: Int) -> Int { Int.random(in: 0..<limit, using: &random) }
         try await core.awaitCatalog()
+        // Without the scheduler, no job changes the state between two listings.
+        let work: Task<Void, Never>? = core.shared.withLock { $0.leader?.task }
+        work?.cancel()
+        await work?.value
         for number in 0..<6 {
             let server = FakeServer(
                 "s\(number):1", dataCenter: "dc<\(below(2))",
@@ -84,15 +88,7 @@ extension Topology {
         let split = try await Masters {
             $0.listingLimits = ListingLimits(smallReplicas: 0, pieceBytes: 1 + Int(seed % 300))
         }
-        for core in [whole.cores[0], split.cores[0]] {
-            try await populate(core, seed: seed)
-            await settled {
-                core.topology.catalog.volumeCount == core.topology.volumes.count
-                    && core.leaderView?.topology.volumes.keys.allSatisfy {
-                        core.leaderView?.health(of: $0)?.job == nil
-                    } == true
-            }
-        }
+        for core in [whole.cores[0], split.cores[0]] { try await populate(core, seed: seed) }
         for route in ["/vol/status?", "/dir/status?", "/vol/replicas?limit=15&"] {
             for path in [route, route + "pretty=y"] {
                 let expected = try await http(whole.ports[0], "GET", path)
