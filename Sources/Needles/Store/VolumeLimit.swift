@@ -16,7 +16,7 @@ package struct VolumeLimit: Sendable {
     package static func descriptors(_ count: Int) -> VolumeLimit {
         let least = min(64, count / 2)
         return VolumeLimit(
-            new: (count - max(least, min(1024, count / 8))) / 2, existing: (count - least) / 2,
+            new: (count - max(least, min(1024, count / 8))) / 2, existing: (count - least / 2) / 2,
             resource: "\(count) file descriptors",
             setting: "the hard limit (ulimit -Hn, or LimitNOFILE= in systemd)")
     }

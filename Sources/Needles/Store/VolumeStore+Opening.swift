@@ -113,7 +113,10 @@ extension VolumeStore {
         let slot: Slot
         var report: [String] = []
         do throws(NeedleError) {
-            let count = table.state.withLock { $0.slots.openCount }
+            // Only the start is limited, so that a replica that was just replaced can be reopened.
+            let count = table.state.withLock {
+                $0.unopened.contains(name.id) ? $0.slots.openCount : 0
+            }
             if let limit = configuration.volumeLimits.first(where: { count >= $0.existing }) {
                 throw .invalid(limit.refusal(at: count))
             }

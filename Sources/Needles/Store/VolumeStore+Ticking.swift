@@ -45,16 +45,18 @@ extension VolumeStore {
             pause = max(1, min(pause, milliseconds))
         }
         var (sinceMeasurement, sinceCheckpoint) = (0, 0)
-        let feed = table.makeFeed(directory: number)
+        // With a shared feed, a checkpoint round could take a change before its sync.
+        let syncFeed = table.makeFeed(directory: number)
+        let checkpointFeed = table.makeFeed(directory: number)
         // These volumes may need a checkpoint, or may have preallocated space to trim.
         var unsettled: Set<VolumeID> = []
         while true {
             usleep(UInt32(pause) * 1000)
             guard !table.state.withLock({ $0.isClosed }) else { return }
             if case .interval = configuration.sync {
-                let changed = feed.take()
-                unsettled.formUnion(changed)
-                for volume in table.volumes(changed, in: number) { try? volume.syncIfDirty() }
+                for volume in table.volumes(syncFeed.take(), in: number) {
+                    try? volume.syncIfDirty()
+                }
             }
             sinceMeasurement += pause
             if sinceMeasurement >= spaceMilliseconds {
@@ -66,7 +68,7 @@ extension VolumeStore {
             if sinceCheckpoint >= configuration.checkpointSeconds * 1000 {
                 sinceCheckpoint = 0
                 guard space.takesCheckpoints(number) else { continue }
-                let volumes = table.volumes(unsettled.union(feed.take()), in: number)
+                let volumes = table.volumes(unsettled.union(checkpointFeed.take()), in: number)
                 unsettled = []
                 for volume in volumes where volume.checkpointIfStale() {
                     unsettled.insert(volume.id)
