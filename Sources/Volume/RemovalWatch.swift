@@ -4,9 +4,12 @@ import Glibc
 /// Learns from inotify which files are removed from a directory, or renamed.
 final class RemovalWatch: Sendable {
     private let descriptor: CInt
+    private let directory: String
+    private let identity: [UInt]
 
     /// Starts watching, which may block; returns `nil` if the system allows no further watch.
     init?(_ directory: String) {
+        let identity = RemovalWatch.identity(of: directory)
         let opened = inotify_init1(O_NONBLOCK | O_CLOEXEC)
         guard opened >= 0 else { return nil }
         guard unsafe inotify_add_watch(opened, directory, UInt32(IN_DELETE | IN_MOVED_FROM)) >= 0
@@ -15,12 +18,23 @@ final class RemovalWatch: Sendable {
             return nil
         }
         descriptor = opened
+        self.directory = directory
+        self.identity = identity
     }
 
     deinit { close(descriptor) }
 
-    /// Returns the names that went away since the last call, or `nil` if the kernel dropped some.
+    /// Returns the device and inode of a path, or nothing if it does not exist.
+    private static func identity(of path: String) -> [UInt] {
+        var status = stat()
+        return unsafe stat(path, &status) == 0 ? [status.st_dev, status.st_ino] : []
+    }
+
+    /// Returns the names that went away since the last call; may block.
+    ///
+    /// Returns `nil` if the kernel dropped events, or if the path now leads to another directory.
     func takeNames() -> Set<String>? {
+        guard RemovalWatch.identity(of: directory) == identity else { return nil }
         var names: Set<String>? = []
         var events = ByteBuffer()
         repeat {

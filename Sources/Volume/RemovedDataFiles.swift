@@ -46,12 +46,11 @@ final class RemovedDataFiles: Sendable {
 
     /// Returns the volumes whose data file may have been removed since the last call.
     private func suspects() -> Set<VolumeID> {
-        guard let known = watch.withLock({ $0 }) else {
+        let known = watch.withLock { $0 }
+        guard let names = known?.takeNames() else {
             let started = RemovalWatch(service.configuration.store.directories[number].path)
             watch.withLock { $0 = started }
-            return []
-        }
-        guard let names = known.takeNames() else {
+            if known == nil, started == nil { return [] }
             return Set(service.store.volumes(inDirectory: number).map(\.id))
         }
         let stems = names.filter { $0.hasSuffix(".dat") }.map { String($0.dropLast(4)) }

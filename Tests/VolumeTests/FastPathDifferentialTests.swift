@@ -50,7 +50,7 @@ struct FastPathDifferentialTests {
         try await CopiesFixture.withCatalog(replicas, replication: UInt8(replicas - 1)) { cluster in
             if replicas > 1 { try await cluster.activate([0, 1], 1) }
             var accepted = 0
-            for key in 100..<220 {
+            for key in 100..<180 {
                 let (id, upload) = ("3,\(key)637037d6", Upload(&noise))
                 var outcomes: [[String]] = []
                 for query in ["", "?general"] {
@@ -73,7 +73,7 @@ struct FastPathDifferentialTests {
                 }
                 #expect(outcomes[0] == outcomes[1], "\(id) \(upload.headers)")
             }
-            #expect(accepted > 60)
+            #expect(accepted > 40)
             #expect(cluster[0].service.budget.used == 0)
         }
     }

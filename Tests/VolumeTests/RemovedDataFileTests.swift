@@ -4,6 +4,18 @@ import Testing
 @testable import Volume
 
 @Suite struct RemovedDataFileTests {
+    @Test func aRenamedDirectoryIsReportedWithoutASweep() async throws {
+        try await ServiceFixture.run { server in
+            let check = RemovedDataFiles(in: 0, of: server.service)
+            for _ in 0..<3 { #expect(check.run().isEmpty) }
+            let (path, moved) = (server.directory, server.directory + ".old")
+            unsafe rename(path, moved)
+            #expect(check.run().count == 1)
+            unsafe rename(moved, path)
+            #expect(check.run().isEmpty)
+        }
+    }
+
     @Test(arguments: [false, true])
     func anIdleVolumeIsReportedWithoutASweep(isRenamed: Bool) async throws {
         try await ServiceFixture.run { server in
