@@ -82,7 +82,7 @@ let package = Package(
         library("Raft", ["Model"]),
 
         // MARK: Network
-        library(
+        confined(
             "RPC",
             [
                 "Access", "Bytes", "CNGHTTP2", "Log", "Model", "ReplicaControl", "Sockets",
