@@ -3,13 +3,13 @@ import Cluster
 import HTTPServer
 import Model
 import Platform
-import RPC
 import ReplicaControl
 import TestSupport
 import Testing
 import WireMessages
 
 @testable import Master
+@testable import RPC
 
 extension Topology {
     /// Builds the whole `VolumeList` response in memory, as the reference for the streamed one.
@@ -101,7 +101,7 @@ extension Topology {
             }
             #expect(try await http(split.ports[1], "HEAD", route).status == 200)
         }
-        await settled { split.cores[0].listings.count == 0 }
+        await settled { split.cores[0].httpListings.count == 0 }
         await whole.end()
         await split.end()
     }
@@ -176,15 +176,89 @@ extension Topology {
         for (limits, error) in cases {
             let core = try await makeCore { $0.listingLimits = limits }
             await #expect(throws: error) { try await Listing.run(on: core, stalled) }
-            #expect(core.listings.count == 0)
+            #expect(core.httpListings.count == 0)
         }
         let core = try await makeCore { $0.listingLimits = .init(smallReplicas: -1, slots: 1) }
         let first = Task { try await Listing.run(on: core, stalled) }
-        await settled { core.listings.count == 1 }
+        await settled { core.httpListings.count == 1 }
         let second = Task { try await Listing.run(on: core) { _ in #expect(first.isCancelled) } }
-        try await Listing.run(on: core, isNarrow: true) { _ in }
+        try await Listing.run(on: core, kind: .narrow) { _ in }
         first.cancel()
         try await second.value
+    }
+
+    @Test func smallPagesAndVacuumsNeedNoSlot() async throws {
+        let masters = try await Masters {
+            $0.listingLimits = ListingLimits(smallReplicas: -1, slots: 0, waiters: 0)
+        }
+        try await masters.cores[0].awaitCatalog()
+        let statuses = [
+            "/vol/replicas?limit=1": 200, "/vol/replicas?limit=100": 200, "/vol/vacuum": 200,
+            "/vol/replicas?volumeId=1": 200, "/vol/replicas?limit=101": 503, "/vol/replicas": 503,
+            "/dir/status": 503,
+        ]
+        for (path, status) in statuses {
+            #expect(try await http(masters.ports[1], "GET", path).status == status, "\(path)")
+        }
+        await masters.end()
+    }
+
+    @Test func grpcHasItsOwnSlots() async throws {
+        let limits = ListingLimits(smallReplicas: -1, slots: 1, waiters: 0)
+        try await RPCTests().withMaster {
+            $0.listingLimits = limits
+        } _: { core, channels, address in
+            @Sendable func list() async throws {
+                _ = try await RPCTests().call(channels, address) {
+                    try await $0.unary(MasterPb_Seaweed.volumeList, MasterPb_VolumeListRequest())
+                }
+            }
+            try await Listing.run(on: core, kind: .http) { _ in try await list() }
+            try await core.rpcListings.acquire(limits)
+            await #expect(throws: (any Error).self) { try await list() }
+            try await Listing.run(on: core, kind: .http) { _ in }
+        }
+    }
+
+    @Test func aWaitingListingMovesToTheNextLeader() async throws {
+        let limits = ListingLimits(smallReplicas: -1, slots: 1, queueTimeout: .seconds(600))
+        let masters = try await Masters { $0.listingLimits = limits }
+        let (slots, ports) = (masters.cores[0].httpListings, masters.ports)
+        try await masters.cores[0].awaitCatalog()
+        try await slots.acquire(limits)
+        let direct = Task { try await http(ports[0], "GET", "/vol/status").status }
+        let forwarded = Task { try await http(ports[1], "GET", "/vol/status").status }
+        await settled { slots.waiterCount == 2 }
+        masters.cluster.elect(2)
+        #expect(try await direct.value == 503)
+        #expect(try await forwarded.value == 200)
+        #expect(slots.count == 1 && slots.waiterCount == 0)
+        await masters.end()
+    }
+
+    @Test(arguments: [false, true])
+    func anElectionLeavesNoHalfMessage(hasBegun: Bool) async throws {
+        let (cluster, seed) = (MemoryCluster(), UInt64.random(in: 0 ... .max))
+        let core = try await makeCore(state: cluster) {
+            $0.listingLimits = ListingLimits(smallReplicas: 0, pieceBytes: 1)
+        }
+        try await populate(core, seed: seed)
+        let filter = VolumeFilter(MasterPb_VolumeListRequest())
+        let expected: [UInt8] = hasBegun ? core.topology.listing(filter).framed : []
+        // The outbox calls this closure when it receives the first bytes.
+        let outbox = Outbox { cluster.elect(nil) }
+        var failure: ListingError?
+        do {
+            try await Listing.run(on: core, kind: .rpc) { listing in
+                let encoder = try VolumeListEncoder(listing, filter)
+                if !hasBegun { cluster.elect(nil) }
+                try await encoder.send(to: RPCPartWriter(outbox: outbox))
+            }
+        } catch let error as ListingError {
+            failure = error
+        }
+        #expect(failure == (hasBegun ? nil : ListingError.lostLeadership))
+        #expect(Array(outbox.fetch().joined()) == expected, "seed \(seed)")
     }
 
     @Test func collectionTotalsSaturate() async throws {

@@ -88,12 +88,12 @@ extension MasterHandler {
         case .volumeVacuum:
             Task {
                 guard let refusal = await vacuumVolumes(parameters) else {
-                    return sendDirectoryStatus(parameters, request, exchange)
+                    return sendDirectoryStatus(parameters, request, exchange, kind: .result)
                 }
                 refusal.sendLater(request, exchange)
             }
         case .volumeLookup: volumeLookup(parameters).send(request, exchange)
-        case .collectionInfo: sendListing(request, exchange) { collectionInfo(parameters) }
+        case .collectionInfo: sendListing(request, exchange) { collectionInfo(parameters, request) }
         default:
             Task {
                 let reply =
@@ -109,9 +109,11 @@ extension MasterHandler {
     }
 
     private func sendDirectoryStatus(
-        _ parameters: Parameters, _ request: HTTPRequest, _ exchange: Exchange
+        _ parameters: Parameters, _ request: HTTPRequest, _ exchange: Exchange,
+        kind: Listing.Kind = .http
     ) {
-        ListingResponse.start(request, exchange, on: core, pretty: parameters.isPretty) { stream in
+        let pretty = parameters.isPretty
+        ListingResponse.start(request, exchange, on: core, pretty: pretty, kind: kind) { stream in
             let topology = try stream.listing.snapshot().topology
             try await stream.object {
                 try await DirectoryStatus(topology: topology, stream: stream).write()
@@ -138,19 +140,20 @@ extension MasterHandler {
         guard request.method == .get || request.method == .head else {
             return Reply.methodNotAllowed("GET, HEAD").send(request, exchange)
         }
+        let limit = parameters["volumeId"].isEmpty ? Int(parameters["limit"]) ?? Int.max : 1
         ListingResponse.start(
             request, exchange, on: core, pretty: parameters.isPretty,
-            isNarrow: !parameters["volumeId"].isEmpty
+            kind: limit <= core.configuration.listingLimits.smallPage ? .narrow : .http
         ) { try await $0.listing.snapshot().writeReplicas(parameters, to: $0) }
     }
 
-    private func collectionInfo(_ parameters: Parameters) -> Reply {
+    private func collectionInfo(_ parameters: Parameters, _ request: HTTPRequest) -> Reply {
         let name = parameters["collection"]
         let pretty = parameters.isPretty
         if name.isEmpty { return .error(400, "collection is required", pretty: pretty) }
         let version = core.configuration.version
         guard let topology = try? core.leaderTopology() else {
-            return Refusal.lostLeadership.reply(pretty: pretty)
+            return .lostLeadership(request, pretty: pretty)
         }
         let layouts = topology.shownLayouts.filter { $0.key.collection.isExactly(name) }
         guard !layouts.isEmpty else {

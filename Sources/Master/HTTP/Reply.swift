@@ -51,6 +51,13 @@ struct Reply: Sendable {
         json(status, pretty: pretty) { $0.object { $0.field("error", text) } }
     }
 
+    /// Returns a 503 response that makes a forwarding master repeat `request` at the next leader.
+    static func lostLeadership(_ request: HTTPRequest, pretty: Bool) -> Reply {
+        var reply = Refusal.lostLeadership.reply(pretty: pretty)
+        reply.isNotLeading = request.hasHeader("x-weed-forwarded")
+        return reply
+    }
+
     static let notFound = Reply(
         status: 404, contentType: Reply.plain, body: ByteBuffer(string: "404 page not found\n"))
 

@@ -34,11 +34,24 @@ enum ListingError: Error, Equatable, CustomStringConvertible, RPCErrorConvertibl
 ///
 /// Reading the live topology instead could list a replica that is being moved twice, or not at all.
 final class Listing: Sendable {
+    /// Decides which slot a listing needs in a large cluster.
+    enum Kind {
+        /// The listing takes one of the slots for HTTP, where only admins may list.
+        case http
+        /// The listing takes one of the slots for gRPC, which is open to more callers.
+        case rpc
+        /// The request selects few volumes, and needs no slot.
+        case narrow
+        /// The listing is the response of finished work, which must not fail for lack of a slot.
+        case result
+    }
+
     private let core: MasterCore
     private let term: LeaderTerm
     private let isLarge: Bool
     /// When the wait for the reader began; `nil` while the next piece is being produced.
     private let waitStart = Mutex<ContinuousClock.Instant?>(nil)
+    private let outlivesTerm = Mutex(false)
 
     private init(_ core: MasterCore, _ term: LeaderTerm, isLarge: Bool) {
         self.core = core
@@ -49,10 +62,8 @@ final class Listing: Sendable {
     var limits: ListingLimits { core.configuration.listingLimits }
 
     /// Runs `body` on the ``ListingExecutor``, and cancels it when a limit or the term runs out.
-    ///
-    /// `isNarrow` says that the request selects few volumes, however many the cluster has.
     static func run(
-        on core: MasterCore, isNarrow: Bool = false,
+        on core: MasterCore, kind: Kind = .http,
         _ body: @escaping @Sendable (Listing) async throws -> Void
     ) async throws {
         let limits = core.configuration.listingLimits
@@ -60,11 +71,19 @@ final class Listing: Sendable {
             ($0.leader?.term, $0.topology.replicaCount + $0.topology.shardLocations.count)
         }
         guard let term else { throw ListingError.lostLeadership }
-        let listing = Listing(core, term, isLarge: !isNarrow && size > limits.smallReplicas)
-        if listing.isLarge { try await core.listings.acquire(limits) }
-        defer { if listing.isLarge { core.listings.release() } }
+        let listing = Listing(core, term, isLarge: kind != .narrow && size > limits.smallReplicas)
+        let slots: ListingSlots? =
+            switch kind {
+            case .http where listing.isLarge: core.httpListings
+            case .rpc where listing.isLarge: core.rpcListings
+            default: nil
+            }
         try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask(executorPreference: ListingExecutor.shared) { try await body(listing) }
+            group.addTask(executorPreference: ListingExecutor.shared) {
+                try await slots?.acquire(limits)
+                defer { slots?.release() }
+                try await body(listing)
+            }
             group.addTask { try await listing.enforceLimits() }
             defer { group.cancelAll() }
             try await group.next()
@@ -78,6 +97,15 @@ final class Listing: Sendable {
         }
         return view
     }
+
+    /// Lets the listing finish even if the term ends; throws if the term has already ended.
+    func detachFromTerm() throws {
+        // `hasLostTerm` reads in the opposite order, so it cannot abort a listing that passes here.
+        outlivesTerm.withLock { $0 = true }
+        guard core.isCurrent(term) else { throw ListingError.lostLeadership }
+    }
+
+    private var hasLostTerm: Bool { !core.isCurrent(term) && !outlivesTerm.withLock { $0 } }
 
     /// Runs `write`, which passes a piece to the reader and may wait for it.
     func send(_ write: () async throws -> Void) async throws {
@@ -96,14 +124,12 @@ final class Listing: Sendable {
     /// Throws once the listing must be aborted.
     private func enforceLimits() async throws {
         let end = ContinuousClock.now + limits.totalTimeout
-        while core.isCurrent(term) {
+        while !hasLostTerm {
             let now = ContinuousClock.now
             let stall = (waitStart.withLock { $0 } ?? now) + limits.stallTimeout
             guard now < stall else { throw ListingError.stalled(limits.stallTimeout) }
             guard now < end else { throw ListingError.tooSlow(limits.totalTimeout) }
-            await core.masters.raftStatusChanged.wait(within: min(stall, end) - now) {
-                !core.isCurrent(term)
-            }
+            await core.masters.raftStatusChanged.wait(within: min(stall, end) - now) { hasLostTerm }
             try Task.checkCancellation()
         }
         throw ListingError.lostLeadership

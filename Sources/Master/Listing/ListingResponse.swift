@@ -52,12 +52,12 @@ final class ListingResponse: Sendable {
     /// Responds with the JSON that `write` produces; may be called on any thread.
     static func start(
         _ request: HTTPRequest, _ exchange: Exchange, on core: MasterCore, pretty: Bool,
-        isNarrow: Bool = false, _ write: @escaping @Sendable (JSONStream) async throws -> Void
+        kind: Listing.Kind = .http, _ write: @escaping @Sendable (JSONStream) async throws -> Void
     ) {
         let response = ListingResponse(request, exchange)
         Task {
             do {
-                try await Listing.run(on: core, isNarrow: isNarrow) { listing in
+                try await Listing.run(on: core, kind: kind) { listing in
                     let stream = JSONStream(listing, pretty: pretty) { try await response.send($0) }
                     try await write(stream)
                     let piece = stream.takeOutput()
@@ -65,7 +65,7 @@ final class ListingResponse: Sendable {
                 }
                 response.finish()
             } catch {
-                response.fail(error, pretty: pretty)
+                response.fail(error, pretty: pretty, isRepeatable: kind != .result)
             }
         }
     }
@@ -94,8 +94,11 @@ final class ListingResponse: Sendable {
     }
 
     /// Responds with an error, or closes the connection before the last chunk if that is too late.
-    private func fail(_ error: any Error, pretty: Bool) {
+    private func fail(_ error: any Error, pretty: Bool, isRepeatable: Bool) {
         if hasSentHead.load(ordering: .relaxed) { return source.run { $0.give(.failure(error)) } }
+        if isRepeatable, (error as? ListingError) == .lostLeadership {
+            return Reply.lostLeadership(request, pretty: pretty).sendLater(request, exchange)
+        }
         let refusal = error as? Refusal ?? Refusal(503, "\(error)")
         refusal.reply(pretty: pretty).sendLater(request, exchange)
     }

@@ -4,7 +4,9 @@ import Synchronization
 struct ListingLimits: Sendable {
     /// The number of replicas above which a listing is large, and needs a slot.
     var smallReplicas = 2000
-    /// The maximum number of large listings in progress.
+    /// The highest `limit` with which `/vol/replicas` needs no slot.
+    var smallPage = 100
+    /// The maximum number of large listings in progress, for HTTP and for gRPC each.
     var slots = 8
     /// The maximum number of listings that wait for a slot.
     var waiters = 256
@@ -24,13 +26,14 @@ final class ListingSlots: Sendable {
     private let released = Broadcast()
 
     var count: Int { taken.withLock { $0 } }
+    var waiterCount: Int { released.count }
 
     /// Takes a slot until ``release()``, waiting for one within the limits.
     func acquire(_ limits: ListingLimits) async throws {
         let deadline = ContinuousClock.now + limits.queueTimeout
         while !take(below: limits.slots) {
             let left = deadline - .now
-            guard left > .zero, released.count < limits.waiters else {
+            guard left > .zero, waiterCount < limits.waiters else {
                 throw ListingError.busy(limit: limits.slots)
             }
             await released.wait(within: left) { count < limits.slots }

@@ -37,6 +37,8 @@ final class VolumeListEncoder {
                 message: "the list of \(length) bytes exceeds the limit of "
                     + "\(RPCSettings.messageBytes) bytes per message: call VolumeListStream")
         }
+        // Clients report half a message as an internal error, which they do not retry.
+        try listing.detachFromTerm()
         try await writer.begin(length: length)
         for part in parts {
             let bytes = part.encode()

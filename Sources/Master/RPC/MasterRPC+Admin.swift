@@ -120,8 +120,8 @@ extension MasterRPC {
     ) async throws {
         try core.requireLeadership()
         let filter = await ListingExecutor.run { VolumeFilter(request) }
-        try await Listing.run(on: core, isNarrow: filter.isNarrow(core.configuration.listingLimits))
-        {
+        let isNarrow = filter.isNarrow(core.configuration.listingLimits)
+        try await Listing.run(on: core, kind: isNarrow ? .narrow : .rpc) {
             try await send($0, filter)
         }
     }

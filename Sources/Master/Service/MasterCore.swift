@@ -23,7 +23,8 @@ final class MasterCore: Sendable {
     let leading = Atomic(false)
     let masters: MasterGroup
     let streams = StreamCounter()
-    let listings = ListingSlots()
+    let httpListings = ListingSlots()
+    let rpcListings = ListingSlots()
     /// Notified when a heartbeat has been applied, and when a leader term ends.
     let heartbeatApplied = Broadcast()
     let volumeCreator: VolumeCreator
