@@ -20,8 +20,8 @@ enum ConfigCommand {
             config service`.
             """,
         commands: [
-            Command("service", "Show the effective configuration of the installed service.") { _ in
-                ShownService()
+            Command("service", "Show the effective configuration of the installed service.") {
+                ShownService(format: OutputFormat($0))
             },
             part("server", ServerCommand.init), part("master", MasterCommand.init),
             part("volume", VolumeCommand.init),
@@ -37,7 +37,11 @@ enum ConfigCommand {
 }
 
 /// Shows the flags of the servers that systemd starts on this machine.
+///
+/// The JSON output is an object with one member for each server command.
 private struct ShownService: Runnable {
+    let format: OutputFormat
+
     func run() throws {
         guard let service = try InstalledService() else {
             throw UsageError(
@@ -50,13 +54,20 @@ private struct ShownService: Runnable {
         for (name, value) in service.environment { _ = unsafe setenv(name, value, 1) }
         for command in service.commands {
             let options = "-options=\(service.path)"
-            guard case .run(let task, let notes) = try Weed.read(["config", command, options])
+            guard
+                case .run(let task, let notes) = try Weed.read([
+                    "config", command, options, "-o=\(format.rawValue)",
+                ])
             else { continue }
-            Terminal.out(
-                "\(command == service.commands[0] ? "" : "\n")# weed \(command) \(options)")
+            let isFirst = command == service.commands[0]
+            switch format {
+            case .text: Terminal.out("\(isFirst ? "" : "\n")# weed \(command) \(options)")
+            case .json: Terminal.out("\(isFirst ? "{" : ",")\"\(command)\":")
+            }
             for note in notes { Terminal.error("weed: \(note)") }
             try task.run()
         }
+        if format == .json { Terminal.out("}") }
     }
 }
 

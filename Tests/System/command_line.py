@@ -133,6 +133,8 @@ class CommandLine(unittest.TestCase):
         mount = "--bind etc /etc"
         self.assertIn("/etc/weed/weed.toml:1", self.succeed("mkdir -p empty; cd empty; weed config", mount))
         self.assertIn("`weed config`", self.shell("cd empty; weed config server", mount).stderr)
+        settings = json.loads(self.succeed("cd empty; weed config service -o json", mount))
+        self.assertEqual(settings["server"]["dir"]["value"], "data")
         fid = json.loads(self.succeed("weed upload photo.jpg", mount))[0]["fid"]
         steps = json.loads(self.succeed(f"weed delete -dryRun {fid}", mount))
         self.assertEqual(steps, [{"dryRun": True, "subject": fid, "action": "would be deleted (7 bytes)"}])

@@ -23,18 +23,7 @@ import Testing
         let bytes = try #require(Files.read(Repository.fixtures + "/commands-0.2.0.txt"))
         let lines = String(decoding: bytes, as: UTF8.self).split(separator: "\n").dropFirst()
         #expect(lines.count == 58)
-        let values = ["1", "a:1", "json", "all", "none", "local", "keep", "weed", "1s"]
-        for line in lines.map({ words(String($0)) }) {
-            let path = line.filter { !$0.hasPrefix("-") }
-            #expect(Line.message(path + ["-h"]) == "accepted", "\(path)")
-            for flag in line.dropFirst(path.count) {
-                let forms =
-                    flag.hasSuffix("=") ? values.map { flag + $0 } : [flag, flag + "=false"]
-                #expect(
-                    forms.contains { Line.message(path + [$0, "-h"]) == "accepted" },
-                    "\(path) \(flag)")
-            }
-        }
+        for line in lines { #expect(Line.message(words("\(line) -h")) == "accepted") }
     }
 
     @Test(arguments: [

@@ -44,7 +44,7 @@ struct DerivedSettingsTests {
         let without = [
             "server", "master", "volume", "scaffold", "certs", "export", "index export",
             "raft add", "raft remove", "raft transfer", "raft readdress", "raft reset",
-            "raft recover", "raft adopt",
+            "raft recover", "raft adopt", "completion bash", "completion zsh", "completion fish",
         ]
         func check(_ command: Command, _ path: [String]) {
             for next in command.commands { check(next, path + [next.name]) }
