@@ -112,8 +112,31 @@ import Testing
         let target = try ModelCluster(id: "other")
         try await world.restore(1, scope, into: target)
         #expect(try await target.content(of: 3).count == 1)
-        let unknown = BackupOptions(VolumeScope(ids: [1, 9], collection: nil), keeping: nil)
+        let unknown = BackupOptions(VolumeScope(ids: [9], collection: nil), keeping: nil)
         #expect(await failure { _ = try await world.backUp(unknown) }.contains("no volume 9"))
+    }
+
+    @Test func `an id that is no longer known does not stop the other volumes`() async throws {
+        let world = try await makeWorld("a", "b", "c")
+        let options = BackupOptions(VolumeScope(ids: [1, 2, 3], collection: nil), keeping: 1)
+        _ = try await world.backUp(options)
+        try world.cluster.delete(2)
+        #expect(try await world.backUp(options).isComplete)
+        let console = RecordingConsole()
+        #expect(try await world.backUp(options, console).failed == [2])
+        #expect(console.text.contains("the cluster has no volume 2"))
+        #expect(try [1, 3].map(world.generations) == [[3], [3]])
+        #expect(try world.list().last?.state == .incomplete)
+        try world.verify(3, VolumeScope(ids: [1, 3], collection: nil))
+    }
+
+    @Test func `a named volume of another collection keeps its generations`() async throws {
+        let world = try await makeWorld("a", "b")
+        _ = try await world.backUp()
+        let options = BackupOptions(VolumeScope(ids: [1, 2], collection: "a"), keeping: 1)
+        #expect(try await world.backUp(options).failed == [2])
+        _ = try await world.backUp()
+        #expect(try world.generations(of: 2) == [1, 3])
     }
 
     @Test func `a continued run keeps the only copy of a volume that was deleted meanwhile`()

@@ -17,6 +17,9 @@ package struct BackupRun {
     private var planned: [VolumeID: (name: VolumeName, size: UInt64)] = [:]
     private var erasureCoded: Set<VolumeID> = []
 
+    /// The selected ids that neither the cluster nor an earlier run knows.
+    private var unknown: [VolumeID] { options.scope.ids.filter { planned[$0] == nil } }
+
     /// Creates a generation, or resumes an interrupted one.
     ///
     /// A volume that fails is reported, and the others are backed up. If the directory cannot be written at
@@ -43,6 +46,7 @@ package struct BackupRun {
     ) async throws {
         try directory.checkHasOnlyBackups()
         let run = try await BackupRun(source, directory, options, report)
+        for id in run.unknown { report(id, .failure(run.absence(of: [id]))) }
         for (id, volume) in run.planned.sorted(by: { $0.key < $1.key }) {
             do {
                 report(id, .success(try await run.preview(volume.name, size: volume.size)))
@@ -127,19 +131,20 @@ package struct BackupRun {
             planned[name.id] = (name, 0)
         }
         for (name, size) in found.sizes { planned[name.id] = (name, size) }
-        let unknown = VolumeScope(
-            ids: scope.ids.filter { planned[$0] == nil }, collection: scope.collection)
-        guard !planned.isEmpty || scope.isEverything, !unknown.namesVolumes else {
-            throw ClientFailure(
-                found.gap ?? "the cluster has no \(unknown); see `weed volume list`")
-        }
+        generation.gap = found.gap
+        guard !planned.isEmpty || scope.isEverything else { throw absence(of: scope.ids) }
         erasureCoded = Set(found.erasureCoded.map(\.id))
         if let number = options.generations { pruner.keep(number, of: scope, with: planned.keys) }
         generation.keeps = planned.values.map { pruner.keeps($0.name) }.max() ?? generation.keeps
         generation.volumes = planned.values.map(\.name.description).sorted()
-        generation.gap = found.gap
         generation.ids.include(IssuedIDs(maxVolumeId: planned.keys.max() ?? 0))
         generation.ids.include(try await source.issuedIDs())
+    }
+
+    private func absence(of ids: [VolumeID]) -> ClientFailure {
+        let scope = VolumeScope(ids: ids, collection: options.scope.collection)
+        return ClientFailure(
+            generation.gap ?? "the cluster has no \(scope); see `weed volume list`")
     }
 
     private mutating func run() async throws {
@@ -155,7 +160,8 @@ package struct BackupRun {
         var saver = VolumeSaver(
             source: source, directory: directory, options: options, generation: generation.number,
             meter: meter)
-        var (done, failed, deleted) = (UInt64(0), [VolumeID](), [VolumeID]())
+        var (done, failed, deleted) = (UInt64(0), unknown, [VolumeID]())
+        for id in failed { report(id, .failure(absence(of: [id]))) }
         for (name, size) in volumes {
             meter.note("volume \(name.id)")
             let result = try await backUp(name, with: &saver)
@@ -168,7 +174,7 @@ package struct BackupRun {
         for id in deleted { planned[id] = nil }
         generation.volumes = planned.values.map(\.name.description).sorted()
         var finished = generation
-        (finished.finished, finished.failed) = (WallClock.seconds, failed)
+        (finished.finished, finished.failed) = (WallClock.seconds, failed.sorted())
         try directory.save(finished)
         generation = finished
         try pruner.finish(generation, volumes: deleted, scope: options.scope)

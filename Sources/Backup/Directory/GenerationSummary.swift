@@ -54,6 +54,10 @@ package struct GenerationSummary: Sendable {
         self.generation = generation
         hasGap = generation.gap != nil && !scope.namesVolumes
         let failed = Set(generation.failed ?? [])
+        // A selected id that the cluster did not know has failed, but the run has no name for it.
+        incomplete = failed.subtracting(generation.names.map(\.id)).count {
+            scope.contains(VolumeName(collection: generation.scope?.collection ?? "", id: $0))
+        }
         for name in generation.names where scope.contains(name) {
             let history = directory.history(of: name.id)
             let backup = try? history.backup(generation.number)

@@ -49,7 +49,7 @@ struct Retention: Codable, Sendable, Equatable {
     /// Sets the count for `scope`, whose current volumes are `ids`.
     mutating func set(_ number: Int, for scope: VolumeScope, with ids: some Sequence<VolumeID>) {
         if scope.namesVolumes {
-            for id in scope.ids { volumes["\(id)"] = number }
+            for id in ids { volumes["\(id)"] = number }
         } else if let name = scope.collection {
             for id in ids { volumes["\(id)"] = nil }
             collections.removeAll { $0.name.isExactly(name) }
