@@ -139,6 +139,21 @@ import Testing
         #expect(try world.generations(of: 2) == [1, 3])
     }
 
+    @Test func `a restore reports a named volume of another collection`() async throws {
+        let world = try await makeWorld("a", "b")
+        _ = try await world.backUp()
+        try world.cluster.delete(2)
+        _ = try await world.backUp()
+        let scope = VolumeScope(ids: [1, 2], collection: "a")
+        for (number, text) in [(1, #"volume 2 in collection "b""#), (2, "not have volume 2")] {
+            let target = try ModelCluster(id: "other")
+            let message = await failure { try await world.restore(number, scope, into: target) }
+            #expect(message.contains(text))
+            #expect(try await target.content(of: 1).count == 1)
+            #expect(await failure { try world.verify(number, scope) }.contains(text))
+        }
+    }
+
     @Test func `a continued run keeps the only copy of a volume that was deleted meanwhile`()
         async throws
     {

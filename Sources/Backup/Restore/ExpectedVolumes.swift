@@ -36,10 +36,12 @@ struct ExpectedVolumes {
     /// The volume's own backups cannot show this, because pruning may have removed the entry that
     /// marks the volume as deleted.
     func excludes(_ name: VolumeName) -> Bool {
-        guard planned.contains(name.id) || scope.contains(name) else { return true }
         // A volume that was requested by id must be reported even if it did not exist.
-        guard !scope.namesVolumes, let run = runs.first(where: { $0.scope?.contains(name) ?? true })
-        else { return false }
+        guard !scope.namesVolumes else { return false }
+        guard planned.contains(name.id) || scope.contains(name) else { return true }
+        guard let run = runs.first(where: { $0.scope?.contains(name) ?? true }) else {
+            return false
+        }
         return run.isComplete && !run.names.contains { $0.id == name.id }
     }
 }

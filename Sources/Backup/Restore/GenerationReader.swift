@@ -71,7 +71,11 @@ package struct GenerationReader: Sendable {
             if isMissing || expected.scope.namesVolumes { throw absence(of: history) }
             return nil
         }
-        guard expected.scope.contains(backup.name) else { return nil }
+        guard expected.scope.contains(backup.name) else {
+            guard expected.scope.namesVolumes else { return nil }
+            let found = VolumeScope(volume: id, collection: backup.name.collection)
+            throw ClientFailure("generation \(number) has \(found): check -collection")
+        }
         if expected.planned.contains(id), backup.generation != number {
             directory.console.notice(
                 "generation \(number) lacks volume \(id), which is taken from generation "
