@@ -22,6 +22,16 @@ package struct VolumeScope: Sendable, Codable, Equatable, CustomStringConvertibl
         others = ids.count > 1 ? Set(ids.sorted().dropFirst()) : nil
     }
 
+    private enum CodingKeys: String, CodingKey { case volume, others, collection }
+
+    /// Encodes the ids in ascending order, so that a selection is always stored as the same bytes.
+    package func encode(to encoder: any Encoder) throws {
+        var fields = encoder.container(keyedBy: CodingKeys.self)
+        try fields.encodeIfPresent(volume, forKey: .volume)
+        try fields.encodeIfPresent(others?.sorted(), forKey: .others)
+        try fields.encodeIfPresent(collection, forKey: .collection)
+    }
+
     /// The selected ids in ascending order; empty if any id is selected.
     package var ids: [VolumeID] { volume.map { [$0] + (others ?? []).sorted() } ?? [] }
 

@@ -154,6 +154,17 @@ import Testing
         }
     }
 
+    @Test func `the record of a run with several ids keeps its format`() throws {
+        let fixture = Repository.fixtures + "/backup/several-volumes.json"
+        let generation = try RecordFile.read(Generation.self, at: fixture, on: PosixDisk())
+        #expect(generation.scope == VolumeScope(ids: [11, 10, 9, 8, 7, 6, 5, 3], collection: "a"))
+        let folder = try TemporaryDirectory()
+        try RecordFile.write(generation, to: "1.json", in: folder.path, on: PosixDisk())
+        withExtendedLifetime(folder) {
+            #expect(Files.read(folder.file("1.json")) == Files.read(fixture))
+        }
+    }
+
     @Test func `a continued run keeps the only copy of a volume that was deleted meanwhile`()
         async throws
     {
