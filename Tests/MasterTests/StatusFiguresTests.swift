@@ -78,6 +78,7 @@ extension FakeServer {
                 ("/ui/volume?id=8", 404, "Volume 8 does not exist"),
                 ("/ui/volume?id=4294967303", 400, "This is not a volume id"),
                 ("/ui/file?fid=7,01c0ffee42.jpg", 200, "The only copy of this file is intact"),
+                ("/ui/file?fid=7,01c0ffee42", 200, "only its manifest was checked"),
                 ("/ui/file?fid=7,0100000000", 200, "No file has this id"),
                 ("/ui/file?fid=7-01c0ffee42", 400, "This is not a file id"),
             ]

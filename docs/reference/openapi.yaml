@@ -1292,7 +1292,7 @@ paths:
       summary: Show which replicas have a file intact
       description: >-
         Each replica reads the file and verifies its checksum, within 10 s. A wrong cookie counts as a missing file.
-        `-disableHttp` turns this page off.
+        The chunks of a chunked file are not checked. `-disableHttp` turns this page off.
       x-permission: {master: admin}
       parameters:
         - {name: fid, in: query, required: true, description: The file., schema: {$ref: "#/components/schemas/FileId"}}

@@ -36,6 +36,13 @@ enum FilePage {
         // A refresh would make every replica read the file again.
         (page.isFailure, page.refreshes) = (!isGood, false)
         page.summary = StatusPage.navigation(core, VolumePage.link(id.volume, "Volume "))
+        // A replica's response does not say whether the file is a chunk manifest.
+        if members.contains(where: { if case .there = $0 { true } else { false } }) {
+            page.summary = """
+                <p>If this file was uploaded in chunks, only its manifest was checked. Download \
+                the file to check the chunks.</p>\(page.summary)
+                """
+        }
         let body = table(address).html(findings, of: findings.count)
         page.sections = [Page.Section(id: "replicas", title: "Replicas", body: body)]
         return page.html
