@@ -44,6 +44,18 @@ extension FakeServer {
         }
     }
 
+    @Test(arguments: [(8, 0, 500), (16, 1, 500), (16, 8, 500), (8, 1, 8), (10, 1, 10), (96, 1, 96)])
+    func onlyAFixedLimitCapsUsableSpace(slots: Int, volumes: Int, fitting: Int) async throws {
+        let core = try await makeCore()
+        let (server, size) = (FakeServer("a:1", slots: ["": slots]), core.topology.volumeSizeLimit)
+        for number in 0..<volumes { server.add(VolumeInfo(id: VolumeID(number + 1), size: 0)) }
+        var report = server.report
+        report.directorySlots = [DirectorySlots(diskType: "", maxVolumes: slots)]
+        report.diskSpace = ["": DiskSpace(total: 500 * size, free: 500 * size)]
+        try await core.report(report, from: server)
+        #expect(UsableSpace(LayoutKey(), in: core.topology).bytes == UInt64(fitting) * size)
+    }
+
     @Test func aDisconnectedServerIsDownButMayReturn() async throws {
         let core = try await makeCore()
         let servers = [FakeServer("a:1"), FakeServer("b:1")]

@@ -2650,4 +2650,4 @@ components:
           format: int64
           description: >-
             An upper bound of what can still be stored. It ignores `-minFreeSpace`, and servers that share a file system each
-            count it.
+            count it. A server's `-max` is inferred from its slots, which is not always possible.

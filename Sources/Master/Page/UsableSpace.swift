@@ -1,5 +1,6 @@
 import Cluster
 import Model
+import ReplicaControl
 
 /// An upper bound on the bytes of new files that fit with one replication setting and disk type.
 struct UsableSpace {
@@ -14,13 +15,27 @@ struct UsableSpace {
         let rooms = topology.servers.values.compactMap { server -> Room? in
             let capacity = server.capacity(key.diskType)
             guard let facts = server.facts, !server.isSilent, !capacity.isClosed else { return nil }
-            let (product, overflow) = UInt64(capacity.maxVolumes)
+            let slots =
+                Self.mayAddSlots(server, key.diskType)
+                ? ServerNode.placementLimit : capacity.maxVolumes
+            let (product, overflow) = UInt64(slots)
                 .multipliedReportingOverflow(by: topology.volumeSizeLimit)
             let limit = overflow ? UInt64.max : product
             let unused = limit - min(limit, capacity.usedBytes)
             return (facts.location, min(capacity.freeBytes ?? 0, unused))
         }
         bytes = Self.bytes(key.replication, on: rooms)
+    }
+
+    /// Returns whether a server's slots look like those of a server without `-max`.
+    ///
+    /// Heartbeats do not say whether a limit is fixed. Without `-max`, each directory reports a
+    /// multiple of 8 slots, of which 8 to 15 are free. A fixed limit can match that by chance.
+    private static func mayAddSlots(_ server: ServerNode, _ diskType: String) -> Bool {
+        let limits = server.directorySlots.values
+            .filter { LayoutKey.canonical($0.diskType) == diskType }.map(\.maxVolumes)
+        let free = (server.maxVolumes[diskType] ?? 0) - (server.used[diskType] ?? 0)
+        return free >= 8 && free <= 15 * limits.count && limits.contains { $0.isMultiple(of: 8) }
     }
 
     /// Returns the tightest of the limits that the servers, racks and data centers each impose.
