@@ -49,6 +49,7 @@ struct IndexExport: Previewable {
                 "-o is the path of the .idx here, not a format: `weed index list -o json` prints "
                     + "an index; for a file of that name, write -o ./\(path ?? "")")
         }
+        try OutputPath.check(path ?? "", flag: "o", indexOf: selection.volumeID)
         guard selection.volumeID == nil else { return }
         guard path == nil else { throw UsageError("-o requires exactly one volume id") }
         guard selection.ids.isEmpty else { return }

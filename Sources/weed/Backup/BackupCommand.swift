@@ -67,6 +67,7 @@ struct BackupCommand: Previewable {
         guard (0...1_000_000).contains(megabytesPerSecond) else {
             throw UsageError("-limitMBps must be 0 (no limit) to 1000000")
         }
+        try OutputPath.check(metricsFile, flag: "metricsFile")
         var options = BackupOptions()
         (options.scope, options.generations) = (try scope.scope(), generations)
         (options.bytesPerSecond, options.isFull, options.rebinds) = (

@@ -106,6 +106,7 @@ struct ExportCommand: Previewable {
             throw UsageError(
                 "-o=\(output) must end in .tar, or in / for a new directory, or be '-' or 'json'")
         }
+        if case .tar = target, output != "-" { try OutputPath.check(output, flag: "o") }
         try selection.check(needsTarget: masters == nil)
     }
 

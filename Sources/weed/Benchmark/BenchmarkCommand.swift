@@ -74,6 +74,7 @@ struct BenchmarkCommand: Previewable {
         try check(size, "size", 1...BenchmarkCommand.sizeLimit)
         try check(deletePercent, "deletePercent", 0...100)
         try check(threads ?? 1, "threads", 1...Checked.threadLimit)
+        try OutputPath.check(list, flag: "list")
         guard writes || !list.isEmpty else {
             throw UsageError("-write=false requires the ids to read: -list=<file>")
         }
