@@ -13,8 +13,8 @@ struct IndexExport: Previewable {
             weed index export -dir=/disk1,/disk2 -offsetBytes=4
 
             A clean shutdown also writes them where possible. Without them, SeaweedFS loses the \
-            empty files stored by release 0.1. Without -volumeId, the server must be stopped, and \
-            each volume's .idx is written where SeaweedFS expects it.
+            empty files stored by release 0.1. Without ids or -collection, the server must be \
+            stopped, and each volume's .idx is written where SeaweedFS expects it.
             """, DryRun.option(IndexExport.init))
 
     private(set) var selection: VolumeSelection
@@ -52,10 +52,7 @@ struct IndexExport: Previewable {
         try OutputPath.check(path ?? "", flag: "o", indexOf: selection.volumeID)
         guard selection.volumeID == nil else { return }
         guard path == nil else { throw UsageError("-o requires exactly one volume id") }
-        guard selection.ids.isEmpty else { return }
-        guard selection.collection.isEmpty else {
-            throw UsageError("-collection requires -volumeId")
-        }
+        guard isAll else { return }
         for directory in directories where !PosixDisk().exists(directory) {
             throw UsageError("-dir=\(directory) does not exist")
         }
@@ -63,8 +60,26 @@ struct IndexExport: Previewable {
 
     private var directories: [String] { selection.directories }
 
+    private var isAll: Bool { selection.ids.isEmpty && selection.collection.isEmpty }
+
+    private func volumes() throws(CommandFailure) -> [VolumeOnDisk] {
+        let volumes = try selection.volumes()
+        guard !isAll else { return volumes }
+        guard !volumes.isEmpty else {
+            throw CommandFailure(
+                "collection \(selection.collection) has no volume in \(directories.joined(separator: ", "))"
+            )
+        }
+        for (first, second) in zip(volumes, volumes.dropFirst()) where first.name == second.name {
+            throw CommandFailure(
+                "\(first.dataPath) and \(second.dataPath) would share an .idx; choose one with -dir"
+            )
+        }
+        return volumes
+    }
+
     func preview(_ preview: Preview) throws {
-        let (volumes, isAll) = (try selection.volumes(), selection.ids.isEmpty)
+        let volumes = try volumes()
         for volume in volumes {
             let directory = isAll ? "\(volume.indexDirectory ?? volume.directory)/" : ""
             preview.addFile(
@@ -75,8 +90,8 @@ struct IndexExport: Previewable {
     }
 
     func run() throws {
-        guard !selection.ids.isEmpty else { return try exportAll() }
-        for volume in try selection.volumes() { try export(volume) }
+        guard !isAll else { return try exportAll() }
+        for volume in try volumes() { try export(volume) }
     }
 
     private func export(_ volume: VolumeOnDisk) throws {

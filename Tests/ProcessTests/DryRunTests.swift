@@ -148,6 +148,8 @@ import Testing
         try preview("compact", "\(data) 1-2", says: "volume 2: would keep 0 files")
         try preview("fix", data, says: "the index of 1 file would be rebuilt")
         try preview("index export", "\(data) -offsetBytes=4", says: "a_1.idx: would be")
+        try preview("index export", "\(data) -collection=b", says: "b_2.idx: would be")
+        try preview("index export", "\(data) -collection=x", says: "has no volume", code: 1)
         try preview("export", "\(data) -o=\(root)/files/", says: "would be exported")
         try preview("certs", "-dir=\(root)/certs a.test", says: "a.test: would be created")
         try preview("scaffold", "-output=\(root)/etc", says: "weed.toml: would be created")
