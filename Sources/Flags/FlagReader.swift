@@ -169,15 +169,23 @@ extension FlagReader {
 
     /// Returns this machine's own default for a flag, or `nil` if it has none.
     ///
+    /// An options file replaces the machine's configuration, since it may describe another cluster.
     /// If the default cannot be determined, the command runs with a warning.
-    public func machineDefault<Value: FlagValue>(_ name: String) -> Value? {
+    public func machineDefault<Value: FlagValue>(_ name: String, isAnnounced: Bool) -> Value? {
         do {
-            return try sources.machineDefault(name).flatMap { Value(argument: $0) }
+            guard optionsPath == nil, let found = try sources.machineDefault(name) else {
+                return nil
+            }
+            if isAnnounced { warn("using -\(name)=\(found.value) from \(found.path)") }
+            return Value(argument: found.value)
         } catch {
-            notesFound.append((.max, "\(error)"))
+            warn("\(error)")
             return nil
         }
     }
+
+    /// Adds a warning to print before the command runs.
+    public func warn(_ text: String) { notesFound.append((.max, text)) }
 
     /// Reads a flag that has a default; if the flag is repeated, the last value wins.
     public func value<Value: FlagValue>(

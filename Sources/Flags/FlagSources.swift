@@ -16,8 +16,8 @@ public struct FlagSources: Sendable {
     let home: @Sendable (String) -> String?
     /// Returns whether a directory contains server data.
     let holdsStore: @Sendable (String) -> Bool
-    /// Returns the default of a flag that this machine's configuration implies.
-    let machineDefault: @Sendable (String) throws -> String?
+    /// Returns the default of a flag that this machine's configuration implies, and its file.
+    let machineDefault: @Sendable (String) throws -> (value: String, path: String)?
 
     /// The commands that can share one TOML file.
     let shared: [Command]
@@ -32,7 +32,9 @@ public struct FlagSources: Sendable {
         names: @escaping @Sendable () -> [String] = { [] },
         home: @escaping @Sendable (String) -> String? = { _ in nil },
         holdsStore: @escaping @Sendable (String) -> Bool = { _ in false }, shared: [Command] = [],
-        machineDefault: @escaping @Sendable (String) throws -> String? = { _ in nil }
+        machineDefault: @escaping @Sendable (String) throws -> (value: String, path: String)? = {
+            _ in nil
+        }
     ) {
         self.variable = variable
         self.text = text

@@ -47,9 +47,14 @@ struct InstalledService {
     }
 
     /// Returns the default of `-master` that the configuration below `root` implies, if any.
-    static func masters(root: String = "/etc") throws(UsageError) -> String? {
+    static func masters(root: String = "/etc") throws(UsageError) -> (value: String, path: String)?
+    {
         do {
-            return try InstalledService(root: root)?.masters().map(\.long).joined(separator: ",")
+            guard let service = try InstalledService(root: root) else { return nil }
+            let addresses = try service.masters().map {
+                $0.grpcPort == $0.port + PeerAddress.grpcOffset ? $0.http : $0.long
+            }
+            return (addresses.joined(separator: ","), service.path)
         } catch {
             throw UsageError(
                 "warning: cannot find the masters in this machine's configuration: "

@@ -18,8 +18,8 @@ enum Weed {
 
             Flags not on the command line are read from the environment (WEED_PORT for -port), \
             then from the -options file. `weed scaffold` prints such a file, and `weed config` \
-            shows the effective configuration. Without -master, commands take the addresses of the \
-            masters from /etc/weed/cluster.toml or /etc/weed/weed.toml.
+            shows the effective configuration. Without -master or -options, commands take the \
+            addresses of the masters from /etc/weed/cluster.toml or /etc/weed/weed.toml.
 
             Every command takes -config_dir=DIR, the first directory to search for security.toml. \
             Commands that change data take -dryRun.

@@ -40,6 +40,28 @@ import Testing
         #expect(found.masters == masters && found.notes.isEmpty, "\(found)")
     }
 
+    @Test func `an options file replaces the machine's configuration`() throws {
+        let files = ["weed/weed.toml": "master.port = 9444"]
+        #expect(try upload(files, ["-options=test.toml"]).masters == "localhost:9333")
+        #expect(
+            try upload(files, variables: ["WEED_OPTIONS": "a.conf"]).masters == "localhost:9333")
+    }
+
+    @Test(arguments: [
+        "delete 3,01637037d6", "volume delete -yes 3", "collection delete a", "volume forget 3",
+        "volume accept 3", "volume replication 000 3", "volume merge 3", "cluster forget a:1",
+    ])
+    func `a destructive command names the masters that it found`(line: String) throws {
+        let sources = FlagSources(
+            variable: { _ in nil }, text: { _ in "" }, machineDefault: { _ in ("a:1", "weed.toml") }
+        )
+        let words = line.split(separator: " ").map(String.init)
+        guard case .run(_, let notes) = try Weed.command.read(words, sources: sources) else {
+            throw UsageError("it asks for help")
+        }
+        #expect(notes == ["using -master=a:1 from weed.toml"])
+    }
+
     @Test func `each source overrides the one before`() throws {
         #expect(try upload([:]).masters == "localhost:9333")
         var files = ["weed/weed.toml": "ip = 'a'", "weed/server.conf": "ip=b\nmaster.port=1"]

@@ -8,9 +8,10 @@ struct AdminFlags: Sendable {
     let masters: MasterList
     let format: OutputFormat
 
-    init(_ flags: FlagReader, needsCluster: Bool = true) {
+    init(_ flags: FlagReader, needsCluster: Bool = true, isDestructive: Bool = false) {
         flags.accept("server", for: "master")
-        masters = MasterList(flags, alias: nil, isNeeded: needsCluster)
+        masters = MasterList(
+            flags, alias: nil, isNeeded: needsCluster, isDestructive: isDestructive)
         format = OutputFormat(flags)
     }
 }
@@ -54,12 +55,19 @@ enum Confirmation {
 
 extension MasterList: FlagValue {
     /// Reads `-master`, which defaults to the masters of an installed machine if `isNeeded`.
-    init(_ flags: FlagReader, alias: String? = "server", isNeeded: Bool = true) {
+    ///
+    /// A destructive command names that default first, because the user may expect another cluster.
+    init(
+        _ flags: FlagReader, alias: String? = "server", isNeeded: Bool = true,
+        isDestructive: Bool = false
+    ) {
         let given: MasterList? = flags.optional(
             "master", or: alias,
             "Comma-separated host:port of one or more masters. Default: those in /etc/weed, else "
                 + "\(MasterList.standard.argument).")
-        self = given ?? (isNeeded ? flags.machineDefault("master") : nil) ?? .standard
+        self =
+            given ?? (isNeeded ? flags.machineDefault("master", isAnnounced: isDestructive) : nil)
+            ?? .standard
     }
 }
 

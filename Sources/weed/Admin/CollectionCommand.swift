@@ -69,7 +69,7 @@ enum CollectionCommand {
         let name: String
 
         init(_ flags: FlagReader) {
-            admin = AdminFlags(flags)
+            admin = AdminFlags(flags, isDestructive: true)
             isConfirmed = Confirmation.isGiven(flags)
             name = flags.argument("name", "Collection name.")
         }

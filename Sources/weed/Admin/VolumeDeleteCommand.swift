@@ -25,7 +25,7 @@ extension VolumeAdmin {
         let selection: ClusterVolumes
 
         init(_ flags: FlagReader) {
-            admin = AdminFlags(flags)
+            admin = AdminFlags(flags, isDestructive: true)
             node = flags.node("node", "Delete only the replicas on this volume server (host:port).")
             isConfirmed = Confirmation.isGiven(flags)
             selection = ClusterVolumes(flags)

@@ -29,13 +29,13 @@ extension VolumeAdmin {
         let selection: ClusterVolumes?
 
         init(_ flags: FlagReader) {
-            admin = AdminFlags(flags)
+            admin = AdminFlags(flags, isDestructive: true)
             node = flags.node("node", "Forget this disconnected volume server (host:port).")
             selection = ClusterVolumes(flags, isRequired: false)
         }
 
         private init(server flags: FlagReader) {
-            (admin, selection) = (AdminFlags(flags), nil)
+            (admin, selection) = (AdminFlags(flags, isDestructive: true), nil)
             node = PeerAddress(
                 argument: flags.argument("server", "host:port of the volume server.")[...])
         }

@@ -30,7 +30,7 @@ extension VolumeAdmin {
         let selection: ClusterVolumes
 
         init(_ flags: FlagReader) {
-            admin = AdminFlags(flags)
+            admin = AdminFlags(flags, isDestructive: true)
             isAll = flags.isOn("all", "All volumes whose replicas are known to differ.")
             node = flags.node("node", "Include the unlisted replica on this server (host:port).")
             isConfirmed = flags.isOn("yes", "Merge the replicas.")

@@ -117,7 +117,7 @@ extension VolumeAdmin {
         let selection: ClusterVolumes
 
         init(_ flags: FlagReader) {
-            admin = AdminFlags(flags)
+            admin = AdminFlags(flags, isDestructive: true)
             node = flags.node("node", "The server (host:port) whose stale replica becomes current.")
             selection = ClusterVolumes(flags)
         }

@@ -35,7 +35,7 @@ extension VolumeAdmin {
         private(set) var numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
-            admin = AdminFlags(flags)
+            admin = AdminFlags(flags, isDestructive: true)
             collection = flags.optional(
                 "collection", VolumeArguments.collectionHelp)
             isConfirmed = flags.isOn(

@@ -20,7 +20,7 @@ struct DeleteCommand: Previewable {
     let fids: [String]
 
     init(_ flags: FlagReader) {
-        master = MasterList(flags)
+        master = MasterList(flags, isDestructive: true)
         isVerbose = flags.isOn("debug", "Log every request to standard error.")
         format = OutputFormat(flags, default: .json)
         fids = flags.arguments("fids", isRequired: true, "File ids.")
