@@ -10,18 +10,22 @@ internal import Synchronization
 protocol Previewable: Runnable {
     /// Whether the given flags make the command change anything; if not, a dry run just runs it.
     var changesData: Bool { get }
+    /// Whether the command's purpose is to copy data, so that skipping it is the greater risk.
+    var makesCopies: Bool { get }
     /// Adds what `run()` would do to `preview`; this method may only read.
     func preview(_ preview: Preview) throws
 }
 
 extension Previewable {
     var changesData: Bool { true }
+    var makesCopies: Bool { false }
 }
 
 /// Runs the preview of a command, whose own `run()` is then never called.
 struct DryRun: Runnable {
     private let task: any Previewable
     private let format: OutputFormat
+    private let source: FlagSetting.Source
 
     /// Reads `-dryRun`.
     static func isRequested(_ flags: FlagReader) -> Bool {
@@ -30,18 +34,34 @@ struct DryRun: Runnable {
     }
 
     /// Adds `-dryRun` to the command that `make` reads.
+    ///
+    /// Only the command line starts a preview. A variable or file may be meant for `weed undelete`,
+    /// and must not turn a scheduled command into one that succeeds without doing its work.
     static func option(
         _ make: @escaping @Sendable (FlagReader) -> any Previewable
     ) -> @Sendable (FlagReader) -> any Runnable {
         { flags in
             let (isDryRun, task) = (isRequested(flags), make(flags))
             guard isDryRun, task.changesData else { return task }
-            let isJSON = flags.settings().contains { $0.name == "o" && $0.value == "json" }
-            return DryRun(task: task, format: isJSON ? .json : .text)
+            let settings = flags.settings()
+            let source = settings.first { $0.name == "dryRun" }?.source ?? .commandLine
+            if source != .commandLine, task.makesCopies {
+                flags.warn("\(source) is ignored here; pass -dryRun for a preview")
+                return task
+            }
+            let isJSON = settings.contains { $0.name == "o" && $0.value == "json" }
+            return DryRun(task: task, format: isJSON ? .json : .text, source: source)
         }
     }
 
-    func check() throws { try task.check() }
+    func check() throws {
+        guard source == .commandLine else {
+            throw UsageError(
+                "pass -dryRun on the command line for a preview, or -dryRun=false to make the change"
+            )
+        }
+        try task.check()
+    }
 
     func run() throws {
         let preview = Preview(format)

@@ -56,6 +56,27 @@ import Testing
         #expect(try read(CompactCommand.self, "compact 3-4", variables).selection.ids == [3, 4])
     }
 
+    @Test(arguments: [["WEED_DRYRUN": "true"], ["WEED_OPTIONS": "a.conf"]])
+    func `an inherited dry run neither skips a backup nor allows a deletion`(
+        variables: [String: String]
+    ) throws {
+        let sources = FlagSources(variable: { variables[$0] }, text: { _ in "dryRun=true" })
+        guard case .run(let task, let notes) = try Weed.command.read(["backup"], sources: sources)
+        else { throw UsageError("it asks for help") }
+        #expect(task is BackupCommand && notes.joined().contains("is ignored here"))
+        let error = #expect(throws: UsageError.self) {
+            try Weed.command.read(words("volume delete -yes 3"), sources: sources)
+        }
+        #expect(error?.message.contains("-dryRun is set by") == true)
+    }
+
+    @Test func `the command line overrides an inherited dry run`() throws {
+        let variables = ["WEED_DRYRUN": "true"]
+        _ = try read(DryRun.self, "volume delete -dryRun 3", variables)
+        _ = try read(VolumeAdmin.Delete.self, "volume delete -dryRun=false 3", variables)
+        #expect(try read(UndeleteCommand.self, "undelete 3,01637037d6", variables).isDryRun)
+    }
+
     @Test func `aliases reach the same commands and flags`() throws {
         _ = try read(ClusterCommand.Status.self, "status -server=a:1")
         _ = try read(DryRun.self, "backup restore --dry-run")

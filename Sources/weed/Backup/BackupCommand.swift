@@ -77,6 +77,8 @@ struct BackupCommand: Previewable {
         return options
     }
 
+    var makesCopies: Bool { true }
+
     func preview(_ preview: Preview) throws {
         let (options, directory) = (try options(), BackupDirectory(directory, console: .terminal))
         try AdminSession.reading(masters) { cluster in

@@ -112,6 +112,8 @@ struct ExportCommand: Previewable {
 
     var changesData: Bool { if case .listing = target { false } else { true } }
 
+    var makesCopies: Bool { true }
+
     func preview(_ preview: Preview) throws {
         let source = try openSource()
         for name in source.volumes {

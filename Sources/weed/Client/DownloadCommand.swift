@@ -35,6 +35,8 @@ struct DownloadCommand: Previewable {
 
     private typealias Outcome = (fid: String, result: Result<String, ClusterError>)
 
+    var makesCopies: Bool { true }
+
     func preview(_ preview: Preview) throws {
         try ClusterClient.with(masters: master, console: .terminal, isVerbose: isVerbose) {
             client async throws(CommandFailure) in

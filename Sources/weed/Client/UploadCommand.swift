@@ -87,6 +87,8 @@ struct UploadCommand: Previewable {
         }
     }
 
+    var makesCopies: Bool { true }
+
     func preview(_ preview: Preview) throws {
         try AdminSession.reading(master) { try await $0.checkRoom(for: uploadOptions) }
         func add(_ path: String) {
