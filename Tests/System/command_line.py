@@ -109,6 +109,24 @@ class CommandLine(unittest.TestCase):
                               "fish_default_key_bindings; set fish_autosuggestion_enabled 0; "
                               "weed completion fish | source")
 
+    def test_only_a_typed_command_may_lack_its_subcommand(self) -> None:
+        port = free_port()
+        self.start([BINARY, "master", "-ip=127.0.0.1", f"-port={port}", "-mdir=m", "-peers=none"])
+        (self.base / "admin.conf").write_text(f"master=127.0.0.1:{port}\n")
+        self.succeed("weed volume list -options=admin.conf")
+        # A volume server that does start fails at once, because the master has its port.
+        self.environment.update(TMPDIR=str(self.base), WEED_IP="127.0.0.1", WEED_PORT=str(port))
+        terminal, device = pty.openpty()
+        self.addCleanup(os.close, terminal)
+        self.start(["setsid", "-c", "bash", "--norc"], device)
+        os.close(device)
+        for command in f"volume -master=127.0.0.1:{port}", "volume -options=admin.conf", "backup -options=admin.conf":
+            (self.base / "script").write_text(f"weed {command}\nexit\n")
+            for line, is_typed in (f"weed {command}", True), ("sh script", False):
+                os.write(terminal, f"{line} 2>&1 | cat > part; mv part result\n".encode())
+                output = self.succeed("cat result && rm result")
+                self.assertEqual("name a subcommand" in output, is_typed, f"{line}: {output}")
+
     def test_only_the_journal_gets_priorities(self) -> None:
         self.succeed("touch log other")
         for flag in "", "-log_json":

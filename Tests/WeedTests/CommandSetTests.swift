@@ -114,6 +114,7 @@ import Testing
     @Test(arguments: [
         ("volume", true, true), ("-v=1 volume", true, true), ("volume -master=a:1", true, false),
         ("volume -mserver=a:1", false, false), ("volume -dir=a", false, false),
+        ("volume -options=a.conf", true, false),
     ])
     func `a forgotten subcommand starts no server`(line: String, typed: Bool, scripted: Bool) throws
     {
@@ -123,5 +124,11 @@ import Testing
         #expect(
             try !read(VolumeCommand.self, line, ["WEED_DIR": "a"]).mayLackSubcommand(
                 isInteractive: true))
+    }
+
+    @Test func `a script starts a bare volume server for the default master`() throws {
+        let command = try read(VolumeCommand.self, "volume")
+        #expect(!command.mayLackSubcommand(isInteractive: false))
+        #expect(command.mayLackSubcommand(isInteractive: true))
     }
 }

@@ -30,6 +30,7 @@ struct BackupCommand: Previewable {
     let settings: SettingFlags
     let metricsFile: String
     let output: OutputFormat
+    private let invocation: Invocation
 
     init(_ flags: FlagReader) {
         masters = MasterList(flags)
@@ -55,6 +56,7 @@ struct BackupCommand: Previewable {
             "Write the time of the last complete backup to this file, in Prometheus's text format.")
         output = OutputFormat(flags)
         scope = ScopeFlags(flags)
+        invocation = Invocation(flags)
     }
 
     func check() throws { _ = try options() }
@@ -88,6 +90,13 @@ struct BackupCommand: Previewable {
     }
 
     func run() throws {
+        if invocation.isBare, Invocation.isInteractive, try scope.scope().isEverything,
+            !PosixDisk().exists("generations/volumes")
+        {
+            throw UsageError(
+                "pass -dir=<directory> to back up the cluster, or name a subcommand: "
+                    + BackupCommand.command.commands.map(\.name).joined(separator: ", "))
+        }
         InterruptCleanup.install()
         ReadOnlyHint.warn(about: [self.directory])
         SettingFlags.warnOfVariables(for: ["replication", "ttl"])

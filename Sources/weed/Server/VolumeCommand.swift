@@ -21,7 +21,7 @@ struct VolumeCommand: Runnable, ServerRunnable {
     let store: StoreFlags
     let masters: MasterList
     let volume: VolumeFlags
-    private let commandLineFlags: Set<String>
+    private let invocation: Invocation
 
     init(_ flags: FlagReader) {
         flags.table("volume")
@@ -34,16 +34,15 @@ struct VolumeCommand: Runnable, ServerRunnable {
             "master", or: "mserver", default: .standard,
             "Comma-separated host:port of the masters.")
         volume = VolumeFlags(flags, prefix: "")
-        commandLineFlags = flags.commandLineFlags
+        invocation = Invocation(flags)
     }
 
     /// Whether the command line may be that of an admin command whose subcommand was left out.
     ///
     /// A server started by that mistake would receive volumes in the temporary directory. A script
-    /// that passes only `-master` still starts a server, as it does with SeaweedFS.
+    /// that passes `-master`, or relies on its default, still starts a server, as with SeaweedFS.
     func mayLackSubcommand(isInteractive: Bool) -> Bool {
-        store.dir == nil
-            && commandLineFlags.isSubset(of: ["v", "log_json"] + (isInteractive ? ["master"] : []))
+        invocation.isBare && (isInteractive || invocation.inheritsMasters)
     }
 
     /// Derives the default for `-master` from the `[master]` table of a shared options file.
@@ -70,7 +69,7 @@ struct VolumeCommand: Runnable, ServerRunnable {
 
     func run() throws {
         // A server that already keeps its volumes in the temporary directory must still start.
-        if mayLackSubcommand(isInteractive: Terminal.errorIsTerminal),
+        if mayLackSubcommand(isInteractive: Invocation.isInteractive),
             (try? VolumeContents.volumes(in: PosixDisk.temporaryDirectory))?.isEmpty ?? true
         {
             throw UsageError(
