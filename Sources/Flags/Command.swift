@@ -194,9 +194,20 @@ extension Command {
         guard !listed.isEmpty else { return (nil, arguments) }
         var place = 0
         while place < arguments.count, let flag = FlagReader.flag(arguments[place]) {
+            place += 1
+            guard flag.value == nil, place < arguments.count else { continue }
+            let readers = ([self] + commands).lazy.map(\.flags)
+            guard
+                let owner = readers.first(where: {
+                    $0.takesValue(flag.name) || $0.entry(flag.name) != nil
+                })
+            else { return (nil, arguments) }
             // The value of a flag, such as a directory, may be spelled like a subcommand.
-            guard flag.value != nil || flags.takesValue(flag.name) else { return (nil, arguments) }
-            place += flag.value == nil ? 2 : 1
+            if owner.takesValue(flag.name)
+                || ["true", "false"].contains(arguments[place].lowercased())
+            {
+                place += 1
+            }
         }
         guard place < arguments.count, arguments[place].first?.isLetter == true else {
             return (nil, arguments)

@@ -102,8 +102,14 @@ public final class FlagReader {
 
     /// Whether `name` is a declared flag that needs a value.
     func takesValue(_ name: String) -> Bool {
-        entries.contains {
-            $0.section != HelpEntry.foreign && !$0.isSwitch && $0.spellings.contains(name)
+        name.lowercased() == "options" || entry(name)?.isSwitch == false
+    }
+
+    /// Returns the declaration of a supported flag.
+    func entry(_ name: String) -> HelpEntry? {
+        entries.first {
+            $0.section != HelpEntry.foreign
+                && $0.spellings.contains { $0.lowercased() == name.lowercased() }
         }
     }
 

@@ -85,7 +85,20 @@ struct ClusterVolumes: Sendable {
         numbers = VolumeArguments(flags, isRequired: isRequired && collection == nil)
     }
 
+    init(collection: String?, numbers: VolumeArguments) {
+        (self.collection, self.numbers) = (collection, numbers)
+    }
+
     func check() throws { _ = try numbers.ids() }
+
+    /// Like ``check()``, for a command that gives up data.
+    ///
+    /// An empty shell variable in place of the ids must not select the whole collection.
+    func checkNamedByID() throws {
+        guard try numbers.ids().isEmpty, collection != nil else { return }
+        throw UsageError(
+            "name the volumes by id: here -collection only checks that they belong to it")
+    }
 
     /// Returns whether nothing is selected, or throws if the selection is invalid.
     func isEmpty() throws -> Bool { try numbers.ids().isEmpty && collection == nil }

@@ -124,11 +124,13 @@ import Testing
 
     private func previewAdministration(_ first: String, _ second: String) throws {
         try preview("collection delete", "-yes a", says: "volume 1: would be deleted")
-        try preview("volume delete", "-yes -collection=b", says: "volume 2: would be deleted")
+        try preview("volume delete", "-yes -collection=b 2", says: "volume 2: would be deleted")
         try preview("volume delete", "-node=\(first) 1", says: "kept on \(second)")
         try preview("volume delete", "-node=\(second) 2", says: "last replica", code: 1)
         try preview("volume mark", "-readonly 1-2", says: "would be marked read-only")
         try preview("volume replication", "000 1", says: "1 replica to delete")
+        try preview("volume replication", "-collection=b 001 2", says: "1 replica to create")
+        try preview("volume replication", "-collection=b 000 1", says: "no volume 1", code: 1)
         try preview("volume grow", "-count=2", says: "would get 2 new volumes")
         try preview("volume vacuum", "-garbageThreshold=0", says: "would be vacuumed")
         try preview("volume move", "-to=\(first) 2", says: "from \(second) to \(first)")

@@ -26,10 +26,6 @@ import Testing
         ("volume grow -count=0", "-count must be from 1 to 10000"),
         ("volume vacuum -garbage=2", "-garbage must be from 0 to 1"),
         ("volume lst", "unknown command \"lst\"; did you mean \"list\"?"),
-        (
-            "volume delete -collection=",
-            "-collection must not be empty here: name the volumes by id"
-        ),
     ])
     func wrong(line: String, expected: String) {
         #expect(Line.message(line.split(separator: " ").map(String.init)) == expected)

@@ -35,13 +35,26 @@ import Testing
         "index export", "index get 1",
     ])
     func `volumes are selected in the same way`(command: String) {
-        for selection in ["3 5-7", "-volumeId=3,5-7", "-volumeId 3", "-collection=a -h"] {
+        for selection in ["3 5-7", "-volumeId=3,5-7", "-volumeId 3", "-collection=a 3"] {
             #expect(Line.message(words("\(command) \(selection)")) == "accepted")
         }
         for selection in ["7-3", "-volumeId=", "-volumeId=3,", "-volumeId=3,0163703712"] {
             #expect(Line.message(words("\(command) \(selection)")) != "accepted", "\(selection)")
         }
     }
+
+    @Test(arguments: ["delete -yes", "forget", "accept", "merge -yes -force"], ["a", ""])
+    func `a command that gives up data needs ids`(command: String, collection: String) {
+        let message = Line.message(words("volume \(command) -collection=\(collection)"))
+        #expect(message.hasPrefix("name the volumes by id"))
+    }
+
+    @Test(arguments: [
+        "volume -dryRun delete 3", "-dryrun volume -yes true -node a:1 delete 3",
+        "volume -collection list -options a --dry-run delete 3", "backup -dryRun restore",
+        "backup -dryRun true", "backup -dryRun 3",
+    ])
+    func `flags may precede a subcommand`(line: String) throws { _ = try read(DryRun.self, line) }
 
     @Test func `variables for other commands do not set the added flags`() throws {
         let variables = [

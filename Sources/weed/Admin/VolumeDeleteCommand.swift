@@ -16,7 +16,8 @@ extension VolumeAdmin {
                 Unless -yes is given, all replicas must be connected, and the others are verified \
                 first: they must be intact and have the same version of every file. Without -node, \
                 the files are deleted permanently, after confirmation or with -yes; \
-                replicas on disconnected servers are deleted when those return.
+                replicas on disconnected servers are deleted when those return. To delete a whole \
+                collection, use `weed collection delete`.
                 """, DryRun.option(Delete.init))
 
         let admin: AdminFlags
@@ -31,13 +32,7 @@ extension VolumeAdmin {
             selection = ClusterVolumes(flags)
         }
 
-        func check() throws {
-            try selection.check()
-            // An unset shell variable must not select the whole default collection.
-            guard selection.collection != "" else {
-                throw UsageError("-collection must not be empty here: name the volumes by id")
-            }
-        }
+        func check() throws { try selection.checkNamedByID() }
 
         func preview(_ preview: Preview) throws {
             let ids = try selection.ids(admin.masters)

@@ -45,6 +45,7 @@ extension VolumeAdmin {
                 if node == nil { throw UsageError("name the server as host:port") }
                 return
             }
+            try selection.checkNamedByID()
             guard try selection.isEmpty() == (node != nil) else {
                 throw UsageError("specify either volumes or -node")
             }

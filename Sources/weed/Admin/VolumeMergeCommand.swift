@@ -39,6 +39,7 @@ extension VolumeAdmin {
         }
 
         func check() throws {
+            if isForced { try selection.checkNamedByID() }
             guard try selection.isEmpty() == isAll else {
                 throw UsageError("specify volumes or -all")
             }

@@ -122,7 +122,7 @@ extension VolumeAdmin {
             selection = ClusterVolumes(flags)
         }
 
-        func check() throws { try selection.check() }
+        func check() throws { try selection.checkNamedByID() }
 
         func preview(_ preview: Preview) throws {
             let ids = try selection.ids(admin.masters)

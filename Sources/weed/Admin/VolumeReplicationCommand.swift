@@ -53,13 +53,13 @@ extension VolumeAdmin {
                     "\"\(replication)\" is not a replication setting: use three digits, such as 001"
                 )
             }
-            guard try numbers.ids().isEmpty == (collection != nil) else {
+            guard try !numbers.ids().isEmpty || collection != nil else {
                 throw UsageError("specify either volumes or -collection")
             }
         }
 
         func preview(_ preview: Preview) throws {
-            let (wanted, ids) = (try ReplicaPlacement(parsing: replication), try numbers.ids())
+            let (wanted, ids) = (try ReplicaPlacement(parsing: replication), try namedIDs())
             try AdminSession.reading(admin.masters) { cluster in
                 try await cluster.checkUnlocked()
                 for volume in try await volumes(ids, cluster) {
@@ -84,6 +84,12 @@ extension VolumeAdmin {
             }
         }
 
+        /// Returns the ids on the command line, or throws if one is not in `-collection`.
+        private func namedIDs() throws -> [VolumeID] {
+            guard try !numbers.ids().isEmpty else { return [] }
+            return try ClusterVolumes(collection: collection, numbers: numbers).ids(admin.masters)
+        }
+
         private func volumes(_ ids: [VolumeID], _ cluster: AdminSession)
             async throws(CommandFailure) -> [ListedVolume]
         {
@@ -100,7 +106,7 @@ extension VolumeAdmin {
 
         func run() throws {
             let wanted = try ReplicaPlacement(parsing: replication)
-            let (ids, isConfirmed) = (try numbers.ids(), isConfirmed)
+            let (ids, isConfirmed) = (try namedIDs(), isConfirmed)
             let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 let volumes = try await self.volumes(ids, cluster)
