@@ -131,7 +131,8 @@ final class Preview: Sendable {
     /// Adds the creation or replacement of a local file.
     func addFile(_ path: String, content: String) {
         add(path) {
-            "would be \(PosixDisk().exists(path) ? "replaced" : "created") with \(content)"
+            try OutputPath.checkWritable(file: path)
+            return "would be \(PosixDisk().exists(path) ? "replaced" : "created") with \(content)"
         }
     }
 

@@ -4,7 +4,7 @@ internal import Glibc
 internal import Model
 internal import Platform
 
-/// Keeps an output file that the user names from replacing the data of a server or a backup.
+/// Checks an output path that the user names, without writing to it.
 enum OutputPath {
     /// Throws if `path`, or the target of a symbolic link there, is reserved for stored data.
     ///
@@ -25,6 +25,35 @@ enum OutputPath {
                 "-\(flag)=\(path) is reserved for the data of a server or a backup: choose another path"
             )
         }
+    }
+
+    /// Throws if no file could be written at `path`, whose directory must exist.
+    static func checkWritable(file path: String) throws(CommandFailure) {
+        var status = stat()
+        let exists = unsafe stat(PathText.path(path), &status) == 0
+        guard exists, status.st_mode & S_IFMT != S_IFREG else {
+            return try checkAccess(split(path).0)
+        }
+        guard status.st_mode & S_IFMT != S_IFDIR else {
+            throw CommandFailure("\(path) is a directory")
+        }
+        try checkAccess(path)
+    }
+
+    /// Throws if `directory` is not writable, or could not be created with its parents.
+    static func checkWritable(directory: String) throws(CommandFailure) {
+        var existing = directory.utf8.first == UInt8(ascii: "/") ? "/" : "./"
+        for name in PathText.components(directory) {
+            guard PosixDisk().exists(existing + name) else { break }
+            existing += name + "/"
+        }
+        try checkAccess(existing)
+    }
+
+    private static func checkAccess(_ path: String) throws(CommandFailure) {
+        guard unsafe access(PathText.path(path), W_OK) != 0 else { return }
+        let reason = unsafe String(cString: strerror(errno))
+        throw CommandFailure("cannot write to \(path): \(reason)")
     }
 
     private static func isStored(_ name: String, in directory: String) -> Bool {

@@ -42,7 +42,8 @@ struct ScaffoldCommand: Previewable {
     func preview(_ preview: Preview) throws {
         _ = try checkedText()
         if let directory {
-            preview.addFile("\(directory)/\(name)", content: "the default settings")
+            try OutputPath.checkWritable(directory: directory)
+            preview.add("\(directory)/\(name)") { "would be created with the default settings" }
         }
     }
 

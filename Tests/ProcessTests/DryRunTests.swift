@@ -85,7 +85,14 @@ import Testing
         try expectNoChange {
             try previewFiles(kept: kept, deleted: deleted, lost: lost)
             try previewAdministration(first, second)
+            try previewObstacles(second, fid: kept)
         }
+        try run("volume mark -readonly 1")
+        try cluster.waitUntil("the leader knows the mark", "volume list 1") {
+            $0.output.contains("read-only")
+        }
+        try preview("delete", kept, says: "rejects deletes", code: 1)
+        try run("volume mark -writable 1")
         cluster.servers[1].signal(SIGTERM)
         _ = cluster.servers[1].wait()
         try cluster.waitUntil("a server is gone", "volume list 2") {
@@ -136,13 +143,31 @@ import Testing
         try preview("volume move", "-to=\(first) 2", says: "from \(second) to \(first)")
         try preview("volume merge", "-yes 1", says: "no file would change")
         try preview("cluster balance", "-now", says: "\(first): holds")
-        try preview("drain", "\(second):\(cluster.directory(1))", says: "volume 2: would be moved")
+        try preview(
+            "drain", "\(second):\(cluster.directory(1))", says: "volume 2: would be moved", code: 1)
         try preview("jobs", "-stop=9999", says: "job 9999", code: 1)
         try preview("raft add", first, says: "no master responds", code: 1)
         let master = try #require(cluster.master.address("master")).replacing("http://", with: "")
         try preview("raft remove", master, says: "last voter", code: 1)
         try preview("raft transfer", "", says: "another voter", code: 1)
         try preview("compact", "-dir=\(cluster.directory(0)) 1", says: "would keep", code: 78)
+    }
+
+    private func previewObstacles(_ server: String, fid: String) throws {
+        try preview("volume replication", "200 2", says: "only 1 of 3 replicas", code: 1)
+        try preview("drain", "\(server):/nope", says: "has no directory", code: 1)
+        try preview("drain", server, says: "volume 1: no eligible server", code: 1)
+        try preview("volume move", "-from=\(server) 1", says: "no eligible server", code: 1)
+        let (source, blocked) = ("-dir=\(cluster.directory(0))", "\(root)/upload.txt/a/")
+        let outputs = [
+            ("export", "\(source) -o=\(root)/none/a.tar"), ("export", "\(source) -o=\(blocked)"),
+            ("index export", "\(source) -o=\(root)/none/a.idx 1"), ("backup", "-dir=\(blocked)"),
+            ("download", "-dir=\(blocked) \(fid)"), ("certs", "-dir=\(blocked) a.test"),
+            ("scaffold", "-output=\(blocked)"),
+        ]
+        for (command, arguments) in outputs {
+            try preview(command, arguments, says: "cannot write to", code: 1)
+        }
     }
 
     private func previewOffline() throws {

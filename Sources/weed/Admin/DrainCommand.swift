@@ -2,6 +2,7 @@ internal import ClusterClient
 internal import Flags
 internal import Model
 internal import ReplicaControl
+internal import WireMessages
 
 /// A volume server, or one of its directories: `host:port` or `host:port:/directory`.
 struct DrainPlace: Sendable, Equatable {
@@ -27,7 +28,22 @@ struct DrainPlace: Sendable, Equatable {
 
     /// Whether `path` names the same directory, with or without a trailing slash.
     func isDirectory(_ path: String) -> Bool {
-        path.split(separator: "/") == directory.split(separator: "/")
+        path == directory
+            || !path.isEmpty && !directory.isEmpty
+                && (path == directory + "/" || path + "/" == directory)
+    }
+
+    /// Throws if a directory is named that the server does not have.
+    func checkDirectory(on server: PeerAddress, _ cluster: AdminSession) async throws {
+        guard !directory.isEmpty else { return }
+        let status = try await cluster.ask(
+            server, VolumeServerPb_VolumeServer.volumeServerStatus, .with { _ in })
+        let paths = status.diskStatuses.map(\.dir)
+        guard paths.contains(where: isDirectory) else {
+            throw CommandFailure(
+                "\(node) has no directory \"\(directory)\"; it has \(paths.joined(separator: ", "))"
+            )
+        }
     }
 
     /// The query parameters that identify the drain to the master.
@@ -91,7 +107,11 @@ struct DrainCommand: Previewable {
                 }
             }
             try await cluster.requireJobs()
-            if drain == nil { try await cluster.requireServer(place.node) }
+            let servers = try await ConnectedServers(cluster)
+            if drain == nil {
+                try await place.checkDirectory(on: servers.require(place.node), cluster)
+            }
+            let listed = Dictionary(grouping: try await cluster.volumes(), by: \.id)
             var count = 0
             for volume in try await cluster.client.catalog([("node", place.node)])
             where !volume.isDeleted {
@@ -100,7 +120,14 @@ struct DrainCommand: Previewable {
                     && (place.directory.isEmpty || place.isDirectory(replica.directory ?? ""))
                 {
                     preview.add(volume: volume.volume) {
-                        "would be moved off \(replica.node) (\(Quantity.size(replica.size ?? 0)))"
+                        if replica.role == .member {
+                            guard let found = listed[volume.volume]?.first else {
+                                throw CommandFailure.unknownVolume
+                            }
+                            try servers.checkMove(of: found, from: replica.node)
+                        }
+                        return
+                            "would be moved off \(replica.node) (\(Quantity.size(replica.size ?? 0)))"
                     }
                     count += 1
                 }

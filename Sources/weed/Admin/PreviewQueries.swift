@@ -1,6 +1,5 @@
 internal import ClusterClient
 internal import Model
-internal import WireMessages
 
 /// The read-only requests that the dry runs of several commands share.
 extension AdminSession {
@@ -10,18 +9,6 @@ extension AdminSession {
     ) throws(CommandFailure) {
         try with(masters) { cluster async throws(CommandFailure) in
             try await CommandFailure.catching { try await body(cluster) }
-        }
-    }
-
-    /// Throws unless the volume server at `node` is connected to the leader.
-    func requireServer(_ node: String) async throws(CommandFailure) {
-        // The filter keeps the volumes out of the listing, which names every server regardless.
-        let listing = try await ask(MasterPb_Seaweed.volumeList, .with { $0.volumeIds = [.max] })
-        let servers = listing.topologyInfo.dataCenterInfos.flatMap(\.rackInfos).flatMap(
-            \.dataNodeInfos)
-        guard servers.contains(where: { $0.id == node || PeerAddress($0.address)?.http == node })
-        else {
-            throw CommandFailure("\(node) is not a connected volume server; see `weed status`")
         }
     }
 

@@ -41,7 +41,8 @@ extension VolumeAdmin {
         func preview(_ preview: Preview) throws {
             let ids = try selection.ids(admin.masters)
             try AdminSession.reading(admin.masters) { cluster in
-                if let target { try await cluster.requireServer(target.http) }
+                let servers = try await ConnectedServers(cluster)
+                if let target { try servers.require(target.http) }
                 let volumes = Dictionary(grouping: try await cluster.volumes(ids), by: \.id)
                 for id in ids {
                     preview.add(volume: id) {
@@ -57,6 +58,7 @@ extension VolumeAdmin {
                         if let target, volume.replicas.contains(where: { $0.node == target }) {
                             throw CommandFailure("it is already on \(target.http)")
                         }
+                        try servers.checkMove(of: volume, from: replicas[0].node.http, to: target)
                         return "would be moved from \(replicas[0].node.http) to "
                             + "\(target?.http ?? "a server that the leader chooses") "
                             + "(\(Quantity.size(volume.info.size)))"

@@ -62,6 +62,7 @@ extension VolumeAdmin {
             let (wanted, ids) = (try ReplicaPlacement(parsing: replication), try namedIDs())
             try AdminSession.reading(admin.masters) { cluster in
                 try await cluster.checkUnlocked()
+                let servers = try await ConnectedServers(cluster)
                 for volume in try await volumes(ids, cluster) {
                     let (old, added) = (
                         volume.info.replication, wanted.copies - volume.replicas.count
@@ -74,6 +75,9 @@ extension VolumeAdmin {
                                     && volume.entry?.missing.isEmpty != true
                         {
                             throw CommandFailure(absence)
+                        }
+                        if old != wanted || volume.entry?.missing.isEmpty != false {
+                            try servers.checkPlacement(of: volume, as: wanted)
                         }
                         let count = Quantity.count(abs(added), "replica")
                         return "replication would change from \(old) to \(wanted)"

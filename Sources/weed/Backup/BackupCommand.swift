@@ -82,6 +82,11 @@ struct BackupCommand: Previewable {
     var makesCopies: Bool { true }
 
     func preview(_ preview: Preview) throws {
+        try OutputPath.checkWritable(directory: self.directory)
+        // The run creates its directory, which may be where the metrics go.
+        if !metricsFile.isEmpty, PosixDisk().exists(self.directory) {
+            try OutputPath.checkWritable(file: metricsFile)
+        }
         let (options, directory) = (try options(), BackupDirectory(directory, console: .terminal))
         try AdminSession.reading(masters) { cluster in
             try await BackupRun.preview(

@@ -115,6 +115,7 @@ struct ExportCommand: Previewable {
     var makesCopies: Bool { true }
 
     func preview(_ preview: Preview) throws {
+        if case .directory = target { try OutputPath.checkWritable(directory: output) }
         let source = try openSource()
         for name in source.volumes {
             preview.add(volume: name.id) {

@@ -1,6 +1,7 @@
 internal import ClusterClient
 internal import Flags
 internal import HTTPClient
+internal import Log
 internal import Model
 internal import ReplicaControl
 
@@ -35,12 +36,42 @@ struct DeleteCommand: Previewable {
         let result: Result<Int, ClusterError>
     }
 
+    /// Returns the reason for each of the files' volumes that rejects deletes.
+    private func obstacles() -> [VolumeID: String] {
+        let ids = Array(Set(fids.compactMap { try? FileID($0).volume }))
+        guard !ids.isEmpty else { return [:] }
+        var obstacles: [VolumeID: String] = [:]
+        do {
+            let volumes = try AdminSession.with(master) { cluster async throws(CommandFailure) in
+                try await cluster.volumes(ids)
+            }
+            for volume in volumes
+            where volume.isUnderReplicated
+                || volume.replicas.contains(where: {
+                    $0.info.isReadOnly && !$0.info.readOnlyCanDelete
+                })
+            {
+                obstacles[volume.id] =
+                    "volume \(volume.id) rejects deletes: \(volume.reason ?? "read-only")"
+            }
+        } catch {
+            // A client that may delete files is not necessarily allowed to list volumes.
+            Terminal.error(
+                "weed: cannot check whether the volumes accept deletes: \(error)", .warning)
+        }
+        return obstacles
+    }
+
     func preview(_ preview: Preview) throws {
+        let obstacles = obstacles()
         try ClusterClient.with(masters: master, console: .terminal, isVerbose: isVerbose) {
             client async throws(CommandFailure) in
             for fid in fids {
                 await preview.ask(fid) {
                     let size = try await client.head(fid).head.header("content-length")
+                    if let reason = obstacles[try FileID(fid).volume] {
+                        throw CommandFailure(reason)
+                    }
                     return "would be deleted" + (size.map { " (\($0) bytes)" } ?? "")
                 }
             }

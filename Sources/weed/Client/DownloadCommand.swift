@@ -38,6 +38,7 @@ struct DownloadCommand: Previewable {
     var makesCopies: Bool { true }
 
     func preview(_ preview: Preview) throws {
+        try OutputPath.checkWritable(directory: dir)
         try ClusterClient.with(masters: master, console: .terminal, isVerbose: isVerbose) {
             client async throws(CommandFailure) in
             let downloader = Downloader(

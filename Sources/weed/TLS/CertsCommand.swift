@@ -73,6 +73,7 @@ struct CertsCommand: Previewable {
     }
 
     func preview(_ preview: Preview) throws {
+        try OutputPath.checkWritable(directory: directory)
         // Opening a directory that is in use only reads it, and checks its CA.
         if ["ca", "hosts", "client"].contains(where: { PosixDisk().exists("\(directory)/\($0)") }) {
             _ = try CertificateDirectory(directory)
