@@ -20,10 +20,11 @@ extension WriteHandler {
             let volume = store.volume(fileID.volume), volume.readOnlyReason == nil,
             volume.hold == .none,
             volume.replication.copies == 1 || replicas.phase(of: volume) != .compatibility,
-            directories[volume].budget.take(Int(length))
+            case let budget = directories[volume].budget, budget.take(Int(length))
         else { return false }
         exchange.subject = UInt64(fileID.volume)
-        let upload = DirectUpload(self, request, exchange, fileID, volume, reserved: Int(length))
+        let upload = DirectUpload(
+            self, request, exchange, fileID, volume, budget, reserved: Int(length))
         if let body = exchange.takeArrivedBody() {
             upload.take(body, form)
         } else {
@@ -76,18 +77,20 @@ final class DirectUpload: Sendable {
     private let exchange: Exchange
     private let fileID: FileID
     private let volume: Volume
-    /// The bytes reserved from the ``MemoryBudget`` until the response is sent.
+    private let budget: MemoryBudget
+    /// The bytes reserved from `budget` until the response is sent.
     private let reserved: Int
 
     init(
         _ handler: WriteHandler, _ request: HTTPRequest, _ exchange: Exchange, _ fileID: FileID,
-        _ volume: Volume, reserved: Int
+        _ volume: Volume, _ budget: MemoryBudget, reserved: Int
     ) {
         self.handler = handler
         self.request = request
         self.exchange = exchange
         self.fileID = fileID
         self.volume = volume
+        self.budget = budget
         self.reserved = reserved
     }
 
@@ -153,7 +156,7 @@ final class DirectUpload: Sendable {
             fileID.key, cookie: fileID.cookie,
             NeedleContent(body: .bytes(data), name: name, mime: mime)
         ) { [self] result in
-            handler.path.instruments.endLocalWrite(start, result)
+            if start != nil { handler.path.instruments.endLocalWrite(start, result) }
             if case .success = result {
                 handler.path.compatibility.changedAlone(fileID, in: volume)
             }
@@ -172,7 +175,7 @@ final class DirectUpload: Sendable {
 
     private func send(_ response: UploadResponse) {
         response.send(to: request, exchange, from: handler)
-        handler.directories[volume].budget.release(reserved)
+        budget.release(reserved)
     }
 
     /// The equivalent context of the general path, which takes over the reserved memory.

@@ -31,7 +31,8 @@ struct UploadResponse {
         exchange.respond(201, record: consume buffer, body: body) { headers, _ in
             headers.add(lines: lines)
             tag.withSpan { headers.add("Etag", formatted: $0) }
-            headers.add("Content-Md5", contentMD5)
+            guard contentMD5.isEmpty else { return headers.add("Content-Md5", contentMD5) }
+            headers.add("Content-Md5", formatted: Span())
         }
     }
 
@@ -52,9 +53,12 @@ struct UploadResponse {
     ///
     /// Returns `false` and writes nothing if a text needs escaping or the fields are unusual.
     func writePlainJSON(tag: Span<UInt8>, into json: inout ByteBuffer) -> Bool {
-        let (nameText, mimeText) = (name.utf8, mime.utf8)
-        let name = nameText.span
-        let mime = mimeText.span
+        writePlainJSON(name: name.utf8.span, mime: mime.utf8.span, tag: tag, into: &json)
+    }
+
+    private func writePlainJSON(
+        name: Span<UInt8>, mime: Span<UInt8>, tag: Span<UInt8>, into json: inout ByteBuffer
+    ) -> Bool {
         guard size > 0, contentMD5.isEmpty, Self.escaped.union(of: name) == 0,
             Self.escaped.union(of: mime) == 0
         else { return false }
