@@ -112,7 +112,7 @@ import Testing
         (info.size, info.fileCount, info.deleteCount) = (number, number, number ^ 1)
         (info.deletedByteCount, info.modifiedAtSecond) = (number, Int64(bitPattern: number))
         (status.epoch, status.scrubbedAt) = (number, number ^ 2)
-        var table = Master.ReplicaTable()
+        var table = ServerReplicas()
         let replicas = [
             ReportedReplica(info: VolumeInfo(id: 2), status: ReplicaStatus(openID: 1)),
             ReportedReplica(info: info, status: status),

@@ -11,7 +11,7 @@ final class VolumeStatus {
     private let slots: (max: Int, free: Int)
     private var centers: [(name: String, racks: [(name: String, urls: [String])])] = []
     /// The unwritten tables in reverse order, with the volumes that are being created or deleted.
-    private var tables: [(replicas: ReplicaTable, omitted: Set<VolumeID>)] = []
+    private var tables: [(replicas: ServerReplicas, omitted: Set<VolumeID>)] = []
 
     init(_ stream: JSONStream) async throws {
         let topology = try stream.listing.snapshot().topology

@@ -59,7 +59,7 @@ struct ServerNode {
     private(set) var used: [String: Int] = [:]
     /// The total size of the volumes, by disk type.
     private(set) var usedBytes: [String: UInt64] = [:]
-    private(set) var volumes = ReplicaTable()
+    private(set) var volumes = ServerReplicas()
     /// The server's shards of erasure-coded volumes.
     var shards = HeldShards()
     /// The volumes present in more than one directory, with the indexes of those directories.

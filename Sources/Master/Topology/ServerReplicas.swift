@@ -2,7 +2,7 @@ import Model
 import ReplicaControl
 
 /// A compact table of one server's replicas, using about 100 bytes for each.
-struct ReplicaTable {
+struct ServerReplicas {
     /// The field values that many replicas have in common, stored once and shared by reference.
     private final class Profile: Sendable {
         let replica: ReportedReplica
@@ -123,7 +123,7 @@ struct ReplicaTable {
         if let last = profiles.last, last.replica == common { return last }
         let known = profiles.lastIndex { $0.replica == common }
         let profile = known.map { profiles.remove(at: $0) } ?? Profile(common)
-        if profiles.count == ReplicaTable.profileLimit { profiles.removeFirst() }
+        if profiles.count == ServerReplicas.profileLimit { profiles.removeFirst() }
         profiles.append(profile)
         return profile
     }
