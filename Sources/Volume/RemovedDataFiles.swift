@@ -10,8 +10,7 @@ import ReplicaControl
 /// when they are closed.
 ///
 /// The check looks at the volumes that a ``RemovalWatch`` names, and at those that have changed or
-/// were swept; without inotify, the sweep finds a removal later.
-/// It also creates their missing
+/// were swept. Without inotify, the sweep finds a removal later. The check also creates missing
 /// `.replica` (membership state) files, and forgets duplicates that have been removed from disk.
 final class RemovedDataFiles: Sendable {
     private let number: Int

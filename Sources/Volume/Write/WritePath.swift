@@ -10,7 +10,7 @@ import Sockets
 ///
 /// | Change | Handled by |
 /// |---|---|
-/// | From a client, one replica | The local volume; ``DirectUpload`` is a fast path for this case |
+/// | From a client, one replica | The local volume; ``DirectUpload`` writes to it without this type |
 /// | From a client, several replicas | ``ReplicatedWrite`` |
 /// | From a client, volume not here | ``ChangeForwarder`` |
 /// | From a member of an epoch | `ReplicaHost` |
