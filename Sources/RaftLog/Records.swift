@@ -33,7 +33,7 @@ public enum AddressSource: UInt8, Sendable, Hashable, CustomStringConvertible {
     /// The source as shown to operators.
     public var description: String {
         switch self {
-        case .flags: "from flags"
+        case .flags: "from settings"
         case .guess: "guessed"
         case .command: "from weed raft readdress"
         case .met: "answered there"

@@ -110,7 +110,8 @@ package struct SecuritySources: Sendable {
                 || (unsafe lstat(PathText.path(directory), &status)) != 0
         else {
             throw SecurityError(
-                "\(problem): give this user access to the directory, or move it away")
+                "\(problem): run the command as root or as the service's user; otherwise "
+                    + "give this user access to the directory, or move it away")
         }
         warn("\(problem); security settings there are not applied")
         return false
@@ -126,7 +127,8 @@ package struct SecuritySources: Sendable {
             return try readFile(path)
         } catch {
             throw SecurityError(
-                "\(path) cannot be read (\(error)): make it readable, or move it away")
+                "\(path) cannot be read (\(error)): run the command as root or as the service's "
+                    + "user; otherwise make the file readable, or move it away")
         }
     }
 

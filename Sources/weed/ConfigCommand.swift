@@ -125,6 +125,8 @@ private struct ShownSettings: Runnable {
             }
             for (name, value, source) in more { table.add(name, value, source) }
             Terminal.out(table.text)
+            let caveat = warnings.isEmpty ? "" : ", but see the warnings above"
+            Terminal.error("weed: the configuration is valid\(caveat)")
         case .json:
             var json = JSONWriter(pretty: true)
             json.object { json in

@@ -20,6 +20,10 @@ enum Terminal {
         let code = outputError.load(ordering: .relaxed)
         return code == 0 ? nil : CommandFailure(outputError: code)
     }
+
+    /// Whether the reader of standard output has closed the pipe, as `head` does.
+    static var isPipeClosed: Bool { outputError.load(ordering: .relaxed) == EPIPE }
+
     private static let outputError = Atomic<CInt>(0)
 
     /// Prints a line to standard error.

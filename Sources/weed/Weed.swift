@@ -29,6 +29,13 @@ enum Weed {
             "filer": "the filer is not supported",
             "s3": "the S3 gateway is not supported",
             "mount": "mounting is not supported",
+            "health": "use `weed status`",
+            "member": "use `weed raft` to list, add or remove masters",
+            "node": "`weed status` lists the servers, and `weed drain` empties one",
+            "bucket": "use `weed collection`",
+            "snapshot": "use `weed backup` and `weed restore`",
+            "ls": "use `weed collection list`, `weed volume list` or `weed volume files`",
+            "rm": "use `weed delete`",
             "shell":
                 "use `weed cluster`, `weed volume`, `weed collection` and `weed drain`; the "
                 + "SeaweedFS shell also works with these servers",
@@ -115,6 +122,7 @@ enum Weed {
                 if let server = task as? any ServerRunnable { try TLSSetup.startServer(server) }
                 try task.run()
             }
+            if Terminal.isPipeClosed { return 1 }
             if let failure = Terminal.outputFailure { throw failure }
             return 0
         } catch let failure as CommandFailure {

@@ -23,7 +23,7 @@ extension BlackBox {
             #expect(try cluster.run("volume forget -node=\(gone)").code == 1)
             try cluster.succeed(forget)
             #expect(try cluster.succeed("cluster status").contains("DISCONNECTED"))
-            try cluster.succeed(try cluster.advice("volume forget -node"))
+            try cluster.succeed(try cluster.advice("cluster forget"))
             #expect(try !cluster.succeed("cluster status").contains(gone))
         }
 

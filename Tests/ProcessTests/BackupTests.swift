@@ -252,6 +252,9 @@ extension BlackBox {
             #expect(data.code == 78 && data.errors.contains("did not put there"))
             try setup.run("backup -ttl=3d -replication=010")
             #expect(Files.read("\(setup.directory)/1.dat") == [3, 10, 3, 3, 0, 0, 0, 0])
+            let typo = try setup.cluster.run(
+                "restore -list -dir=\(setup.directory) -collection=typo")
+            #expect(typo.code == 0 && typo.errors.contains("known collections: \""))
             let other = try BackupSetup(directory: setup.directory)
             #expect(try other.run("backup", code: 78).contains("has backups of cluster"))
         }

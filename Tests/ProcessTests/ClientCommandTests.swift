@@ -68,12 +68,13 @@ struct ClientCommandTests {
             for line in [
                 "echo 1 | weed upload $M - > /dev/full", "weed volume list $M -o json >&-",
                 "weed --version > /dev/full", "weed help > /dev/full",
-                "exec 3> >(true); wait $!; weed scaffold >&3",
             ] {
                 let result = try Self.shell(line, cluster)
                 #expect(result.code == 1, "\(line)")
                 #expect(result.errors.contains("cannot write to standard output"), "\(line)")
             }
+            let piped = try Self.shell("exec 3> >(true); wait $!; weed scaffold >&3", cluster)
+            #expect(piped.code == 1 && piped.errors.isEmpty)
         }
     }
 

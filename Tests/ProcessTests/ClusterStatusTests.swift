@@ -29,6 +29,11 @@ extension BlackBox {
             #expect(report.troubles.count == 1)
             #expect(report.troubles.first?.seconds != nil)
             #expect(report.servers?.map(\.address) == [try cluster.server(0)])
+            var pair = report
+            pair.masters += report.masters
+            #expect(pair.text.contains("2 of 2 up (two voting masters tolerate no failure)"))
+            pair.masters[1].role = "learner"
+            #expect(pair.text.contains("2 of 2 up\n"))
 
             cluster.master.signal(SIGTERM)
             _ = cluster.master.wait()

@@ -23,7 +23,7 @@ struct ConfigTests {
             to: URL(filePath: file))
         let words = ["config", "server", "-options=\(file)", "-volume.port=8000", "-ip=127.0.0.1"]
         let shown = try run(words, ["WEED_MASTER_DEFAULTREPLICATION": "001"])
-        #expect(shown.code == 0 && shown.errors == "")
+        #expect(shown.code == 0 && shown.errors == "weed: the configuration is valid\n")
         let lines = Set(
             shown.output.split(separator: "\n").map {
                 $0.split(separator: " ", omittingEmptySubsequences: true).joined(separator: " ")

@@ -269,15 +269,16 @@ struct BootstrapAddressTests {
                 ip: ip, port: port, recorded: recorded.map { ($0, "2026-01-03") },
                 guess: "10.0.0.1", defaultPort: 9333)
         }
-        #expect(resolve("h", nil, "localhost:1").line == "advertise h:1 (from flags)")
+        #expect(resolve("h", nil, "localhost:1").line == "advertise h:1 (from settings)")
         #expect(
             resolve(nil, nil, "localhost:9333").line
-                == "advertise localhost:9333 (recorded in mdir 2026-01-03, not from flags)")
+                == "advertise localhost:9333 (recorded in mdir 2026-01-03, not from settings)")
         #expect(resolve("localhost", nil, "localhost:9333").source == .flags)
         #expect(resolve(nil, 5, "localhost:1").source == .flags)
         #expect(resolve(nil, 5, nil) == Advertise(address: "10.0.0.1:5", source: .guessed))
         let said = Advertise(address: "h:1", source: .readdressed(date: "2026-01-03"))
-        #expect(said.line == "advertise h:1 (from weed raft readdress 2026-01-03, not from flags)")
+        #expect(
+            said.line == "advertise h:1 (from weed raft readdress 2026-01-03, not from settings)")
         let moved = Subject(
             .absent,
             StoredBootstrapState(

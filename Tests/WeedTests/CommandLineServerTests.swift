@@ -47,7 +47,7 @@ struct CommandLineServerTests {
                 .init(path: "/a", maxVolumes: 5, diskType: "ssd"),
                 .init(path: "/b", maxVolumes: 0, diskType: "ssd"),
             ])
-        #expect(server.process.address == .init(host: "10.1.2.3", reason: "set by -ip"))
+        #expect(server.process.address == .init(host: "10.1.2.3", reason: "from the ip setting"))
         #expect(server.process.bind == "0.0.0.0")
         #expect(server.master.directory == "/m")
         #expect(server.master.ports == (1, 10_001))
@@ -147,7 +147,7 @@ struct CommandLineServerTests {
                 "weed \(Version.text) (\(Version.platform)): ready after 1.23 s",
                 "  master         http://10.0.0.9:9333",
                 "  volume server  http://10.0.0.9:8080",
-                "  address        10.0.0.9: set by -ip",
+                "  address        10.0.0.9: from the ip setting",
                 "  listening on   0.0.0.0",
                 "  security       no security.toml found: tokens and TLS are off",
                 "  data           /d",

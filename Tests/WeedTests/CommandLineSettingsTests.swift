@@ -177,7 +177,7 @@ struct CommandLineSettingsTests {
             ).lines == [
                 "weed \(Version.text) (\(Version.platform)): ready after 5.0 ms",
                 "  master         http://10.0.0.1:9333",
-                "  address        10.0.0.1: set by -ip",
+                "  address        10.0.0.1: from the ip setting",
                 "  listening on   10.0.0.1",
                 "  security       no security.toml found: tokens and TLS are off",
                 "  master state   /m",
@@ -193,7 +193,7 @@ struct CommandLineSettingsTests {
                 "weed \(Version.text) (\(Version.platform)): ready after 5.0 ms",
                 "  volume server  http://10.0.0.2:8080",
                 "                 gRPC on port 99: 10.0.0.2:8080.99",
-                "  address        10.0.0.2: set by -ip",
+                "  address        10.0.0.2: from the ip setting",
                 "  listening on   10.0.0.2",
                 "  security       no security.toml found: tokens and TLS are off",
                 "  masters        10.0.0.1:9333",

@@ -38,14 +38,22 @@ package struct GenerationSummary: Sendable {
         _ directory: BackupDirectory, only wanted: Int? = nil, _ scope: VolumeScope = VolumeScope()
     ) throws -> [GenerationSummary] {
         _ = try GenerationReader.number(wanted, in: directory)
-        return try directory.generations().filter { $0 == wanted ?? $0 }.compactMap { number in
+        let numbers = try directory.generations().filter { $0 == wanted ?? $0 }
+        var collections: Set<String> = []
+        let summaries = try numbers.compactMap { number -> GenerationSummary? in
             guard let generation = try? directory.generation(number) else {
                 directory.console.notice("the record of generation \(number) is damaged")
                 return nil
             }
+            collections.formUnion(generation.names.map(\.collection))
             let summary = try GenerationSummary(generation, scope, directory)
             return scope.isEverything || summary.volumes > 0 ? summary : nil
         }
+        if summaries.isEmpty, scope.collection != nil, !collections.isEmpty {
+            let known = collections.sorted().map { "\"\($0)\"" }.listed()
+            directory.console.notice("found no \(scope); known collections: \(known)")
+        }
+        return summaries
     }
 
     private init(_ generation: Generation, _ scope: VolumeScope, _ directory: BackupDirectory)

@@ -17,11 +17,13 @@ package struct GenerationReader: Sendable {
     static func number(_ wanted: Int?, in directory: BackupDirectory) throws -> Int {
         let all = try directory.generations()
         guard let last = all.last else {
-            throw ClientFailure("\(directory.path) has no backups: check -dir")
+            throw ClientFailure(
+                "\(directory.path) has no backups: check -dir; by default, weed-backup.timer uses "
+                    + "-dir=/var/lib/weed-backup/data")
         }
         guard all.contains(wanted ?? last) else {
             throw ClientFailure(
-                "\(directory.path) has no generation \(wanted ?? last): see `weed restore -list`")
+                "\(directory.path) has no generation \(wanted ?? last): see `weed backup list`")
         }
         return wanted ?? last
     }
@@ -55,7 +57,9 @@ package struct GenerationReader: Sendable {
         }
         guard !found.isEmpty || hasFailed || scope.isEverything else {
             throw ClientFailure(
-                "generation \(number) has no \(scope); choose another with -generation")
+                "generation \(number) has no \(scope); choose another with -generation: "
+                    + "`weed backup list` with the same -dir and -collection shows those that have one"
+            )
         }
         return found
     }

@@ -87,14 +87,15 @@ struct NamedFiles {
         _ id: FileID, in volume: VerifiedVolume
     ) throws -> (VolumeImage.File, StoredNeedle) {
         let generation = "generation \(volume.backup.generation)"
+        let advice = "choose another with -generation (`weed backup list` shows their dates)"
         let file = try volume.image.file(id.key)
         guard let file, file.needle?.cookie ?? id.cookie == id.cookie else {
             throw ClientFailure(
-                "\(generation) does not have it; choose another with -generation"
+                "\(generation) does not have it; \(advice)"
                     + (volume.problem.map { "; \($0)" } ?? ""))
         }
         guard let needle = file.needle else {
-            throw ClientFailure("it is damaged in \(generation); choose another with -generation")
+            throw ClientFailure("it is damaged in \(generation); \(advice)")
         }
         guard !file.isExpired else { throw ClientFailure("its TTL has run out") }
         return (file, needle)

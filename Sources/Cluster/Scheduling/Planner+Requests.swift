@@ -339,8 +339,7 @@ extension Planner {
         var job = Job(.accept, set, [.record(.put(row))])
         if row.members.count < min(2, set.wanted) {
             job.remark =
-                "it takes no changes until it has a second replica; to do without one: weed volume "
-                + "replication 000 \(set.id)"
+                "it had no second replica at the time; weed status shows whether it still needs one"
         }
         return job
     }

@@ -92,6 +92,7 @@ final class MasterGroup: Sendable {
             .map(\.address)
         let wanted = Set(
             (others + configuration.peers.addresses).compactMap { PeerAddress($0)?.host })
+        if isOwn { logChanges(from: view.raftStatus.membership, to: raftStatus.membership) }
         let isNew = state.withLock { view in
             if raftStatus.isHandover, raftStatus.term != view.raftStatus.term {
                 view.handoverAt = .now
@@ -130,6 +131,17 @@ final class MasterGroup: Sendable {
                 "other masters expect this master's gRPC on a different port: list it as "
                     + "\(own.long) in -peers on all masters, or start it without -port.grpc",
                 metadata: ["expected": "\(expected)", "actual": "\(own.grpcPort)"])
+        }
+    }
+
+    private func logChanges(from old: Membership, to new: Membership) {
+        guard !old.members.isEmpty else { return }
+        for member in new.members where old[member.id]?.role != member.role {
+            logger.info(
+                "master joined as a \(member.role)", metadata: ["address": "\(member.address)"])
+        }
+        for member in old.members where new[member.id] == nil {
+            logger.info("master was removed", metadata: ["address": "\(member.address)"])
         }
     }
 

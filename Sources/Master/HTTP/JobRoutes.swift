@@ -1,5 +1,6 @@
 import Cluster
 import HTTPServer
+import Log
 import Model
 import ReplicaControl
 import Synchronization
@@ -238,6 +239,7 @@ extension MasterCore {
         guard let executor else { throw .lostLeadership }
         do throws(Obstacle) {
             try await executor.forgetServer(node)
+            logger.info("volume server was forgotten", metadata: ["url": "\(node)"])
         } catch {
             throw Refusal(error)
         }

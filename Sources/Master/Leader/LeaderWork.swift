@@ -74,7 +74,10 @@ extension MasterCore {
             return (shared.layoutsToGrow(now: now), isLate)
         }
         if isLate {
-            logger.warning("timed out waiting for previously known volume servers to reconnect")
+            let missing = shared.withLock { $0.leader?.warmUp.awaitedURLs ?? [] }
+            logger.warning(
+                "timed out waiting for previously known volume servers to reconnect",
+                metadata: ["servers": "\(missing.listed())"])
         }
         for (layout, count) in wanting { growth.growAhead(layout, count: count) }
     }

@@ -182,10 +182,11 @@ extension Advice {
                 + " disconnected, with no replica that is needed",
             reasons: gone.map { server in
                 server.url
-                    + (server.secondsAway.map { ", last seen \(Quantity.time($0)) ago" } ?? "")
+                    + (server.secondsAway.map { ", last seen at least \(Quantity.time($0)) ago" }
+                        ?? "")
             }.limited,
             remedy: "To take one off this list: "
-                + command("volume forget -node=\(first.url.shellWord)"))
+                + command("cluster forget \(first.url.shellWord)"))
     }
 
     func drain(_ report: DrainReport) -> HealthIssue {

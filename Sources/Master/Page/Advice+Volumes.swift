@@ -276,7 +276,7 @@ extension Advice {
             .attention, title(.uncompared, "has", "have", "a replica of unknown content"),
             reasons: Advice.reasons(reasons),
             remedy: "Lookups leave it out, and the master compares it with the others: "
-                + command("volume jobs"))
+                + command("jobs"))
     }
 
     private var orphans: HealthIssue? {

@@ -25,7 +25,9 @@ extension MasterCore {
         let advice = Advice(leader, master: advertised, view.masters.raftStatus.catalogBlockers)
         let told = advice.servers + leader.drains.map(advice.drain)
         // Until every server has sent a heartbeat, healthy volumes appear to lack replicas.
-        guard !leader.health.isWarmingUp else { return [leader.view.warmUp] + told }
+        guard !leader.health.isWarmingUp else {
+            return silentMasters(view.masters) + [leader.view.warmUp] + told
+        }
         let first =
             silentMasters(view.masters)
             + (leader.view.topology.servers.isEmpty ? [noServer(leader.view)] : [])
@@ -72,7 +74,8 @@ extension MasterCore {
             return HealthIssue(
                 .attention, "Master \(row.address) is not responding",
                 remedy: "Restart it with its `-mdir`. If it is permanently lost: `weed raft "
-                    + "remove \(row.id) -master=\(advertised.shellWord)`")
+                    + "remove \(row.id) -master=\(advertised.shellWord)`, and see \"Replace a "
+                    + "machine\" in the manual.")
         }
     }
 

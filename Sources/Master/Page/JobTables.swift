@@ -43,7 +43,7 @@ extension Table<AbsentServer> {
                 },
                 Column("Replicas still missed") { "\(HTML.number($0.members))" },
                 Column("Last seen") { server in
-                    server.secondsAway.map { "\(Quantity.time($0)) ago" } ?? ""
+                    server.secondsAway.map { "at least \(Quantity.time($0)) ago" } ?? ""
                 },
             ])
     }
@@ -51,6 +51,8 @@ extension Table<AbsentServer> {
 
 extension AbsentServer {
     /// The seconds since the server was last seen, or `nil` until a leader has recorded that time.
+    ///
+    /// This is a lower bound, because a new leader records an absence only after its warm-up.
     var secondsAway: Int64? {
         lastSeen == 0 ? nil : max(0, Int64(clamping: WallClock.seconds) - Int64(clamping: lastSeen))
     }

@@ -94,12 +94,12 @@ public struct Advertise: Sendable, Hashable {
     /// The log message that states the address and its origin.
     public var line: String {
         switch source {
-        case .flags: "advertise \(address) (from flags)"
+        case .flags: "advertise \(address) (from settings)"
         case .readdressed(let date):
-            "advertise \(address) (from weed raft readdress \(date), not from flags)"
+            "advertise \(address) (from weed raft readdress \(date), not from settings)"
         case .recorded(let date):
             "advertise \(address) (recorded in mdir\(date.isEmpty ? "" : " " + date), "
-                + "not from flags)"
+                + "not from settings)"
         case .guessed, .guessedAnew: "advertise \(address) (autodetected; set it with -ip)"
         }
     }

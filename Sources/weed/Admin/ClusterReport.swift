@@ -100,7 +100,9 @@ struct ClusterReport: Decodable {
         var lines: [String] = []
         if masters.first?.state != nil {
             let down = masters.count(where: \.isDown)
-            lines.append("Masters:         \(count(up: masters.count - down, down: down))")
+            let voters = masters.count { $0.role != "learner" }
+            let caveat = voters == 2 ? " (two voting masters tolerate no failure)" : ""
+            lines.append("Masters:         \(count(up: masters.count - down, down: down))\(caveat)")
         }
         if let serversUp, let serversDown {
             lines.append("Volume servers:  \(count(up: serversUp, down: serversDown))")
@@ -156,7 +158,7 @@ struct ClusterReport: Decodable {
         for server in absentServers ?? [] where (server.isRunning == true) == isRunning {
             table.add(
                 server.address, Set(server.directories).sorted().joined(separator: ", "),
-                "\(server.replicas)", Self.ago(server.lastSeen))
+                "\(server.replicas)", server.lastSeen.map { "at least \(Self.ago($0))" } ?? "")
         }
         return table
     }

@@ -14,7 +14,12 @@ enum CollectionCommand {
     struct List: Runnable {
         static let command = Command(
             "list", "List collections with their file counts and sizes.",
-            details: "weed collection list -o json", List.init)
+            details: """
+                weed collection list -o json
+
+                The counts are those of each server's last heartbeat, so they lag by a few seconds. \
+                Each chunk of a large file counts as a file.
+                """, List.init)
 
         let admin: AdminFlags
 

@@ -163,9 +163,13 @@ extension VolumeAdmin {
                 try await cluster.requireJobs()
                 await outcomes.record(each: ids) { id async throws(CommandFailure) in
                     let remark = try await cluster.accept(id, on: node)?.remark
+                    // The advice is not in the job's remark, which stays listed after a repair.
+                    let advice =
+                        ", but it takes no changes until it has a second replica; to do without "
+                        + "one: weed volume replication 000 \(id)"
                     let members = try await cluster.client.requireVolume(id).members
                     return "goes on with \(members.map(\.node).joined(separator: ", "))"
-                        + (remark.map { ", but \($0)" } ?? "")
+                        + (remark == nil ? "" : advice)
                 }
             }
             try outcomes.finish()

@@ -23,8 +23,15 @@ extension RaftCommand {
         }
 
         func run() throws {
-            let status = try CommandFailure.passing { () throws(RaftLogError) in
-                try RaftOffline.status(master.raft)
+            let status: OfflineStatus
+            do throws(CommandFailure) {
+                status = try master.status()
+            } catch {
+                guard error.isPermanent, !RaftLog.hasState(in: master.directory) else {
+                    throw error
+                }
+                throw CommandFailure.state(
+                    "\(error.description); for running masters, use `weed raft list`")
             }
             var lines = [
                 "directory \(status.directory)",

@@ -17,12 +17,12 @@ struct AdvertisedAddress: Sendable, Equatable {
             guard isHost(flag) else {
                 throw UsageError("-ip=\(flag) is not a host name or IP address")
             }
-            return AdvertisedAddress(host: flag, reason: "set by -ip")
+            return AdvertisedAddress(host: flag, reason: "from the ip setting")
         }
         // A server bound to a specific address is reachable only there.
         if let bind, isHost(bind), !["0.0.0.0", "::"].contains(bind) {
             return AdvertisedAddress(
-                host: bind, reason: "set by -ip.bind; override with -ip=<host>")
+                host: bind, reason: "from the ip.bind setting; override with -ip=<host>")
         }
         guard let found = OwnAddresses.all.first else {
             return AdvertisedAddress(

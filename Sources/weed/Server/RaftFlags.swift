@@ -19,7 +19,7 @@ struct RaftFlags {
             "Raft heartbeat interval, at most a third of the election timeout. Default: 50ms.")
         holdsUpgrade = flags.isOn(
             "holdUpgrade",
-            "Keep the replica catalog off, so that the previous release can be installed again. "
+            "Keep the replica catalog off, so that release 0.1 can be installed again. "
                 + "No effect once the catalog is on.")
     }
 }

@@ -75,10 +75,17 @@ struct StartReport {
         if let volume = facts.volume { addRecovery(volume.settings, facts) }
         if let master = facts.master, facts.volume != nil {
             let listensOnAll = ["0.0.0.0", "::", ""].contains(facts.process.bind)
-            let curlHost = listensOnAll ? host : StartReport.bracketed(facts.process.bind)
-            let submit =
-                "\(TLSEndpoint.masterHTTP.scheme)://\(curlHost):\(master.ports.http)/submit"
-            lines.append("try it: curl -F file=@/etc/hostname \(submit)")
+            let target = listensOnAll ? host : StartReport.bracketed(facts.process.bind)
+            let address = "\(target):\(master.ports.http)"
+            if TLSEndpoint.masterHTTP.scheme == "http" {
+                lines.append("try it: curl -F file=@/etc/hostname http://\(address)/submit")
+            } else {
+                // Unlike curl, `weed upload` finds the certificates in security.toml.
+                let directory = (try? SecurityFile.configDirectory(in: Weed.arguments))?.directory
+                let flag = directory.map { " -config_dir=\($0.shellWord)" } ?? ""
+                lines.append(
+                    "try it: weed upload\(flag) -master=\(address.shellWord) /etc/hostname")
+            }
         }
     }
 

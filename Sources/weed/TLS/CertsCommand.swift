@@ -113,9 +113,11 @@ struct CertsCommand: Previewable {
                 "Install each host's files on that host, for the user that runs weed:\n"
                     + "       install -D -o weed -m 600 -t \(destination) \(root)/hosts/<host>/*",
                 "Copy \(root)/client/* to \(destination) on machines that only run commands. "
-                    + "The files work only there; -inPlace makes files for -config_dir.",
+                    + "Each security.toml expects its certificates in that directory; -installDir "
+                    + "chooses another.",
             ]
-        steps.append("Check the result: weed status -master=<host:port>")
+        steps.append(
+            "Once the servers run with these files, check them: weed status -master=<host:port>")
         if mode != "require" {
             steps.append(
                 "Change tls.mode to \(mode == "allow" ? "prefer, then to " : "")require, on all "
