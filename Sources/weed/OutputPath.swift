@@ -63,20 +63,12 @@ enum OutputPath {
             if folder == "generations", hasLockFile(parent) { return true }
             parent += "/" + folder
         }
-        return isReserved(name) && (hasLockFile(directory) || StoreFiles.holdsData(directory))
+        return StoreFiles.isReserved(name)
+            && (hasLockFile(directory) || StoreFiles.holdsData(directory))
     }
 
     private static func hasLockFile(_ directory: String) -> Bool {
         PosixDisk().exists(directory + "/volume.lock")
-    }
-
-    private static func isReserved(_ name: String) -> Bool {
-        let pattern = try? Regex(
-            #"(?s)(.*_)?\d+\.(dat|idx|vif|cp[cdx]|sdx|held|note|replica|ec\w+|(\d+\.)?lmdb.*"#
-                + #"|(torn|displaced)-.*)|(volume|owner)\.lock|vol_dir\.uuid|volume-inventory"#
-                + #"|missing-volumes|space\.reserve|cluster\.json|state\.pb|scrub\.progress"#
-                + #"|copies\.(owed|underway)|security\.[a-z]+|.*\.incoming"#)
-        return pattern.flatMap { name.wholeMatch(of: $0.matchingSemantics(.unicodeScalar)) } != nil
     }
 
     private static func split(_ path: String) -> (String, String) {

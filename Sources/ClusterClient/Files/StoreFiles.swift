@@ -22,10 +22,10 @@ package enum StoreFiles {
     }
 
     /// Whether a server could mistake a file of this name for its own.
-    static func isReserved(_ name: String) -> Bool {
+    package static func isReserved(_ name: String) -> Bool {
         let ofVolume =
             #"(.*_)?\d+\.(dat|idx|vif|cp[cdx]|cpldb|[lr]db|sdx|held|note|ec[0-9a-z]+|(\d+\.)?lmdb"#
-            + #"|(torn|displaced)-[-\d]+)(\.copy)?(-lock)?"#
+            + #"|replica|(torn|displaced)-[-\d]+)(\.copy)?(-lock)?"#
         let ofDirectory =
             #"(volume|owner)\.lock|vol_dir\.uuid|volume-inventory|missing-volumes|space\.reserve"#
             + #"|cluster\.json|state\.pb|scrub\.progress|copies\.(owed|underway)|security\.[a-z]+"#
