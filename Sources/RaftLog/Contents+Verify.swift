@@ -49,12 +49,17 @@ extension Contents {
         return image
     }
 
-    /// Throws if the meta or state table has an unknown key.
+    /// Throws if there is an unknown table, or the meta or state table has an unknown key.
     ///
-    /// Without this check, a value whose key is corrupt would just appear to be absent.
+    /// Without this check, a table or value whose name is corrupt would just appear to be absent.
     private func checkNames(
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
+        // Opening creates missing tables, so a table with a corrupt name is one too many.
+        let count = try txn.statistics(of: environment.main).entries
+        guard count == Schema.tables.count else {
+            throw refuse(damage("the list of tables", "\(Schema.tables.count) tables", "\(count)"))
+        }
         let names = [
             (tables.meta, "meta", Schema.Meta.allCases.map(\.rawValue), 0),
             (tables.state, "sm", [Schema.snapshotKey], try pageKeys(txn).count),

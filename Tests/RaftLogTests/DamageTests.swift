@@ -68,6 +68,11 @@ import Testing
         var random = SeededGenerator(seed: seed)
         // every bit of both transaction numbers, and many others
         var places = [144, 4240].flatMap { first in (0..<64).map { (first + $0 / 8, $0 % 8) } }
+        // A corrupt name once made the snapshot's table look empty, as at byte 36,695.
+        let name: [UInt8] = [2, 0, 2, 0] + Array("sm".utf8)
+        let ends = image.ranges(of: name).map { $0.upperBound - 1 }
+        try #require(!ends.isEmpty)
+        places += (ends + [36_695]).flatMap { place in (0..<8).map { (place, $0) } }
         for _ in 0..<1500 {
             places.append(
                 (
