@@ -3,7 +3,7 @@
 
 The binary is WEED_BINARY. The masters adopt the volumes, each with fences and an activation. Then the leader is
 killed, all masters are restarted, and a wiped master rejoins by snapshot and takes over. Fails if the catalog differs
-afterwards, if there was a further election, if a server got a directive or any other call, or if /vol/status took
+afterwards, if there was a further election, if a server got a directive or any call but for its version, or if /vol/status took
 more than 100 MB of extra memory.
 """
 

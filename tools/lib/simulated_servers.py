@@ -167,7 +167,8 @@ class Service(Connection):
         self.transport.write(frame(http2.HEADERS, http2.END_HEADERS, stream, RESPONSE_HEAD))
         # Of the master's requests about volumes, only `Direct` begins with a message instead of a volume id.
         if message[:1] != b"\x0a":
-            self.server.fleet.calls["other"] += 1
+            # The empty request asks for the version that status shows.
+            self.server.fleet.calls["other" if message else "version"] += 1
             return self.send(stream, b"", literal("grpc-status", "12"))
         results = [field(1, field(1, index) + self.server.obey(directive))
                    for index, directive in enumerate(fields(message)[1])]
