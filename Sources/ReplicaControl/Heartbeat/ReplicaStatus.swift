@@ -64,6 +64,10 @@ package struct ReplicaStatus: Sendable, Hashable {
     package var scrubbedAt: UInt64 = 0
     /// Whether any record has not been verified within the server's scrub period.
     package var isScrubOverdue = false
+    /// The encoding whose shards hold the first part of the data file; `nil` for a full replica.
+    package var base: Encoding?
+    /// The size of a thin replica's own file, without the base; 0 for a full replica.
+    package var localSize: UInt64 = 0
 
     // The remaining fields describe the replica's persistent state, its `.replica` file. They are
     // left out of the heartbeat's checksum (`ReplicaList.digest`), because a master of release 0.2

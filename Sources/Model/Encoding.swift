@@ -1,0 +1,99 @@
+/// The random, nonzero id of an ``Encoding``, which is never used twice.
+package typealias EncodingID = UInt64
+
+/// Describes how the first bytes of a data file, its *base*, were split into immutable shards.
+package struct Encoding: Sendable, Hashable {
+    package enum Kind: UInt8, Sendable, CaseIterable {
+        case shards = 1
+        /// Shards that SeaweedFS wrote. They are only converted and removed, and are never a base.
+        case seaweedFS = 2
+    }
+
+    package var id: EncodingID
+    package var kind: Kind
+    package var ratio: ShardRatio
+    /// The leader's clock when the encoding began, in Unix nanoseconds.
+    package var startedAt: UInt64
+
+    // The remaining fields are zero or empty until the shards have been written.
+
+    /// The length of the base in bytes.
+    package var baseSize: UInt64 = 0
+    /// The number of consecutive bytes of the base that go to one shard.
+    package var blockSize: UInt32 = 0
+    /// The number of bytes of a shard that one checksum covers.
+    package var pageSize: UInt32 = 0
+    /// The CRC-32C of each shard's content.
+    package var checksums: [UInt32] = []
+
+    package init(id: EncodingID, kind: Kind = .shards, ratio: ShardRatio, startedAt: UInt64) {
+        self.id = id
+        self.kind = kind
+        self.ratio = ratio
+        self.startedAt = startedAt
+    }
+
+    /// Whether the sizes and checksums are known.
+    package var isComplete: Bool { !checksums.isEmpty }
+
+    /// The length of each shard's content, without header and checksums; 0 unless ``isComplete``.
+    package var shardSize: UInt64 {
+        let row = UInt64(blockSize) * UInt64(ratio.data)
+        return row == 0 ? 0 : (baseSize + row - 1) / row * UInt64(blockSize)
+    }
+
+    /// Returns an id as file names, messages and JSON show it: 16 hexadecimal digits.
+    package static func name(of id: EncodingID) -> String {
+        let digits = String(id, radix: 16)
+        return String(repeating: "0", count: 16 - digits.count) + digits
+    }
+
+    // MARK: Stored form
+
+    /// The largest ``blockSize``, which bounds the memory that writing shards needs.
+    package static let blockSizeLimit: UInt32 = 4 << 20
+    private static let baseSizeLimit: UInt64 = 1 << 48
+
+    /// The form that shards, thin replicas, the catalog and messages share.
+    package var bytes: [UInt8] {
+        var writer = ByteWriter()
+        writer.put(raw: [kind.rawValue, UInt8(ratio.data), UInt8(ratio.parity)])
+        writer.put(UInt8(checksums.count))
+        for field in [id, startedAt, baseSize] { writer.put(field) }
+        for field in [blockSize, pageSize] + checksums { writer.put(field) }
+        return writer.bytes
+    }
+
+    /// Decodes ``bytes``; returns `nil` if they are malformed or the sizes are impossible.
+    package init?(bytes: [UInt8]) {
+        var reader = ByteReader(bytes, faults: Malformed())
+        do {
+            let head = Array(try reader.take(4))
+            guard let kind = Kind(rawValue: head[0]),
+                let ratio = ShardRatio(data: Int(head[1]), parity: Int(head[2]))
+            else { return nil }
+            try self.init(
+                id: reader.integer(), kind: kind, ratio: ratio, startedAt: reader.integer())
+            baseSize = try reader.integer()
+            (blockSize, pageSize) = try (reader.integer(), reader.integer())
+            for _ in 0..<head[3] { checksums.append(try reader.integer()) }
+            try reader.end()
+        } catch {
+            return nil
+        }
+        guard id != 0, hasValidSizes else { return nil }
+    }
+
+    private var hasValidSizes: Bool {
+        guard isComplete else { return baseSize == 0 && blockSize == 0 && pageSize == 0 }
+        return checksums.count == ratio.total && (1...Encoding.baseSizeLimit).contains(baseSize)
+            && (1...Encoding.blockSizeLimit).contains(blockSize) && pageSize > 0
+            && blockSize % pageSize == 0
+    }
+
+    private struct Malformed: Error, ByteFaults {
+        func truncated(at position: Int, wanted: Int, length: Int) -> Malformed { self }
+        func trailing(at position: Int, length: Int) -> Malformed { self }
+        func notText(at position: Int) -> Malformed { self }
+    }
+}
