@@ -36,6 +36,8 @@ package struct VolumeRow: Sendable, Hashable {
         case established = 2
         /// The volume was deleted; the row remains so that a returning server cannot resurrect it.
         case deleted = 3
+        /// The first replica is being built from SeaweedFS's shards, whose holders still serve reads.
+        case converting = 4
     }
 
     /// The maximum number of retired replicas that a row remembers.
@@ -63,6 +65,7 @@ package struct VolumeRow: Sendable, Hashable {
     package var hasDiverged = false
     /// The listed replicas, at most one per directory.
     package var replicas: [CatalogReplica] = []
+    package var encodings = VolumeEncodings()
 
     package init(_ info: VolumeInfo, stage: Stage, mode: VolumeMode) {
         id = info.id

@@ -1,0 +1,68 @@
+package import Model
+
+/// The part of a volume's row that concerns erasure coding.
+///
+/// It does not say where shards are. Any intact copy is as good as another, so heartbeats tell.
+package struct VolumeEncodings: Sendable, Hashable {
+    package struct Entry: Sendable, Hashable {
+        package var encoding: Encoding
+        /// Whether the shards were verified, so that replicas may use them; else it is *pending*.
+        package var isReady: Bool
+
+        package init(_ encoding: Encoding, isReady: Bool) {
+            self.encoding = encoding
+            self.isReady = isReady
+        }
+    }
+
+    /// The largest part of the cluster whose loss the shards must survive.
+    package enum FailureDomain: UInt8, Sendable, CaseIterable {
+        case server = 0
+        case rack = 1
+        case dataCenter = 2
+    }
+
+    /// The maximum number of ``listed`` encodings, and also of ``retired`` ones.
+    package static let limit = 8
+
+    /// The encodings whose shards are kept, oldest first.
+    package var listed: [Entry] = []
+    /// The encodings whose shards are deleted wherever they appear, oldest first.
+    package var retired: [EncodingID] = []
+    /// The replication setting that a decode restores; `nil` until an encode has raised it.
+    package var plainReplication: ReplicaPlacement?
+    package var domain = FailureDomain.server
+    /// Whether the volume was converted from SeaweedFS's shards, which are obsolete since then.
+    package var wasConverted = false
+
+    package init() {}
+
+    /// Whether there is nothing to store.
+    package var isEmpty: Bool {
+        listed.isEmpty && retired.isEmpty && plainReplication == nil && domain == .server
+            && !wasConverted
+    }
+
+    package subscript(id: EncodingID) -> Entry? { listed.first { $0.encoding.id == id } }
+
+    /// Lists an encoding or updates its entry; does nothing if the list is full.
+    package mutating func list(_ encoding: Encoding, isReady: Bool) {
+        let entry = Entry(encoding, isReady: isReady)
+        if let index = listed.firstIndex(where: { $0.encoding.id == encoding.id }) {
+            listed[index] = entry
+        } else if listed.count < VolumeEncodings.limit {
+            listed.append(entry)
+            retired.removeAll { $0 == encoding.id }
+        }
+    }
+
+    package mutating func retire(_ ids: [EncodingID]) {
+        listed.removeAll { ids.contains($0.encoding.id) }
+        retired = (retired.filter { !ids.contains($0) } + ids).suffix(VolumeEncodings.limit)
+    }
+
+    /// Forgets all encodings, so that no shard is deleted on the word of an outdated row.
+    ///
+    /// The leader then lists again those that members use.
+    package mutating func forget() { (listed, retired) = ([], []) }
+}
