@@ -17,14 +17,7 @@ extension PeerChannels {
                 address, timeout: PeerChannels.replicaReadTimeout,
                 VolumeServerPb_ReplicaReads.readReplica, VolumeServerPb_ReadReplicaRequest(read))
         } catch {
-            let kind: StepError.Kind =
-                switch error.kind {
-                case .notFound: .notFound
-                case .refused: .refused
-                case .failed: .failed
-                case .unreachable: Task.isCancelled ? .cancelled : .unreachable
-                }
-            throw StepError(kind, error.description)
+            throw StepError(call: error)
         }
         return try response.reply(from: address)
     }

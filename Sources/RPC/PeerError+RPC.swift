@@ -46,3 +46,17 @@ extension PeerError: RPCErrorConvertible {
         self.init(kind, "\(peer): \(text.isEmpty ? "\(error.code)" : text)")
     }
 }
+
+extension StepError {
+    /// Converts the failure of a call that the current task has made.
+    package init(call error: PeerError) {
+        let kind: Kind =
+            switch error.kind {
+            case .notFound: .notFound
+            case .refused: .refused
+            case .failed: .failed
+            case .unreachable: Task.isCancelled ? .cancelled : .unreachable
+            }
+        self.init(kind, error.description)
+    }
+}

@@ -134,3 +134,22 @@ public struct RemoteMaster: MasterPeer {
             })
     }
 }
+
+extension RemoteMaster: ShardLocator {
+    package func shardLocations(
+        of volume: VolumeID, encoding: EncodingID
+    ) async throws(PeerError) -> [ShardLocation] {
+        var problem = PeerError(.unreachable, heartbeat.problem)
+        for master in heartbeat.mastersToAsk {
+            do throws(PeerError) {
+                return try await channels.call(
+                    master, timeout: RemoteMaster.lookupTime, MasterPb_Seaweed.lookupShards,
+                    .with { ($0.volumeID, $0.encodingID) = (volume, encoding) }
+                ).shardLocations
+            } catch {
+                problem = error
+            }
+        }
+        throw problem
+    }
+}

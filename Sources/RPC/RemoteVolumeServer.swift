@@ -8,7 +8,7 @@ package struct RemoteVolumeServer: Sendable {
     private static let changeTimeout = Duration.seconds(60)
     private static let queryTimeout = Duration.seconds(10)
     private static let compactionTimeout = Duration.seconds(6 * 3600)
-    private static let copyTimeout = Duration.seconds(24 * 3600)
+    static let copyTimeout = Duration.seconds(24 * 3600)
 
     package let address: PeerAddress
     package let channels: PeerChannels

@@ -51,6 +51,7 @@ struct HeartbeatComposer {
             // empty.
             $0.id = !id.isEmpty ? id : isSeaweedFS ? "" : report.id
             $0.takesDirectives = report.takesDirectives
+            $0.storesShards = report.storesShards
         }
     }
 
@@ -128,7 +129,10 @@ struct HeartbeatComposer {
         message.hasNoVolumes_p = replicas.isEmpty
         message.openingVolumes = report.openingVolumes
         list = reportsReplicas(report) ? ReplicaList() : nil
-        if let delta = list?.update(to: replicas.map(\.decoded), absences: report.absences) {
+        if let delta = list?.update(
+            to: replicas.map(\.decoded), absences: report.absences, shards: report.shards)
+        {
+            message.shards = delta.changedShards.map(\.message)
             message.replicaDigest = delta.digest
         }
         return message
@@ -145,14 +149,17 @@ struct HeartbeatComposer {
         let (changed, removed) = report.replicas.changes(since: sentVolumes)
         let delta = list?.update(
             changed: changed.map(\.decoded), removed: removed.map(\.info.id),
-            absences: report.absences)
-        guard let delta, delta.count <= max(HeartbeatComposer.deltaLimit, report.replicas.count)
+            absences: report.absences, shards: report.shards)
+        let entries = report.replicas.count + report.shards.count
+        guard let delta, delta.count <= max(HeartbeatComposer.deltaLimit, entries)
         else { return full(report, topologyID: topologyID) }
         noteReplicas(report)
         guard isDue || delta.count > 0 || hasNewSummary(report) else { return nil }
         var message = summary(report, topologyID: topologyID)
         message.changedVolumes = delta.changed.map(\.entry)
         message.deletedVolumes = delta.removed.map { id in .with { $0.id = id } }
+        message.shards = delta.changedShards.map(\.message)
+        message.removedShards = delta.removedShards.map(\.message)
         message.absences = delta.absences.mapValues { UInt32($0.rawValue) }
         message.replicaDigest = delta.digest
         return message

@@ -23,10 +23,47 @@ extension RemoteVolumeServer {
         let request = VolumeServerPb_DirectRequest.with {
             $0.directives = directives.map(\.message)
         }
+        try await watchedCall(timeout: timeout) { try await read(request, $0, $1, receive) }
+    }
+
+    /// Has the server carry out a shard operation, which is cancelled with the calling task.
+    ///
+    /// `progress` receives the number of bytes of the base that are done.
+    package func perform(
+        _ operation: ShardOperation, progress: @escaping @Sendable (UInt64) -> Void
+    ) async throws(StepError) -> ShardReply {
+        let result: Result<ShardReply, StepError>?
+        do {
+            result = try await watchedCall(timeout: Self.copyTimeout) { client, activity in
+                try await client.serverStreaming(
+                    VolumeServerPb_Shards.operateShards, operation.message
+                ) {
+                    responses -> Result<ShardReply, StepError>? in
+                    for try await response in responses {
+                        activity.isRecent.store(true, ordering: .relaxed)
+                        if response.processedBytes > 0 { progress(response.processedBytes) }
+                        if let result = response.result { return result }
+                    }
+                    return nil
+                }
+            }
+        } catch {
+            throw StepError(call: error)
+        }
+        guard let result else {
+            throw StepError(.unreachable, "\(address): the shard operation ended without a result")
+        }
+        return try result.get()
+    }
+
+    /// Runs a call that fails when the server stops sending keepalives.
+    private func watchedCall<R: Sendable>(
+        timeout: Duration, _ body: @escaping @Sendable (RPCClient, Activity) async throws -> R
+    ) async throws(PeerError) -> R {
         let activity = Activity()
-        try await channels.call(address, timeout: timeout) { client in
-            try await withThrowingTaskGroup(of: Void.self) { group in
-                group.addTask { try await read(request, client, activity, receive) }
+        return try await channels.call(address, timeout: timeout) { client in
+            try await withThrowingTaskGroup(of: R.self) { group in
+                group.addTask { try await body(client, activity) }
                 group.addTask {
                     repeat {
                         try await Task.sleep(for: Self.directiveSilence)
@@ -34,7 +71,8 @@ extension RemoteVolumeServer {
                     throw PeerError(.unreachable, "\(address): the server stopped responding")
                 }
                 defer { group.cancelAll() }
-                try await group.next()
+                guard let result = try await group.next() else { throw CancellationError() }
+                return result
             }
         }
     }

@@ -18,6 +18,9 @@ extension ReplicaStatus {
             configured = ReplicaPlacement(stored: UInt8(clamping: message.configured))
         }
         standby = message.standby
+        if !message.base.isEmpty {
+            (base, localSize) = (Encoding(bytes: message.base), message.localSize)
+        }
         isEarlierRelease = !message.keepsReplicaFile
         (scrubbedAt, isScrubOverdue) = (message.scrubbedAt, message.scrubOverdue)
         (wasActive, storedEpoch, movedFrom) = (
@@ -44,6 +47,7 @@ extension ReplicaStatus {
             $0.wasActive = wasActive
             $0.storedEpoch = storedEpoch
             $0.movedFrom = movedFrom
+            if let base { ($0.base, $0.localSize) = (base.bytes, localSize) }
         }
     }
 }

@@ -38,6 +38,8 @@ package struct ListedReplica: Sendable, Equatable {
                 UInt64(status.damagedFiles), UInt64(status.hints),
                 status.configured.map { UInt64($0.stored) + 1 } ?? 0)
             hash.add(status.standby, status.scrubbedAt, status.isScrubOverdue ? 1 : 0)
+            // A full replica keeps the hash that a master of release 0.2 computes.
+            if let base = status.base { hash.add(base.id, base.baseSize, status.localSize) }
         }
         return hash.finished(with: info.id)
     }
@@ -52,6 +54,19 @@ extension Absence {
     }
 }
 
+extension ShardStatus {
+    /// The hash that this shard adds to ``ReplicaList/digest``; the fields are part of the protocol.
+    package var digest: UInt64 {
+        var hash = WordHash(seed: 3)
+        hash.add(id.encoding, UInt64(id.number), collection.stableHash)
+        hash.add(UInt64(diskID), UInt64(ratio?.data ?? 0), UInt64(ratio?.parity ?? 0))
+        hash.add(size, UInt64(checksum), token)
+        hash.add(isDamaged)
+        hash.add(isScrubOverdue)
+        return hash.finished(with: id.volume)
+    }
+}
+
 /// The changes to a server's replica list since the previous heartbeat.
 ///
 /// The receiver applies `changed` first, then `removed`, then `absences`.
@@ -62,35 +77,43 @@ package struct ReplicaDelta: Sendable {
     package var removed: [VolumeID] = []
     /// The volumes that are not being served, with their new or changed reasons.
     package var absences: [VolumeID: Absence] = [:]
+    /// New or changed shards.
+    package var changedShards: [ShardStatus] = []
+    package var removedShards: [ShardID] = []
     /// The checksum of the whole list after the changes; see ``ReplicaList/digest``.
     package var digest: UInt64 = 0
 
-    package var count: Int { changed.count + removed.count + absences.count }
+    package var count: Int {
+        changed.count + removed.count + absences.count + changedShards.count + removedShards.count
+    }
 }
 
 /// The list of replicas last sent on a heartbeat stream, from which deltas are computed.
 ///
-/// The list also has the *absences*: the volumes that the server is not serving, each with a
-/// reason.
+/// The list also has the shards, and the *absences*: the volumes that the server is not serving,
+/// each with a reason.
 package struct ReplicaList: Sendable {
     private var replicas: [VolumeID: ListedReplica] = [:]
     private var absences: [VolumeID: Absence] = [:]
+    private var shards = ShardTable()
     /// The checksum of the list: the wrapping sum of the hashes of all entries.
     package private(set) var digest: UInt64 = 0
 
     package init() {}
 
     /// Replaces the list and returns the changes; `listed` must not repeat a volume.
-    package mutating func update(to listed: [ListedReplica], absences absent: [VolumeID: Absence])
-        -> ReplicaDelta
-    {
+    package mutating func update(
+        to listed: [ListedReplica], absences absent: [VolumeID: Absence],
+        shards: ShardTable = ShardTable()
+    ) -> ReplicaDelta {
         let removed = Set(replicas.keys).subtracting(listed.map(\.info.id))
-        return update(changed: listed, removed: Array(removed), absences: absent)
+        return update(changed: listed, removed: Array(removed), absences: absent, shards: shards)
     }
 
-    /// Updates some replicas, replaces the absences, and returns what has actually changed.
+    /// Updates some replicas, replaces the absences and shards, and returns what has changed.
     package mutating func update(
-        changed: [ListedReplica], removed: [VolumeID], absences absent: [VolumeID: Absence]
+        changed: [ListedReplica], removed: [VolumeID], absences absent: [VolumeID: Absence],
+        shards stored: ShardTable = ShardTable()
     ) -> ReplicaDelta {
         var delta = ReplicaDelta()
         for replica in changed where replicas[replica.info.id] != replica {
@@ -108,6 +131,12 @@ package struct ReplicaList: Sendable {
         delta.absences = absent.filter { absences[$0.key] != $0.value }
         for (id, absence) in delta.absences { digest &+= absence.digest(of: id) }
         absences = absent
+        (delta.changedShards, delta.removedShards) = stored.changes(since: shards)
+        for id in delta.changedShards.map(\.id) + delta.removedShards {
+            digest &+= stored[id]?.digest ?? 0
+            digest &-= shards[id]?.digest ?? 0
+        }
+        shards = stored
         delta.removed.sort()
         delta.digest = digest
         return delta

@@ -46,6 +46,9 @@ public struct ServerReport: Sendable, Equatable {
     public var stateVersion: UInt32 = 0
     /// Whether the server executes directives, and so reports ``statuses`` and ``absences``.
     package var takesDirectives = false
+    /// Whether the server can store shards and thin replicas.
+    package var storesShards = false
+    package var shards = ShardTable()
     /// Why each volume that is or was on the server is missing from ``volumes``.
     package var absences: [VolumeID: Absence] = [:]
     /// Why the server cannot replicate writes to other servers, by their `host:port`.

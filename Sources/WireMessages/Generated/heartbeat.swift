@@ -61,6 +61,9 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var peerFailures: [String: String] = [:]
     public var keyMarks: [UInt32] = []
     public var isReloadFailing = false
+    public var storesShards = false
+    public var shards: [VolumeServerPb_ShardStatus] = []
+    public var removedShards: [VolumeServerPb_ShardID] = []
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -104,6 +107,9 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1012: try reader.read(&peerFailures)
         case 1013: try reader.read(&keyMarks)
         case 1014: try reader.read(&isReloadFailing)
+        case 1015: try reader.read(&storesShards)
+        case 1016: try reader.read(&shards)
+        case 1017: try reader.read(&removedShards)
         default: reader.keep()
         }
     }
@@ -147,6 +153,9 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1012, peerFailures)
         writer.write(1013, keyMarks)
         writer.write(1014, isReloadFailing)
+        writer.write(1015, storesShards)
+        writer.write(1016, shards)
+        writer.write(1017, removedShards)
     }
 }
 

@@ -87,6 +87,43 @@ public enum MasterPb_Seaweed {
     public static let requestReplicaChange = UnaryMethod<
         MasterPb_ReplicaChangeRequest, MasterPb_ReplicaChangeResponse
     >("/master_pb.Seaweed/RequestReplicaChange")
+    public static let lookupShards = UnaryMethod<
+        MasterPb_LookupShardsRequest, MasterPb_LookupShardsResponse
+    >("/master_pb.Seaweed/LookupShards")
+}
+
+public struct MasterPb_LookupShardsRequest: WireMessage {
+    public var volumeID: UInt32 = 0
+    public var encodingID: UInt64 = 0
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&volumeID)
+        case 2: try reader.read(&encodingID)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, volumeID)
+        writer.write(2, encodingID)
+    }
+}
+
+/// Every copy on a connected server; the intact ones come first.
+public struct MasterPb_LookupShardsResponse: WireMessage {
+    public var locations: [VolumeServerPb_ShardLocation] = []
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&locations)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, locations)
+    }
 }
 
 /// A tool has copied a volume to the calling server, or wants it deleted there. Returns when the change is done.

@@ -26,6 +26,8 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
     public var storedEpoch: UInt64 = 0
     public var movedFrom: UInt64 = 0
     public var keepsReplicaFile = false
+    public var base: [UInt8] = []
+    public var localSize: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -47,6 +49,8 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         case 17: try reader.read(&storedEpoch)
         case 18: try reader.read(&movedFrom)
         case 19: try reader.read(&keepsReplicaFile)
+        case 20: try reader.read(&base)
+        case 21: try reader.read(&localSize)
         default: reader.keep()
         }
     }
@@ -68,6 +72,8 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         writer.write(17, storedEpoch)
         writer.write(18, movedFrom)
         writer.write(19, keepsReplicaFile)
+        writer.write(20, base)
+        writer.write(21, localSize)
     }
 }
 
@@ -103,7 +109,7 @@ public struct VolumeServerPb_DirectResponse: WireMessage {
     }
 }
 
-/// action: 1 fence, 2 activate, 3 stand by, 4 reconcile, 5 prepare, 6 heal, 7 compare, 8 remove, 9 audit.
+/// action: 1 fence, 2 activate, 3 stand by, 4 reconcile, 5 prepare, 6 heal, 7 compare, 8 remove, 9 audit, 10 rebase.
 public struct VolumeServerPb_Directive: WireMessage {
     public var volumeID: UInt32 = 0
     public var openID: UInt64 = 0
@@ -127,6 +133,8 @@ public struct VolumeServerPb_Directive: WireMessage {
     public var readsAll = false
     public var storesEpoch = false
     public var onlyUnhealed = false
+    public var base: [UInt8] = []
+    public var acceptsLoss = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -147,6 +155,8 @@ public struct VolumeServerPb_Directive: WireMessage {
         case 14: try reader.read(&readsAll)
         case 15: try reader.read(&storesEpoch)
         case 16: try reader.read(&onlyUnhealed)
+        case 17: try reader.read(&base)
+        case 18: try reader.read(&acceptsLoss)
         default: reader.keep()
         }
     }
@@ -167,6 +177,8 @@ public struct VolumeServerPb_Directive: WireMessage {
         writer.write(14, readsAll)
         writer.write(15, storesEpoch)
         writer.write(16, onlyUnhealed)
+        writer.write(17, base)
+        writer.write(18, acceptsLoss)
     }
 }
 

@@ -7,7 +7,7 @@ internal import ReplicaControl
 ///
 /// It suppresses heartbeats (``ServerReport``) until the server's gRPC port is known, and after the
 /// server has left the cluster.
-final class MasterLink: MasterPeer {
+final class MasterLink: MasterPeer, ShardLocator {
     let remote: RemoteMaster
     private let state = Mutex(State())
 
@@ -56,6 +56,12 @@ final class MasterLink: MasterPeer {
 
     func places(of volume: VolumeID) async throws(PeerError) -> [VolumePlace] {
         try await remote.places(of: volume)
+    }
+
+    func shardLocations(
+        of volume: VolumeID, encoding: EncodingID
+    ) async throws(PeerError) -> [ShardLocation] {
+        try await remote.shardLocations(of: volume, encoding: encoding)
     }
 
     func requestReplicaChange(_ change: ReplicaChange) async throws(PeerError) {

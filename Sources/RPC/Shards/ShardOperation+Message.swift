@@ -1,0 +1,109 @@
+internal import Model
+package import ReplicaControl
+package import WireMessages
+
+extension ShardOperation {
+    private enum Code: UInt32 {
+        case write = 1
+        case verify, remove, extract, seal
+    }
+
+    /// Decodes an operation, and rejects values that this release does not know.
+    package init(_ message: VolumeServerPb_ShardOperation) throws(StepError) {
+        func known<T>(_ value: T?, _ field: String) throws(StepError) -> T {
+            if let value { return value }
+            throw StepError(
+                .refused,
+                "volume \(message.id.volumeID): the shard operation has an unknown \(field); "
+                    + "run the same release on masters and volume servers")
+        }
+        func locations(_ list: [VolumeServerPb_ShardLocation]) throws(StepError) -> [ShardLocation]
+        {
+            try list.map { entry throws(StepError) in try known(ShardLocation(entry), "location") }
+        }
+        let id = try known(ShardID(message.id), "shard number")
+        guard VolumeName.isValid(collection: message.collection) else {
+            throw StepError(.refused, "volume \(id.volume): the collection name is invalid")
+        }
+        let volume = VolumeName(collection: message.collection, id: id.volume)
+        let (encoding, sources) = (
+            Encoding(bytes: message.encoding), try locations(message.sources)
+        )
+        switch try known(Code(rawValue: message.action), "action") {
+        case .write:
+            self = .write(
+                ShardWrite(
+                    volume: volume, diskType: message.diskType,
+                    encoding: try known(encoding, "encoding"),
+                    source: message.hasOpenID ? .replica(message.openID) : .shards(sources),
+                    targets: try locations(message.targets)))
+        case .verify: self = .verify(id)
+        case .remove: self = .remove(id, token: message.token)
+        case .extract:
+            self = .extract(
+                ShardExtraction(
+                    volume: volume, diskType: message.diskType,
+                    encoding: try known(encoding, "encoding"), sources: sources,
+                    acceptsLoss: message.acceptsLoss))
+        case .seal: self = .seal(volume, as: id.encoding)
+        }
+    }
+
+    package var message: VolumeServerPb_ShardOperation {
+        var message = VolumeServerPb_ShardOperation()
+        func name(_ volume: VolumeName, _ encoding: EncodingID) {
+            message.id = ShardID(volume: volume.id, encoding: encoding, number: 0).message
+            message.collection = volume.collection
+        }
+        let code: Code
+        switch self {
+        case .write(let write):
+            name(write.volume, write.encoding.id)
+            (code, message.targets) = (.write, write.targets.map(\.message))
+            (message.diskType, message.encoding) = (write.diskType, write.encoding.bytes)
+            switch write.source {
+            case .replica(let openID): message.openID = openID
+            case .shards(let sources): message.sources = sources.map(\.message)
+            }
+        case .verify(let id): (code, message.id) = (.verify, id.message)
+        case .remove(let id, let token):
+            (code, message.id, message.token) = (.remove, id.message, token)
+        case .extract(let extraction):
+            name(extraction.volume, extraction.encoding.id)
+            (code, message.acceptsLoss) = (.extract, extraction.acceptsLoss)
+            (message.diskType, message.encoding) = (extraction.diskType, extraction.encoding.bytes)
+            message.sources = extraction.sources.map(\.message)
+        case .seal(let volume, let encoding):
+            name(volume, encoding)
+            code = .seal
+        }
+        message.action = code.rawValue
+        return message
+    }
+}
+
+extension VolumeServerPb_ShardProgress {
+    /// Creates the last message of an operation.
+    package init(_ result: Result<ShardReply, StepError>) {
+        self.init()
+        switch result {
+        case .failure(let failure):
+            (errorKind, error) = (UInt32(failure.kind.rawValue), failure.description)
+        case .success(let reply):
+            (isDone, lostFiles) = (true, reply.lostFiles)
+            (encoding, shards) = (reply.encoding?.bytes ?? [], reply.shards.map(\.message))
+        }
+    }
+
+    /// The operation's result; `nil` while it is running.
+    package var result: Result<ShardReply, StepError>? {
+        if hasErrorKind {
+            return .failure(StepError(StepError.Kind(message: errorKind) ?? .failed, error))
+        }
+        guard isDone else { return nil }
+        var reply = ShardReply()
+        (reply.encoding, reply.lostFiles) = (Encoding(bytes: encoding), lostFiles)
+        reply.shards = shards.compactMap { ShardStatus($0) }
+        return .success(reply)
+    }
+}
