@@ -44,6 +44,11 @@ package struct MasterState: Sendable, Hashable {
     package private(set) var legacyMembership = LegacyMembership()
     /// Every volume with its replicas; empty until ``MasterCommand/enableCatalog(authority:)``.
     package private(set) var catalog = Catalog()
+    /// Whether the log has ever held a change that ``CatalogChange/usesErasureCoding``.
+    ///
+    /// Release 0.2 can read the state until then. The flag stays set after the last decode, because
+    /// a disconnected server may still have thin replicas.
+    package internal(set) var usesErasureCoding = false
 
     package init() {}
 
@@ -93,6 +98,7 @@ package struct MasterState: Sendable, Hashable {
 
     private mutating func changeCatalog(_ changes: [CatalogChange]) -> MasterResult {
         guard catalog.isEnabled else { return .refused(.catalogOff) }
+        if changes.contains(where: \.usesErasureCoding) { usesErasureCoding = true }
         return .catalogChanged(changes.map { catalog.apply($0) })
     }
 

@@ -39,7 +39,9 @@ public struct Leadership: Sendable, Hashable {
     public var stopped: String?
     /// The `host:port` that this node advertises.
     public var advertise = ""
-    /// On a leader, a message for each master that blocks upgrading the replicated state's format.
+    /// The ``ReplicatedState/formatLevel`` of the applied state.
+    package var formatLevel: UInt8 = 0
+    /// On a leader, a message for each master that blocks the next format level.
     public var upgradeBlockers: [String] = []
 
     /// Creates the initial status of a node.
@@ -57,6 +59,7 @@ public struct Leadership: Sendable, Hashable {
         var waiting: [String]
         var stopped: String?
         var advertise: String
+        var formatLevel: UInt8
         var upgradeBlockers: [String]
     }
 
@@ -65,6 +68,6 @@ public struct Leadership: Sendable, Hashable {
             role: role, term: term, leader: leader, successor: successor, leaderRoute: leaderRoute,
             isServing: isServing,
             identity: identity, membership: membership, waiting: waiting, stopped: stopped,
-            advertise: advertise, upgradeBlockers: upgradeBlockers)
+            advertise: advertise, formatLevel: formatLevel, upgradeBlockers: upgradeBlockers)
     }
 }

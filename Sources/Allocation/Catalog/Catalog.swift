@@ -129,8 +129,8 @@ package struct Catalog: Sendable, Hashable {
     /// Enables the catalog, or takes it over after `weed raft recover` or `weed raft adopt`.
     ///
     /// A recovered Raft log may lack the latest commits, so the rows may be stale. Rows of volumes
-    /// that are deleted or being created are dropped, and the others restart adoption; see
-    /// ``VolumeRow/restartAdoption()``.
+    /// that are deleted, or being created or converted, are dropped. The others restart adoption;
+    /// see ``VolumeRow/restartAdoption()``.
     package mutating func enable(authority new: UInt64) {
         guard new != 0, new != authority else { return }
         authority = new
@@ -236,8 +236,9 @@ extension VolumeRow {
     /// Treats the volume as newly discovered, so that its replicas are compared before being
     /// trusted.
     ///
-    /// Only members and retired replicas stay listed.
+    /// Only members and retired replicas stay listed, and no encoding does.
     package mutating func restartAdoption() {
+        encodings.forget()
         replicas.removeAll { $0.role != .member && $0.role != .retired }
         (stage, mode, isResizing, hasDiverged) = (.adopting, .compatibility, false, false)
     }

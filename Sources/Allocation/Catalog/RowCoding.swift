@@ -35,7 +35,8 @@ struct RowWriter {
         put(row.revision)
         put(byte: row.stage.rawValue)
         put(byte: row.mode.rawValue)
-        put(byte: (row.isResizing ? 1 : 0) | (row.hasDiverged ? 2 : 0))
+        let hasEncodings = !row.encodings.isEmpty
+        put(byte: (row.isResizing ? 1 : 0) | (row.hasDiverged ? 2 : 0) | (hasEncodings ? 4 : 0))
         put(byte: row.replication.stored)
         put(byte: row.ttl.count)
         put(byte: row.ttl.unit.rawValue)
@@ -48,6 +49,22 @@ struct RowWriter {
             put(replica.directory)
             put(byte: replica.role.rawValue)
         }
+        if hasEncodings { put(row.encodings) }
+    }
+
+    private mutating func put(_ encodings: VolumeEncodings) {
+        put(byte: (encodings.plainReplication == nil ? 0 : 1) | (encodings.wasConverted ? 2 : 0))
+        put(byte: encodings.domain.rawValue)
+        if let replication = encodings.plainReplication { put(byte: replication.stored) }
+        put(UInt64(encodings.listed.count))
+        for entry in encodings.listed {
+            let description = entry.encoding.bytes
+            put(byte: entry.isReady ? 1 : 0)
+            put(UInt64(description.count))
+            bytes += description
+        }
+        put(UInt64(encodings.retired.count))
+        for id in encodings.retired { put(id) }
     }
 
     mutating func put(_ row: DirectoryRow) {
@@ -150,7 +167,7 @@ struct RowReader {
     mutating func volume() throws(MasterCodingError) -> VolumeRow {
         let (id, revision) = (try volumeID(), try number())
         let (stage, mode, flags) = (try byte(), try byte(), try byte())
-        guard flags < 4 else { throw .invalidRow(at: position) }
+        guard flags < 8 else { throw .invalidRow(at: position) }
         let replication = ReplicaPlacement(stored: try byte())
         let ttl = TimeToLive(stored: try byte(), try byte())
         let (epoch, memberEpoch) = (try number(), try number())
@@ -168,7 +185,27 @@ struct RowReader {
             row.replicas.append(
                 CatalogReplica(directory, try checked(CatalogReplica.Role(rawValue: role))))
         }
+        if flags & 4 != 0 { row.encodings = try encodings() }
         return row
+    }
+
+    private mutating func encodings() throws(MasterCodingError) -> VolumeEncodings {
+        var encodings = VolumeEncodings()
+        let (flags, domain) = (try byte(), try byte())
+        guard flags < 4 else { throw .invalidRow(at: position) }
+        encodings.domain = try checked(VolumeEncodings.FailureDomain(rawValue: domain))
+        encodings.wasConverted = flags & 2 != 0
+        if flags & 1 != 0 { encodings.plainReplication = ReplicaPlacement(stored: try byte()) }
+        for _ in 0..<(try count()) {
+            let (state, length) = (try byte(), try count())
+            guard state < 2 else { throw .invalidRow(at: position) }
+            position += length
+            let encoding = try checked(Encoding(bytes: Array(bytes[position - length..<position])))
+            encodings.listed.append(VolumeEncodings.Entry(encoding, isReady: state == 1))
+        }
+        for _ in 0..<(try count()) { encodings.retired.append(try number()) }
+        guard !encodings.isEmpty else { throw .invalidRow(at: position) }
+        return encodings
     }
 
     mutating func directory() throws(MasterCodingError) -> DirectoryRow {
@@ -213,6 +250,12 @@ extension CatalogChange {
     ///
     /// A Raft log entry can hold 1 MiB, but smaller entries are applied sooner.
     package static let batchBytes = 128 << 10
+
+    /// Whether the change stores a row that a master of release 0.2 cannot read.
+    package var usesErasureCoding: Bool {
+        guard case .put(let row) = self else { return false }
+        return row.stage == .converting || !row.encodings.isEmpty
+    }
 
     /// The number of bytes that this change adds to a command.
     package var encodedSize: Int {

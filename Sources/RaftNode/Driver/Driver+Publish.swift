@@ -47,6 +47,7 @@ extension Driver {
         current.successor = status.successor.flatMap(member)
         current.progress = status.progress
         current.isCurrent = status.isCurrent
+        current.formatLevel = state.formatLevel
         if status.role == .leader { current.upgradeBlockers = upgradeBlockers(status) }
         current.isServing =
             status.role == .leader && status.hasCommittedInTerm && time >= handOverUntil

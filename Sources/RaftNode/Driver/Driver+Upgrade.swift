@@ -1,7 +1,7 @@
 import Raft
 
 extension Driver {
-    /// Returns a message for each master that blocks upgrading the replicated state's format.
+    /// Returns a message for each master that blocks the next format level of the state.
     ///
     /// A disconnected master always blocks the upgrade, because that master may come back with an
     /// earlier release.
@@ -12,7 +12,7 @@ extension Driver {
             guard let support = process.map(FormatSupport.init(boot:)) else {
                 return "master \(member.address) is unreachable, so its release is unknown"
             }
-            if support.level < State.newestFormatLevel {
+            if support.level <= state.formatLevel {
                 return "master \(member.address) runs an earlier release"
             }
             return support.holdsUpgrade
