@@ -1,13 +1,20 @@
 internal import Model
 
-/// The number of volumes whose replication setting asks for a certain number of copies.
+/// The number of volumes whose replication setting asks for a certain number of copies, or that
+/// are erasure-coded with a certain ratio.
 package struct CopyCount: Sendable, Decodable {
     package let copies: Int
     package let volumes: Int
+    /// The ratio of erasure-coded volumes, whose ``copies`` counts their thin replicas.
+    package let ratio: String?
 
-    package init(copies: Int, volumes: Int) { (self.copies, self.volumes) = (copies, volumes) }
+    package init(copies: Int, volumes: Int, ratio: String? = nil) {
+        (self.copies, self.volumes, self.ratio) = (copies, volumes, ratio)
+    }
 
-    private var copiesText: String { copies == 1 ? "one copy" : "\(copies) copies" }
+    private var copiesText: String {
+        ratio.map { "\($0) shards" } ?? (copies == 1 ? "one copy" : "\(copies) copies")
+    }
 
     /// Describes a healthy cluster, as in `4 volumes have one copy, 1 volume has 2 copies`.
     package static func actual(_ counts: [CopyCount]) -> String {

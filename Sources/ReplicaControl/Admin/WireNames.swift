@@ -7,6 +7,21 @@ package enum StageName: String, Sendable, CaseIterable {
     case adopting = "adopting"
     case established = "established"
     case deleted = "deleted"
+    case converting = "converting"
+}
+
+/// An encoding's `state` in the catalog.
+package enum EncodingStateName: String, Sendable, CaseIterable {
+    case pending = "pending"
+    case ready = "ready"
+    case retired = "retired"
+    case unlisted = "unlisted"
+}
+
+/// The `state` of one copy of a shard.
+package enum ShardStateName: String, Sendable, CaseIterable {
+    case intact = "intact"
+    case damaged = "damaged"
 }
 
 /// A volume's `mode`: the replication protocol that it uses; see ``VolumeMode``.
