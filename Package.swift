@@ -56,9 +56,9 @@ let package = Package(
         library(
             "Volume",
             [
-                "Access", "Bytes", "CGzip", "ClusterClient", "Digests", "HTTPClient", "HTTPServer",
-                "Images", "Log", "Metrics", "Model", "Needles", "Pages", "Platform", "RPC",
-                "ReplicaControl", "Replication", "Sockets", "WireMessages",
+                "Access", "Bytes", "CGzip", "ClusterClient", "Digests", "Erasure", "HTTPClient",
+                "HTTPServer", "Images", "Log", "Metrics", "Model", "Needles", "Pages", "Platform",
+                "RPC", "ReplicaControl", "Replication", "Sockets", "WireMessages",
             ]),
         library(
             "Backup",
@@ -75,7 +75,9 @@ let package = Package(
 
         // MARK: Coordination
         library("Cluster", ["Allocation", "Model", "ReplicaControl"]),
-        library("Replication", ["Model", "Needles", "ReplicaControl"]),
+        library(
+            "Replication",
+            ["Bytes", "Erasure", "Log", "Model", "Needles", "Platform", "ReplicaControl"]),
         library("Allocation", ["Model", "ReplicaControl"]),
         library("RaftNode", ["Bytes", "Log", "Model", "Platform", "Raft", "RaftLog", "Sockets"]),
         library("RaftLog", ["LMDB", "Model", "Platform", "Raft"]),
@@ -97,6 +99,7 @@ let package = Package(
 
         // MARK: Storage
         library("Needles", ["Bytes", "CGzip", "LMDB", "Log", "Metrics", "Model", "Platform"]),
+        library("Erasure", ["CISAL", "Model", "Platform"]),
         library("LMDB", ["CLMDB", "CPosix"]),
 
         // MARK: Support
@@ -114,6 +117,7 @@ let package = Package(
         // MARK: C libraries
         .target(name: "CGzip", linkerSettings: [.linkedLibrary("z")]),
         .target(name: "CImages"),
+        .systemLibrary(name: "CISAL", pkgConfig: "libisal", providers: [.apt(["libisal-dev"])]),
         .systemLibrary(name: "CLMDB", pkgConfig: "lmdb", providers: [.apt(["liblmdb-dev"])]),
         .systemLibrary(
             name: "CNGHTTP2", pkgConfig: "libnghttp2", providers: [.apt(["libnghttp2-dev"])]),
@@ -132,10 +136,16 @@ let package = Package(
         tests(
             "ClusterSimulationTests",
             [
-                "Allocation", "Bytes", "Cluster", "DiskSupport", "Log", "Model", "Needles",
-                "Platform", "ReplicaControl", "Replication", "TestSupport",
+                "Allocation", "Bytes", "Cluster", "DiskSupport", "Erasure", "Log", "Model",
+                "Needles", "Platform", "ReplicaControl", "Replication", "TestSupport",
             ]),
         tests("DigestsTests", ["Digests"]),
+        tests(
+            "ErasureTests",
+            [
+                "Bytes", "DiskSupport", "Erasure", "Log", "Model", "Needles", "Platform",
+                "ReplicaControl", "Replication", "TestSupport",
+            ]),
         tests("FlagsTests", ["Flags"]),
         tests("HTTPClientTests", ["Bytes", "HTTPClient", "HTTPServer", "Log", "Sockets"]),
         tests("HTTPServerTests", ["Bytes", "HTTPServer", "Log", "Platform", "Sockets"]),
@@ -176,8 +186,8 @@ let package = Package(
         tests(
             "ReplicationTests",
             [
-                "Bytes", "Log", "Model", "Needles", "Platform", "ReplicaControl", "Replication",
-                "TestSupport",
+                "Bytes", "DiskSupport", "Erasure", "Log", "Model", "Needles", "Platform",
+                "ReplicaControl", "Replication", "TestSupport",
             ]),
         tests("SecurityTests", ["Security", "TestSupport"]),
         .testTarget(
@@ -190,9 +200,9 @@ let package = Package(
         tests(
             "VolumeTests",
             [
-                "Access", "Bytes", "ClusterClient", "Digests", "HTTPClient", "HTTPServer", "Log",
-                "Model", "Needles", "Platform", "RPC", "ReplicaControl", "Replication", "Sockets",
-                "TestSupport", "Volume", "WireMessages",
+                "Access", "Bytes", "ClusterClient", "Digests", "Erasure", "HTTPClient",
+                "HTTPServer", "Log", "Model", "Needles", "Platform", "RPC", "ReplicaControl",
+                "Replication", "Sockets", "TestSupport", "Volume", "WireMessages",
             ]),
         tests(
             "WeedTests",

@@ -31,6 +31,7 @@ func library(
 let package = Package(
     name: "Fuzz",
     targets: [
+        .systemLibrary(name: "CISAL", pkgConfig: "libisal"),
         .systemLibrary(name: "CLMDB", pkgConfig: "lmdb"),
         .systemLibrary(name: "COpenSSL", pkgConfig: "openssl"),
         .systemLibrary(name: "CNGHTTP2", pkgConfig: "libnghttp2"),
@@ -40,6 +41,7 @@ let package = Package(
         .target(name: "CGzip", linkerSettings: [.linkedLibrary("z")]),
         .target(name: "CImages"),
         library("Bytes", [], more: [.enableExperimentalFeature("Lifetimes")]),
+        library("Erasure", ["CISAL", "Model", "Platform"]),
         library("LMDB", ["CLMDB", "CPosix"]),
         library("Platform", ["CPosix"]),
         library("Digests", ["COpenSSL"]),
@@ -63,8 +65,10 @@ let package = Package(
         library(
             "RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
         library("Needles", ["LMDB", "Platform", "Metrics", "Model", "Bytes", "Log", "CGzip"]),
-        unreached("Replication", ["Model", "Needles", "ReplicaControl"]),
-        unreached("Allocation", ["Model", "ReplicaControl"]),
+        unreached(
+            "Replication",
+            ["Bytes", "Erasure", "Log", "Model", "Needles", "Platform", "ReplicaControl"]),
+        library("Allocation", ["Model", "ReplicaControl"]),
         unreached("Cluster", ["Allocation", "Model", "ReplicaControl"]),
         unreached(
             "ClusterClient",
@@ -77,17 +81,16 @@ let package = Package(
         library(
             "Volume",
             [
-                "Access", "HTTPServer", "HTTPClient", "Metrics", "Model", "Needles",
-                "Platform",
-                "CGzip", "Bytes", "Sockets", "Log", "Digests", "RPC", "WireMessages", "Pages",
-                "ReplicaControl", "Replication", "Images", "ClusterClient",
+                "Access", "Bytes", "CGzip", "ClusterClient", "Digests", "Erasure", "HTTPClient",
+                "HTTPServer", "Images", "Log", "Metrics", "Model", "Needles", "Pages", "Platform",
+                "RPC", "ReplicaControl", "Replication", "Sockets", "WireMessages",
             ]),
         .executableTarget(
             name: "Fuzz",
             dependencies: [
-                "Access", "Bytes", "Digests", "HTTPClient", "HTTPServer", "Log", "Model", "Needles",
-                "Platform",
-                "Raft", "RaftNode", "Volume", "WireMessages",
+                "Access", "Allocation", "Bytes", "Digests", "Erasure", "HTTPClient", "HTTPServer",
+                "Log", "Model", "Needles", "Platform", "Raft", "RaftNode", "ReplicaControl",
+                "Replication", "Volume", "WireMessages",
             ],
             swiftSettings: checked,
             linkerSettings: [.unsafeFlags(["-sanitize=fuzzer,address", "-use-ld=lld"])]),
