@@ -64,6 +64,7 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
         case .noVolume(let volume): "volume \(volume) not found"
         case .notEmpty(let volume, let files):
             "delete volume \(volume): volume not empty: it holds \(files) files"
+        case .inUse(let text, NeedleError.baseMarker?): text
         case .inUse(let directory, Int(getpid())?):
             "\(directory) is in use by this process; share the open store, or close it first"
         case .inUse(let directory, let pid):
@@ -75,7 +76,27 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
     }
 
     init(_ error: DiskError) {
-        self = error.isNoSpace ? .diskFull(error.description) : .io(error.description)
+        if error.code == NeedleError.baseMarker {
+            self = .baseUnreachable(error.call)
+        } else {
+            self = error.isNoSpace ? .diskFull(error.description) : .io(error.description)
+        }
+    }
+
+    /// Marks an unreachable base in place of a process id or an `errno`, which are never negative.
+    ///
+    /// A case of its own would break the switches of programs that use this library, and those
+    /// programs cannot open a thin replica.
+    static let baseMarker = Int(CInt.min)
+
+    /// Returns the error for a base that cannot be read at the moment, which is not damage.
+    package static func baseUnreachable(_ text: String) -> NeedleError {
+        .inUse(directory: text, pid: baseMarker)
+    }
+
+    /// Whether this error was made by ``baseUnreachable(_:)``.
+    package var isBaseUnreachable: Bool {
+        if case .inUse(_, NeedleError.baseMarker?) = self { true } else { false }
     }
 }
 

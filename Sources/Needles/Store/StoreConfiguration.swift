@@ -80,6 +80,8 @@ public struct StoreConfiguration: Sendable {
     package var stallTimeout: Duration?
     /// The limits that the resources of the process set on the volumes of all directories together.
     package var volumeLimits: [VolumeLimit] = []
+    /// Supplies the bases of thin replicas, which are not served without it.
+    package var bases: BaseProvider?
     package var settingNames = SettingNames.properties
     /// The directory contents that the masters remember for this server; see ``Inventory``.
     package var recalledDirectories: [DirectoryRecord] = []

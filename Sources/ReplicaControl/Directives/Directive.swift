@@ -40,12 +40,14 @@ package struct Directive: Sendable, Hashable {
         case audit(with: [ReplicaPeer])
         /// Deletes the replica; requires a fence in the same epoch.
         case remove
+        /// Compacts the replica onto another base; it must be serving, and know no newer epoch.
+        case rebase(Rebase)
 
         /// Whether the action may take as long as reading the whole volume, and so is never
         /// batched.
         package var isLong: Bool {
             switch self {
-            case .reconcile, .prepare, .heal, .compare, .remove: true
+            case .reconcile, .prepare, .heal, .compare, .remove, .rebase: true
             case .audit(let peers): !peers.isEmpty
             case .fence, .storeEpoch, .activate, .standBy: false
             }
@@ -156,8 +158,8 @@ package struct DirectiveReply: Sendable, Hashable {
     package var status: ReplicaStatus
     /// The digest after a fence or an audit, if the replica has fingerprints.
     package var digest: ReplicaDigest?
-    /// The number of files that `reconcile` or `heal` changed, or that `compare` or `audit`
-    /// counted.
+    /// The number of files that `reconcile` or `heal` changed, that `compare` or `audit`
+    /// counted, or that `rebase` gave up.
     package var files: UInt64 = 0
     /// The number of live records that were saved before being replaced or deleted.
     package var displaced: UInt64 = 0

@@ -20,6 +20,10 @@ package struct PeerRead: Sendable, Hashable {
         /// At most ``PeerRead/keyLimit`` keys are allowed. In the given epoch, the peer must be
         /// either active or a fenced witness (see ``ReplicaStatus/isWitness``).
         case changing([NeedleKey], in: Epoch)
+        /// Reads up to ``PeerRead/byteLimit`` bytes of a thin replica's header and table.
+        ///
+        /// The reply has one piece, whose length is that of both together.
+        case table(EncodingID, offset: UInt64)
     }
 
     /// The maximum number of ranges in one query.

@@ -1,0 +1,30 @@
+package import Model
+
+/// Supplies the *base* of a thin replica: the first part of its data file, which is stored
+/// elsewhere and never changes.
+///
+/// Calls block, and may come from several threads at once.
+package protocol BaseSource: Sendable {
+    /// Fills `buffer` with the verified bytes at `offset`; the range lies within the base.
+    func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(BaseError)
+
+    /// Checks that the redundancy of the whole base agrees with its content.
+    func verify(isCancelled: () -> Bool) throws(BaseError)
+}
+
+/// Why a ``BaseSource`` did not supply a range.
+package enum BaseError: Error, Sendable, Equatable, CustomStringConvertible {
+    /// The bytes may be intact in a place that did not answer.
+    case unreachable(String)
+    /// Every place has answered, and a part of the range is beyond repair.
+    case damaged(String)
+
+    package var description: String {
+        switch self {
+        case .unreachable(let text), .damaged(let text): text
+        }
+    }
+}
+
+/// Returns the source of a volume's base, without blocking.
+package typealias BaseProvider = @Sendable (VolumeName, Encoding) -> any BaseSource
