@@ -44,6 +44,10 @@ extension VolumeServerPb_ReadReplicaRequest {
             query = 4
             keys = wanted
             epoch = active
+        case .table(let encoding, let start):
+            query = 5
+            encodingID = encoding
+            offset = start
         }
     }
 
@@ -61,6 +65,7 @@ extension VolumeServerPb_ReadReplicaRequest {
         case 2 where digests.count == 1: asked = .keys(digests[0].keys)
         case 3: asked = .records(keys, offset: offset)
         case 4: asked = .changing(keys, in: epoch)
+        case 5: asked = .table(encodingID, offset: offset)
         default:
             throw StepError(
                 .refused, "volume \(volumeID): unknown query \(query) with \(ranges.count) ranges")

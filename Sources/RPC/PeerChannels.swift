@@ -16,6 +16,14 @@ public final class PeerChannels: Sendable {
     /// The maximum number of concurrent bulk streams.
     public static let streamLimit = 1024
 
+    /// A gRPC address, which is cheaper to hash than to format.
+    private struct Key: Hashable {
+        let host: String
+        let port: Int
+
+        init(_ address: PeerAddress) { (host, port) = (address.host, address.grpcPort) }
+    }
+
     private struct Shared {
         let channel: OnLoop<ClientChannel>
         var users = 0
@@ -23,7 +31,7 @@ public final class PeerChannels: Sendable {
     }
 
     private struct State {
-        var shared: [String: Shared] = [:]
+        var shared: [Key: Shared] = [:]
         var streams: [UInt64: OnLoop<ClientChannel>] = [:]
         var clock: UInt64 = 0
         var isClosed = false
@@ -62,6 +70,30 @@ public final class PeerChannels: Sendable {
         try await call(address, timeout: timeout) { try await $0.unary(method, request) }
     }
 
+    /// Makes a unary call without creating a task; `completion` is called once, and must not block.
+    package func send<Request, Response>(
+        _ address: PeerAddress, timeout: Duration, _ method: UnaryMethod<Request, Response>,
+        _ request: Request, completion: @escaping @Sendable (Result<Response, PeerError>) -> Void
+    ) {
+        let channel: OnLoop<ClientChannel>
+        do {
+            channel = try acquire(address)
+        } catch {
+            return completion(.failure(error))
+        }
+        let bytes = request.framed
+        channel.run { [self, loop = channel.loop] in
+            let call = ClientCall(
+                path: method.path, timeout: timeout, isForwarded: false, request: bytes, loop: loop)
+            call.completion = { [self] result in
+                state.withLock { $0.shared[Key(address)]?.users -= 1 }
+                let response = Result { try Response(call: result.get()) }
+                completion(response.mapError { PeerError($0, from: address) })
+            }
+            $0.start(call)
+        }
+    }
+
     /// Runs `body` with a client on the shared connection; `timeout`, if any, applies to each call.
     ///
     /// A call to an unreachable server fails without a retry. Errors from `body` are converted to a
@@ -71,7 +103,7 @@ public final class PeerChannels: Sendable {
         _ body: (RPCClient) async throws -> R
     ) async throws(PeerError) -> R {
         let channel = try acquire(address)
-        defer { state.withLock { $0.shared[address.grpc]?.users -= 1 } }
+        defer { state.withLock { $0.shared[Key(address)]?.users -= 1 } }
         do {
             return try await body(RPCClient(channel: channel, timeout: timeout))
         } catch {
@@ -131,7 +163,7 @@ public final class PeerChannels: Sendable {
 
     private func acquire(_ address: PeerAddress) throws(PeerError) -> OnLoop<ClientChannel> {
         let made =
-            try state.withLock { $0.shared[address.grpc] == nil }
+            try state.withLock { $0.shared[Key(address)] == nil }
             ? makeChannel(address) : nil
         let (channel, evictedChannel) = state.withLock { state in
             use(address, made, &state)
@@ -154,7 +186,7 @@ public final class PeerChannels: Sendable {
     ) -> (OnLoop<ClientChannel>?, evictedChannel: OnLoop<ClientChannel>?) {
         guard !state.isClosed else { return (nil, nil) }
         var evictedChannel: OnLoop<ClientChannel>?
-        if state.shared[address.grpc] == nil {
+        if state.shared[Key(address)] == nil {
             if state.shared.count >= connectionLimit {
                 let unused = state.shared.filter { $0.value.users == 0 }
                 guard let oldest = unused.min(by: { $0.value.lastUse < $1.value.lastUse }) else {
@@ -162,12 +194,12 @@ public final class PeerChannels: Sendable {
                 }
                 evictedChannel = state.shared.removeValue(forKey: oldest.key)?.channel
             }
-            state.shared[address.grpc] = made.map { Shared(channel: $0) }
+            state.shared[Key(address)] = made.map { Shared(channel: $0) }
         }
         state.clock += 1
-        state.shared[address.grpc]?.users += 1
-        state.shared[address.grpc]?.lastUse = state.clock
-        return (state.shared[address.grpc]?.channel, evictedChannel)
+        state.shared[Key(address)]?.users += 1
+        state.shared[Key(address)]?.lastUse = state.clock
+        return (state.shared[Key(address)]?.channel, evictedChannel)
     }
 
     private func makeChannel(_ address: PeerAddress) throws(PeerError) -> OnLoop<ClientChannel> {

@@ -82,11 +82,14 @@ package struct VolumeTransfer: Sendable {
     }
 
     /// Fetches the status of a volume's data and index files from `server`.
+    ///
+    /// With `acceptsThin`, a transfer that begins with this status copies a thin replica as it is.
     package static func status(
-        of id: VolumeID, at server: PeerAddress, _ channels: PeerChannels
+        of id: VolumeID, at server: PeerAddress, _ channels: PeerChannels, acceptsThin: Bool = false
     ) async throws -> FileStatus {
         try await channels.call(
-            server, timeout: statusTimeout, Pb.readVolumeFileStatus, .with { $0.volumeID = id })
+            server, timeout: statusTimeout, Pb.readVolumeFileStatus,
+            .with { ($0.volumeID, $0.acceptsThin) = (id, acceptsThin) })
     }
 
     /// Copies the data file from `start`, in rounds, until the lag is within ``allowedLag``.
@@ -132,7 +135,7 @@ package struct VolumeTransfer: Sendable {
         request.stopOffset = status.idxFileSize
         request.ignoreSourceFileNotFound = true
         if try await fetch(request, write) == 0, status.idxFileSize > 0 {
-            origin.indexedLength = length
+            origin.indexedLength = status.hasPlainSize ? status.plainSize : length
             try await fetch(.init(".idx", of: status), write)
             // The index may refer to records that were appended while it was being read.
             status = try await self.status(after: status, copied: length)
@@ -151,7 +154,8 @@ package struct VolumeTransfer: Sendable {
     /// Fetches the source's status, and throws if a compaction has invalidated the copied bytes.
     private func status(after earlier: FileStatus, copied: UInt64) async throws -> FileStatus {
         let id = earlier.volumeID
-        let now = try await VolumeTransfer.status(of: id, at: source, channels)
+        let now = try await VolumeTransfer.status(
+            of: id, at: source, channels, acceptsThin: earlier.hasPlainSize)
         guard now.compactionRevision == earlier.compactionRevision, now.datFileSize >= copied else {
             throw refusal("volume \(id) was compacted while it was copied: copy it again")
         }
@@ -215,6 +219,7 @@ extension VolumeServerPb_CopyFileRequest {
         volumeID = status.volumeID
         collection = status.collection
         compactionRevision = status.compactionRevision
+        acceptsThin = status.hasPlainSize
         self.ext = ext
         stopOffset = UInt64(Int64.max)
     }

@@ -11,6 +11,9 @@ final class ClientCall {
     private let loop: Loop
     private(set) var inbox: Inbox?
     private(set) var outbox: Outbox?
+    /// Takes the place of `inbox` in a unary call that no task awaits.
+    var completion: ((Result<[UInt8], any Error>) -> Void)?
+    private var response: [UInt8]?
     private var stream: ClientStream?
     private var deadline: LoopTimer?
     private var isOver = false
@@ -74,6 +77,10 @@ final class ClientCall {
         stream.session?.flush()
     }
 
+    func receive(_ message: [UInt8]) {
+        if let inbox { inbox.add(message) } else if !isOver { response = message }
+    }
+
     /// Half-closes the stream after the queued messages.
     func finish() {
         hasFinished = true
@@ -105,6 +112,11 @@ final class ClientCall {
             session.flush()
         }
         stream = nil
+        guard let completion = completion.take() else { return }
+        if error == nil, let response = response.take() { return completion(.success(response)) }
+        completion(
+            .failure(
+                error ?? RPCError(code: .unknown, message: "\(path) returned no response message")))
     }
 }
 
@@ -138,7 +150,7 @@ final class ClientStream: HTTP2Stream {
         }
     }
 
-    override func received(_ message: [UInt8]) { call?.inbox?.add(message) }
+    override func received(_ message: [UInt8]) { call?.receive(message) }
 
     override func consumed(_ count: Int) {
         if call?.inbox?.mayReopenWindow(count) != false { super.consumed(count) }

@@ -157,6 +157,11 @@ struct IncomingMessage {
             bytes.reserveCapacity(min(length, IncomingMessage.firstBytes))
         }
         let part = unsafe rest.prefix(length - bytes.count)
+        // Once a fair part has arrived, one allocation saves the copies of repeated doubling.
+        let received = unsafe bytes.count + part.count
+        if received > bytes.capacity, length <= 8 * IncomingMessage.firstBytes {
+            bytes.reserveCapacity(length)
+        }
         unsafe bytes.append(contentsOf: UnsafeBufferPointer(rebasing: part))
         unsafe rest = rest.dropFirst(part.count)
         guard bytes.count == length else { return nil }

@@ -5,7 +5,7 @@ package import WireMessages
 extension Directive {
     private enum Code: UInt32 {
         case fence = 1
-        case activate, standBy, reconcile, prepare, heal, compare, remove, audit
+        case activate, standBy, reconcile, prepare, heal, compare, remove, audit, rebase
     }
 
     /// Decodes a directive, rejecting unknown values because a guess could overwrite or delete a
@@ -47,6 +47,13 @@ extension Directive {
         case .compare: action = .compare(with: sources, onlyUnhealed: message.onlyUnhealed)
         case .remove: action = .remove
         case .audit: action = .audit(with: sources)
+        case .rebase:
+            var rebase = Rebase(to: nil, tableSources: sources, acceptsLoss: message.acceptsLoss)
+            if !message.base.isEmpty {
+                let target: Encoding = try known(Encoding(bytes: message.base), "encoding")
+                rebase.target = target
+            }
+            action = .rebase(rebase)
         }
         self.init(
             volume: message.volumeID, openID: message.openID, epoch: message.epoch, action: action)
@@ -78,6 +85,9 @@ extension Directive {
             (code, sources, message.onlyUnhealed) = (.compare, peers, onlyUnhealed)
         case .remove: code = .remove
         case .audit(let peers): (code, sources) = (.audit, peers)
+        case .rebase(let rebase):
+            (code, sources) = (.rebase, rebase.tableSources)
+            (message.base, message.acceptsLoss) = (rebase.target?.bytes ?? [], rebase.acceptsLoss)
         }
         message.action = code.rawValue
         message.sources = sources.map { source in

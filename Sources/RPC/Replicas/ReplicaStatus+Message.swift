@@ -91,7 +91,7 @@ extension ReplicaChange {
 
 extension RawRepresentable<UInt8> {
     /// Decodes an enum from a protobuf field; fails if the value is unknown.
-    init?(message: UInt32) {
+    package init?(message: UInt32) {
         guard let value = UInt8(exactly: message) else { return nil }
         self.init(rawValue: value)
     }

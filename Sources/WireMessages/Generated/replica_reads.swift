@@ -12,7 +12,8 @@ public enum VolumeServerPb_ReplicaReads {
 /// 1 the ranges whose live files do not match sum and files;
 /// 2 the files and tombstones of a single range;
 /// 3 the newest records of the keys, starting at offset in the first record;
-/// 4 the keys with changes in flight, for which the replica must be active in epoch.
+/// 4 the keys with changes in flight, for which the replica must be active in epoch;
+/// 5 the table of a thin replica on encoding_id, starting at offset.
 /// If fence is set, the replica must be fenced in that epoch.
 public struct VolumeServerPb_ReadReplicaRequest: WireMessage {
     public struct KeyRange: WireMessage {
@@ -53,6 +54,7 @@ public struct VolumeServerPb_ReadReplicaRequest: WireMessage {
     public var keys: [UInt64] = []
     public var offset: UInt64 = 0
     public var epoch: UInt64 = 0
+    public var encodingID: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -65,6 +67,7 @@ public struct VolumeServerPb_ReadReplicaRequest: WireMessage {
         case 6: try reader.read(&keys)
         case 7: try reader.read(&offset)
         case 8: try reader.read(&epoch)
+        case 9: try reader.read(&encodingID)
         default: reader.keep()
         }
     }
@@ -77,6 +80,7 @@ public struct VolumeServerPb_ReadReplicaRequest: WireMessage {
         writer.write(6, keys)
         writer.write(7, offset)
         writer.write(8, epoch)
+        writer.write(9, encodingID)
     }
 }
 

@@ -6,6 +6,12 @@ public enum VolumeServerPb_Shards {
     public static let operateShards = ServerStreamingMethod<
         VolumeServerPb_ShardOperation, VolumeServerPb_ShardProgress
     >("/volume_server_pb.Shards/OperateShards")
+    public static let readShards = UnaryMethod<
+        VolumeServerPb_ReadShardsRequest, VolumeServerPb_ReadShardsResponse
+    >("/volume_server_pb.Shards/ReadShards")
+    public static let receiveShard = ClientStreamingMethod<
+        VolumeServerPb_ReceiveShardRequest, VolumeServerPb_ShardProgress
+    >("/volume_server_pb.Shards/ReceiveShard")
 }
 
 public struct VolumeServerPb_ShardID: WireMessage {
@@ -152,7 +158,7 @@ public struct VolumeServerPb_ShardOperation: WireMessage {
     }
 }
 
-/// Sent every second. The last message has either is_done or error_kind.
+/// OperateShards sends one every second. The last message has either is_done or error_kind.
 public struct VolumeServerPb_ShardProgress: WireMessage {
     public var processedBytes: UInt64 = 0
     public var errorKind: UInt32 {
@@ -189,5 +195,126 @@ public struct VolumeServerPb_ShardProgress: WireMessage {
         writer.write(5, encoding)
         writer.write(6, shards)
         writer.write(7, lostFiles)
+    }
+}
+
+/// At most 32 runs of pages, with at most 64 pages in all.
+public struct VolumeServerPb_ReadShardsRequest: WireMessage {
+    public struct Run: WireMessage {
+        public var number: UInt32 = 0
+        public var firstPage: UInt64 = 0
+        public var pageCount: UInt32 = 0
+        public var unknownFields: [UInt8] = []
+        public init() {}
+        public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+            switch field {
+            case 1: try reader.read(&number)
+            case 2: try reader.read(&firstPage)
+            case 3: try reader.read(&pageCount)
+            default: reader.keep()
+            }
+        }
+        public func write(to writer: inout WireWriter) {
+            writer.write(1, number)
+            writer.write(2, firstPage)
+            writer.write(3, pageCount)
+        }
+    }
+
+    public var volumeID: UInt32 = 0
+    public var encoding: [UInt8] = []
+    public var runs: [VolumeServerPb_ReadShardsRequest.Run] = []
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&volumeID)
+        case 2: try reader.read(&encoding)
+        case 3: try reader.read(&runs)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, volumeID)
+        writer.write(2, encoding)
+        writer.write(3, runs)
+    }
+}
+
+/// pages has one entry per run: its pages as stored, with their checksums, or nothing if the run is among the failures.
+public struct VolumeServerPb_ReadShardsResponse: WireMessage {
+    public struct Failure: WireMessage {
+        public var index: UInt32 = 0
+        public var errorKind: UInt32 = 0
+        public var error = ""
+        public var unknownFields: [UInt8] = []
+        public init() {}
+        public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+            switch field {
+            case 1: try reader.read(&index)
+            case 2: try reader.read(&errorKind)
+            case 3: try reader.read(&error)
+            default: reader.keep()
+            }
+        }
+        public func write(to writer: inout WireWriter) {
+            writer.write(1, index)
+            writer.write(2, errorKind)
+            writer.write(3, error)
+        }
+    }
+
+    public var pages: [[UInt8]] = []
+    public var failures: [VolumeServerPb_ReadShardsResponse.Failure] = []
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&pages)
+        case 2: try reader.read(&failures)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, pages)
+        writer.write(2, failures)
+    }
+}
+
+/// The first message describes the shard, the following ones have only pages, and the last has only the complete
+/// encoding. A stream that ends before that leaves nothing behind.
+public struct VolumeServerPb_ReceiveShardRequest: WireMessage {
+    public var id: VolumeServerPb_ShardID {
+        get { _id ?? .init() }
+        set { _id = newValue }
+    }
+    public var hasId: Bool { _id != nil }
+    public mutating func clearId() { _id = nil }
+    private var _id: VolumeServerPb_ShardID?
+    public var collection = ""
+    public var diskType = ""
+    public var isFirstWrite = false
+    public var encoding: [UInt8] = []
+    public var pages: [UInt8] = []
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&_id)
+        case 2: try reader.read(&collection)
+        case 3: try reader.read(&diskType)
+        case 4: try reader.read(&isFirstWrite)
+        case 5: try reader.read(&encoding)
+        case 6: try reader.read(&pages)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, _id)
+        writer.write(2, collection)
+        writer.write(3, diskType)
+        writer.write(4, isFirstWrite)
+        writer.write(5, encoding)
+        writer.write(6, pages)
     }
 }

@@ -77,6 +77,7 @@ public struct VolumeServerPb_CopyFileRequest: WireMessage {
     public var ignoreSourceFileNotFound = false
     public var startOffset: UInt64 = 0
     public var holder = ""
+    public var acceptsThin = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -90,6 +91,7 @@ public struct VolumeServerPb_CopyFileRequest: WireMessage {
         case 7: try reader.read(&ignoreSourceFileNotFound)
         case 1001: try reader.read(&startOffset)
         case 1002: try reader.read(&holder)
+        case 1003: try reader.read(&acceptsThin)
         default: reader.keep()
         }
     }
@@ -103,6 +105,7 @@ public struct VolumeServerPb_CopyFileRequest: WireMessage {
         writer.write(7, ignoreSourceFileNotFound)
         writer.write(1001, startOffset)
         writer.write(1002, holder)
+        writer.write(1003, acceptsThin)
     }
 }
 
@@ -349,16 +352,19 @@ public struct VolumeServerPb_VolumeTailReceiverResponse: WireMessage {
 
 public struct VolumeServerPb_ReadVolumeFileStatusRequest: WireMessage {
     public var volumeID: UInt32 = 0
+    public var acceptsThin = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
         switch field {
         case 1: try reader.read(&volumeID)
+        case 1001: try reader.read(&acceptsThin)
         default: reader.keep()
         }
     }
     public func write(to writer: inout WireWriter) {
         writer.write(1, volumeID)
+        writer.write(1001, acceptsThin)
     }
 }
 
@@ -391,6 +397,13 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
     private var _gapBytes: UInt64?
     public var isReadOnlyForGaps = false
     public var gapEnd: UInt64 = 0
+    public var plainSize: UInt64 {
+        get { _plainSize ?? 0 }
+        set { _plainSize = newValue }
+    }
+    public var hasPlainSize: Bool { _plainSize != nil }
+    public mutating func clearPlainSize() { _plainSize = nil }
+    private var _plainSize: UInt64?
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -409,6 +422,7 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
         case 1001: try reader.read(&_gapBytes)
         case 1002: try reader.read(&isReadOnlyForGaps)
         case 1003: try reader.read(&gapEnd)
+        case 1004: try reader.read(&_plainSize)
         default: reader.keep()
         }
     }
@@ -427,6 +441,7 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
         writer.write(1001, _gapBytes)
         writer.write(1002, isReadOnlyForGaps)
         writer.write(1003, gapEnd)
+        writer.write(1004, _plainSize)
     }
 }
 
