@@ -45,6 +45,9 @@ package protocol ClusterEnvironment: Sendable {
         progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(StepError) -> CallResult
 
+    /// Returns an encoding with a random id, which begins now.
+    func newEncoding(_ ratio: ShardRatio) -> Encoding
+
     func log(_ level: ClusterLogLevel, _ message: String)
 }
 
@@ -67,6 +70,8 @@ package enum ServerOperation: Sendable, Hashable {
     case compact(VolumeID)
     case commitCompaction(VolumeID)
     case discardCompaction(VolumeID)
+    /// An operation that requires ``ConnectedServer/storesShards``; progress is in bytes of the base.
+    case shards(ShardOperation)
 }
 
 /// Selects which replicas to delete, since a server may have a volume in several directories.
@@ -98,6 +103,8 @@ package struct CallResult: Sendable, Hashable {
     package var garbage: Double
     /// The volume's size in bytes after ``ServerOperation/commitCompaction(_:)``.
     package var size: UInt64 = 0
+    /// The result of ``ServerOperation/shards(_:)``.
+    package var shards = ShardReply()
 
     package init(files: UInt64 = 0, garbage: Double = 0) {
         self.files = files

@@ -83,6 +83,16 @@ package struct Executor: Sendable {
         return try result.get()
     }
 
+    /// Returns the job that a request would start now, without starting it.
+    package func preview(_ request: JobRequest, for id: VolumeID) throws(Obstacle) -> Job {
+        let result = try? environment.withState { scheduler, map, conditions in
+            Result { () throws(Obstacle) in try scheduler.preview(request, for: id, map, conditions)
+            }
+        }
+        guard let result else { throw Executor.lostLeadership }
+        return try result.get()
+    }
+
     private static let lostLeadership = Obstacle(.busy, "this master lost leadership: try again")
 
     /// Queues a request and waits for its job to end.
@@ -142,10 +152,7 @@ package struct Executor: Sendable {
         for start in stride(from: 0, to: ids.count, by: Scheduler.pageLimit) {
             let page = try? environment.withState { _, map, _ in
                 ids[start...].prefix(Scheduler.pageLimit).map { id in
-                    let sizes = map.replicas(of: id).map {
-                        $0.info.size - min($0.info.deletedByteCount, $0.info.size)
-                    }
-                    return (sizes.max() ?? 0, id)
+                    (map.replicas(of: id).map(\.liveSize).max() ?? 0, id)
                 }
             }
             liveBytes += page ?? []

@@ -39,15 +39,23 @@ package struct DrainHealth: Sendable {
         guard !drains.isEmpty else { return [] }
         var listed: [DirectoryID: [VolumeID]] = [:]
         for directory in drains.flatMap(\.directories) { listed[directory] = [] }
+        var encoded: [VolumeID] = []
         map.catalog.forEachRow { row in
+            if !row.encodings.listed.isEmpty { encoded.append(row.id) }
             for replica in row.replicas { listed[replica.directory]?.append(row.id) }
         }
         for index in drains.indices {
-            let open = drains[index].server.map { map.volumes(on: $0.key) } ?? []
+            // The catalog does not say where shards are, so a disk that is away may have any.
+            let open =
+                drains[index].server.map { map.volumes(on: $0.key) + map.shardVolumes(on: $0.key) }
+                ?? encoded
             let ids = Set(drains[index].directories.flatMap { listed[$0] ?? [] } + open)
-            drains[index].isBusy = conditions.isWarmingUp
+            let address = drains[index].server?.address
+            drains[index].isBusy =
+                conditions.isWarmingUp
+                || scheduler.running.values.contains { $0.shards.contains { $0.server == address } }
             for id in ids.sorted() {
-                guard let set = ReplicaSet(id, in: map) else { continue }
+                guard let set = ReplicaSet(includingShards: id, in: map) else { continue }
                 drains[index].count(VolumeHealth(set, map, scheduler, conditions), conditions)
             }
         }
@@ -106,10 +114,22 @@ package struct DrainHealth: Sendable {
         let set = volume.set
         let here = set.replicas.filter { directories.contains($0.directory) }
         guard !volume.has(.expired) else { return }
+        let shards = set.shards.filter {
+            directories.contains($0.directory) && !set.row.encodings.retired.contains($0.encoding)
+        }
+        let shardBytes = shards.reduce(0) { $0 &+ $1.status.size }
         if let replica = here.first(where: { hasToLeave($0, of: volume) }) {
-            volumes.append((set.id, replica.observed?.info.size ?? 0))
+            volumes.append((set.id, shardBytes &+ (replica.observed?.localSize ?? 0)))
             stuck[set.id] = obstacle(to: replica, of: volume, conditions)
             return
+        }
+        if !shards.isEmpty {
+            volumes.append((set.id, shardBytes))
+            stuck[set.id] = obstacle(to: shards, of: volume, conditions)
+            return
+        }
+        if server == nil, volume.has(.shardsMissing) || volume.has(.shardsLost) {
+            problems.append("volume \(set.id) lacks shards, which may be here")
         }
         for replica in here {
             guard
@@ -159,6 +179,21 @@ package struct DrainHealth: Sendable {
         guard volume.job == nil else { return nil }
         if let obstacle = volume.note?.obstacle, !obstacle.isEmpty { return obstacle }
         return volume.has(.notAdopted) ? "its id is too far above the cluster's largest" : nil
+    }
+
+    private func obstacle(
+        to shards: [ObservedShard], of volume: VolumeHealth, _ conditions: Conditions
+    ) -> String? {
+        if let holder = conditions.lockHolder { return "\(holder) holds the admin lock" }
+        guard volume.job == nil else { return nil }
+        if let obstacle = volume.note?.obstacle, !obstacle.isEmpty { return obstacle }
+        let used = volume.set.bases.map(\.encoding.id)
+        guard shards.contains(where: { used.contains($0.encoding) }) else {
+            return
+                "no member uses its shards here, but they cannot be deleted yet: see weed cluster status"
+        }
+        let errors = volume.note?.errors ?? [:]
+        return errors[.drain] ?? errors[.cleanup] ?? errors[.rebuild]
     }
 
     private func problem(_ issue: VolumeIssue, of volume: VolumeHealth) -> String {

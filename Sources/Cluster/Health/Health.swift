@@ -14,7 +14,7 @@ package struct Health: Sendable {
         package fileprivate(set) var count = 0
         /// The affected volumes with the lowest ids.
         package fileprivate(set) var examples: [VolumeHealth] = []
-        /// The earliest time at which an affected volume lost a member.
+        /// The earliest time at which an affected volume lost a member or a shard.
         package fileprivate(set) var degradedSince: Duration?
     }
 
@@ -47,7 +47,9 @@ package struct Health: Sendable {
                 volumeCount += 1
                 continue
             }
-            guard let set = ReplicaSet(id, in: map) else { continue }
+            guard let set = ReplicaSet(includingShards: id, in: map),
+                !set.hasOnlyShards || !set.shards.isEmpty
+            else { continue }
             let volume = VolumeHealth(set, map, scheduler, conditions)
             count(volume)
             for member in set.awaited where set.isLive {
@@ -93,7 +95,7 @@ extension Health.Finding {
     fileprivate mutating func add(_ volume: VolumeHealth) {
         count += 1
         if examples.count < Health.exampleLimit { examples.append(volume) }
-        if let since = volume.note?.degradedSince {
+        if let since = volume.note?.degradedSince ?? volume.note?.shardsMissingSince {
             degradedSince = min(degradedSince ?? since, since)
         }
     }

@@ -19,11 +19,17 @@ package struct Remedies<Map: ClusterMap> {
         let set = volume.set
         let server = issue.directory.flatMap(set.replica(in:))?.server.key
         switch issue.kind {
-        case .lost: return [.forget]
+        case .lost:
+            return ShardRemedies(planner, volume).canSalvage ? [.decode(force: true)] : [.forget]
+        case .shardsLost, .shardsMissing, .shardDamaged, .shardsMisplaced, .converting,
+            .unlistedShards:
+            return ShardRemedies(planner, volume).commands(for: issue.kind)
         case .onlyStale: return newestReplica(of: set).map { [.accept($0.server.key)] } ?? []
         case .underReplicated: return completion(of: volume)
         case .inactive: return !set.hasSource && !set.missing.isEmpty ? [.accept(nil)] : []
         case .diverged: return withAllMembers(set, .merge(including: nil))
+        case .uniqueFiles where set.isBeyondMerging(issue.directory, volume.note):
+            return server.map { [.remove($0, .force, isTool: false)] } ?? []
         case .uniqueFiles: return withAllMembers(set, .merge(including: server))
         case .overReplicated:
             return resize(set, to: set.row.replication)
@@ -55,7 +61,13 @@ package struct Remedies<Map: ClusterMap> {
     /// This is normally a repair. If no server can take a new replica, ``makeRoom(in:)`` decides.
     private func completion(of volume: VolumeHealth) -> [JobRequest] {
         do throws(Obstacle) {
-            _ = try planner.plan(.repair, for: volume.set.id)
+            let set = volume.set
+            guard EncodingPlanner(planner: planner, set: set).removalOfStranded() == nil else {
+                return [.repair]
+            }
+            _ =
+                set.isEncoded
+                ? try planner.replacement(in: set) : try planner.plan(.repair, for: set.id)
         } catch {
             if error.kind == .refused, volume.set.isManaged { return makeRoom(in: volume) }
         }

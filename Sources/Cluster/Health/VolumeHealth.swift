@@ -40,6 +40,7 @@ package struct VolumeHealth: Sendable {
         self.job = job
         guard set.isLive else {
             if set.row.stage == .deleted { checkDeleted() }
+            if set.row.stage == .converting { add(.converting) } else { checkShards() }
             return
         }
         if set.id > acceptedID { add(.notAdopted) }
@@ -53,6 +54,7 @@ package struct VolumeHealth: Sendable {
         for member in set.members { checkMember(member) }
         checkMode()
         checkNonMembers()
+        checkShards()
     }
 
     /// The severity of the worst issue, or `nil` if there is none.
@@ -125,7 +127,7 @@ package struct VolumeHealth: Sendable {
         } else if row.mode == .epochs, member.status?.hasUnreplicatedChanges == true {
             add(.unreplicatedChanges, member)
         } else if !set.isActive(member) || ReplicaEvidence(set).newestEpoch(of: member) > row.epoch
-            || member.status == nil && (member.isHeld || isManaged)
+            || member.status == nil && (member.isHeld || isManaged) || row.isStranded(member)
         {
             add(note?.failing.contains(member.directory) == true ? .failing : .inactive, member)
         } else if info.collection != row.collection || info.ttl != row.ttl
@@ -160,6 +162,32 @@ package struct VolumeHealth: Sendable {
             } else {
                 add(.uncompared, observed)
             }
+        }
+    }
+
+    private mutating func checkShards() {
+        guard !set.shards.isEmpty || !set.row.encodings.isEmpty else { return }
+        for base in set.bases {
+            if !base.isReadable {
+                add(.shardsLost, count: UInt64(base.readableCount))
+            } else if case let missing = base.missing, !missing.isEmpty {
+                add(.shardsMissing, count: UInt64(missing.count))
+            }
+            let damaged = base.damaged.map(\.directory)
+            for directory in Set(damaged).sorted() {
+                let count = UInt64(damaged.count { $0 == directory })
+                issues.append(VolumeIssue(kind: .shardDamaged, directory: directory, count: count))
+            }
+            if !ShardPlacement(base, set.row.encodings.domain).keepsRule { add(.shardsMisplaced) }
+            if base.copies.contains(where: \.status.isScrubOverdue) { add(.scrubOverdue) }
+        }
+        if !set.members.isEmpty, set.isEncoded, set.row.encodings.plainReplication == nil,
+            set.row.mode != .compatibility
+        {
+            add(.encoding)
+        }
+        if case let count = set.unlistedShards.count, count > 0 {
+            add(.unlistedShards, count: UInt64(count))
         }
     }
 

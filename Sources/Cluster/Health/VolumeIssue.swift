@@ -23,7 +23,11 @@ package struct VolumeIssue: Sendable, Hashable {
         case lost
         /// Replicas are open, and none of them is a member.
         case onlyStale
+        /// Too few shards are connected to read a base.
+        case shardsLost
         case underReplicated
+        case shardsMissing
+        case shardDamaged
         /// A member has files that are known to be damaged.
         case damaged
         /// A member's index was rebuilt from a damaged data file, so records may be missing.
@@ -45,6 +49,12 @@ package struct VolumeIssue: Sendable, Hashable {
         /// The members are about to be compared.
         case unverified
         case misplaced
+        /// One server, rack or data center has more shards than the volume can lose.
+        case shardsMisplaced
+        /// The volume is encoded, but does not have the replication setting for that yet.
+        case encoding
+        /// SeaweedFS's shards are being converted, and take no deletes meanwhile.
+        case converting
         case overReplicated
         /// A member's collection, TTL or replication setting differs from the catalog's.
         case settingsDiffer
@@ -59,12 +69,14 @@ package struct VolumeIssue: Sendable, Hashable {
         case uncompared
         /// The volume was deleted, but an unlisted replica of it still has files.
         case orphan
+        /// There are shards that neither the catalog nor a replica names.
+        case unlistedShards
 
         /// A non-member replica has nothing that the members need.
         case stale
         /// An operator marked a member read-only.
         case marked
-        /// A member's checksums were not verified within its server's scrub period.
+        /// The checksums of a member or a shard were not verified within its server's scrub period.
         case scrubOverdue
         case compatibility
         /// The volume's TTL has run out.
@@ -72,13 +84,14 @@ package struct VolumeIssue: Sendable, Hashable {
 
         package var severity: Severity {
             switch self {
-            case .lost, .onlyStale: .unreadable
+            case .lost, .onlyStale, .shardsLost: .unreadable
             case .underReplicated, .damaged, .incomplete, .diverged, .hints, .unreplicatedChanges,
-                .failing:
+                .failing, .shardsMissing, .shardDamaged:
                 .atRisk
             case .silent, .peerFailure, .inactive, .unverified, .misplaced, .overReplicated,
                 .settingsDiffer,
-                .notAdopted, .readOnly, .uniqueFiles, .uncompared, .orphan:
+                .notAdopted, .readOnly, .uniqueFiles, .uncompared, .orphan, .shardsMisplaced,
+                .encoding, .converting, .unlistedShards:
                 .attention
             case .stale, .marked, .scrubOverdue, .compatibility, .expired: .note
             }
@@ -88,7 +101,7 @@ package struct VolumeIssue: Sendable, Hashable {
     package var kind: Kind
     /// The directory of the affected replica, or `nil` if the issue concerns the whole volume.
     package var directory: DirectoryID?
-    /// The number of damaged files, unique files or hints, depending on the kind.
+    /// The number of damaged files, unique files, hints or shards, depending on the kind.
     package var count: UInt64 = 0
 }
 

@@ -35,6 +35,15 @@ package protocol ClusterMap {
     func isKnownHealthy(_ id: VolumeID) -> Bool
     /// The volumes that the catalog or a connected server has, in ascending order.
     var volumeIDs: [VolumeID] { get }
+
+    /// Returns the copies of a volume's shards, of all encodings, in a deterministic order.
+    func shards(of id: VolumeID) -> [ObservedShard]
+    /// The volumes of which a server has shards, ascending.
+    func shardVolumes(on server: ServerKey) -> [VolumeID]
+    /// Returns the servers that have a volume's shards in SeaweedFS's format, sealed or not.
+    func seaweedFSHolders(of id: VolumeID) -> [SeaweedFSHolder]
+    /// Why the masters cannot record encodings yet, if that is so.
+    var erasureBlocker: String? { get }
 }
 
 /// An immutable description of a connected volume server.
@@ -56,6 +65,8 @@ package final class ConnectedServer: Sendable {
     package let diskTypes: [String]
     /// Whether the server accepts directives and reports a ``ReplicaStatus`` for each volume.
     package let takesDirectives: Bool
+    /// Whether the server can hold shards and thin replicas.
+    package let storesShards: Bool
     /// Whether the server has sent no heartbeat for 15 s.
     package let isSilent: Bool
     /// The error for each peer that the server cannot replicate to, keyed by `host:port`.
@@ -65,7 +76,8 @@ package final class ConnectedServer: Sendable {
         key: ServerKey, id: String, address: PeerAddress, publicURL: String = "",
         location: Location,
         directories: [(name: String, path: String)], diskTypes: [String] = [""],
-        takesDirectives: Bool, isSilent: Bool = false, peerFailures: [String: String] = [:]
+        takesDirectives: Bool, storesShards: Bool = false, isSilent: Bool = false,
+        peerFailures: [String: String] = [:]
     ) {
         self.key = key
         self.id = id
@@ -80,6 +92,7 @@ package final class ConnectedServer: Sendable {
         }
         self.diskTypes = diskTypes
         self.takesDirectives = takesDirectives
+        self.storesShards = storesShards
         self.isSilent = isSilent
         self.peerFailures = peerFailures
     }
@@ -157,19 +170,23 @@ package enum DrainMark {
 
 extension ClusterMap {
     package func isKnownHealthy(_ id: VolumeID) -> Bool { false }
+    package func seaweedFSHolders(of id: VolumeID) -> [SeaweedFSHolder] { [] }
+    package var erasureBlocker: String? { nil }
 
     package var volumeIDs: [VolumeID] {
-        let open = connectedServers.flatMap { volumes(on: $0.key) }
+        let open = connectedServers.flatMap { volumes(on: $0.key) + shardVolumes(on: $0.key) }
         return Set(catalog.volumeIDs + open).sorted()
     }
 
     /// Returns the directories of a volume's members, as recorded in the catalog.
     ///
     /// A new leader uses them for lookups until the servers have reported. The result is `nil` if
-    /// the volume is still being adopted or the catalog lacks a member's address.
+    /// the volume is still being adopted or converted, or the catalog lacks a member's address.
     package func memberDirectories(of id: VolumeID) -> [DirectoryRow]? {
         let catalog = catalog
-        guard catalog.isEnabled, let row = catalog[id], row.stage != .adopting else { return nil }
+        guard catalog.isEnabled, let row = catalog[id], row.stage != .adopting,
+            row.stage != .converting
+        else { return nil }
         guard row.stage == .established else { return [] }
         let members = row.members.compactMap { catalog.directories[$0] }.filter { $0.grpcPort > 0 }
         return members.count == row.members.count ? members.sorted { $0.url < $1.url } : nil
@@ -188,9 +205,16 @@ extension ClusterMap {
 
     /// Whether the replica's server or directory is being drained.
     package func isDrained(_ replica: ObservedReplica) -> Bool {
+        isDrained(replica.directory, of: replica.server)
+    }
+
+    /// Whether the shard's server or directory is being drained.
+    func isDrained(_ shard: ObservedShard) -> Bool { isDrained(shard.directory, of: shard.server) }
+
+    private func isDrained(_ id: DirectoryID, of server: ConnectedServer) -> Bool {
         guard !drains.isEmpty else { return false }
-        let directory = replica.server.directories.first { $0.id == replica.directory }
-        return isDrained(replica.server)
+        let directory = server.directories.first { $0.id == id }
+        return isDrained(server)
             || directory.map { drains.contains(DrainMark.directory($0.name)) } ?? false
     }
 }

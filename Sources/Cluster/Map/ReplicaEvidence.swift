@@ -1,4 +1,5 @@
 internal import Allocation
+internal import Model
 internal import ReplicaControl
 
 /// Decides, without reading files, whether a non-member replica is provably stale.
@@ -108,8 +109,31 @@ extension VolumeRow {
     mutating func abandonMissing(of set: ReplicaSet) {
         let hasWitness = mode == .epochs && set.responsive.contains(where: \.isWitness)
         for member in set.missing { self[member.directory] = .excluded }
-        if !hasWitness { unlistFormerMembers() }
+        if !hasWitness {
+            unlistFormerMembers()
+            forgetEncodings(unusedBy: set.members)
+        }
         stage = .established
         endEpoch()
+    }
+
+    /// Makes a replica the only member.
+    ///
+    /// The other replicas may be newer. They become unlisted, and so are kept while they have
+    /// changes that this one lacks.
+    mutating func accept(_ replica: ObservedReplica) {
+        (replicas, stage) = ([CatalogReplica(replica.directory, .member)], .established)
+        endEpoch()
+        (mode, hasDiverged) = (replication.copies == 1 ? .single : .compatibility, false)
+        isResizing = replication.copies > 1
+        forgetEncodings(unusedBy: [replica])
+        if let base = replica.base { encodings.list(base, isReady: true) }
+    }
+
+    /// Marks the volume as deleted, which also condemns its shards.
+    mutating func markDeleted() {
+        stage = .deleted
+        endEpoch()
+        encodings.retire(encodings.listed.map(\.encoding.id))
     }
 }

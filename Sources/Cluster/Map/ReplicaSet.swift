@@ -37,6 +37,8 @@ package struct ReplicaSet: Sendable {
     package let replicas: [Replica]
     /// The members that are open on connected servers, by address.
     package let members: [ObservedReplica]
+    /// The copies of the volume's shards on connected servers, of all encodings.
+    package let shards: [ObservedShard]
 
     /// Returns `nil` if neither the catalog nor any server knows the volume.
     package init?(_ id: VolumeID, in map: some ClusterMap) {
@@ -69,7 +71,31 @@ package struct ReplicaSet: Sendable {
         self.replicas = replicas
         isProvisional = row != stored
         members = row.stage == .deleted ? [] : observed.filter { row[$0.directory] == .member }
+        shards = map.shards(of: id)
     }
+
+    /// Like ``init(_:in:)``, but also describes a volume of which only shards are known.
+    package init?(includingShards id: VolumeID, in map: some ClusterMap) {
+        guard let set = ReplicaSet(id, in: map) ?? ReplicaSet(shardsOf: id, in: map) else {
+            return nil
+        }
+        self = set
+    }
+
+    private init?(shardsOf id: VolumeID, in map: some ClusterMap) {
+        let (shards, holder) = (map.shards(of: id), map.seaweedFSHolders(of: id).first)
+        guard let collection = holder?.collection ?? shards.first?.status.collection else {
+            return nil
+        }
+        let diskType = holder?.diskType ?? shards.first?.server.diskTypes.first ?? ""
+        let info = VolumeInfo(id: id, collection: collection, diskType: diskType)
+        row = VolumeRow(info, stage: .deleted, mode: .single)
+        (isManaged, authority) = (map.catalog.isEnabled, map.catalog.authority)
+        (isProvisional, replicas, members, self.shards) = (false, [], [], shards)
+    }
+
+    /// Whether there is neither a row nor a replica, so that ``row`` is only a stand-in.
+    package var hasOnlyShards: Bool { row.revision == 0 && row.stage == .deleted }
 
     /// Builds the initial row for a volume that servers report but the catalog lacks.
     private static func firstRow(
@@ -117,9 +143,10 @@ package struct ReplicaSet: Sendable {
     }
 
     package var id: VolumeID { row.id }
+    var name: VolumeName { VolumeName(collection: row.collection, id: id) }
     /// The number of replicas that the replication setting requires.
     package var wanted: Int { row.replication.copies }
-    /// Whether clients may use the volume; false while it is being created and once it is deleted.
+    /// Whether clients may use the replicas; false during creation or conversion, and after deletion.
     package var isLive: Bool { row.stage == .adopting || row.stage == .established }
 
     /// The members that are not open on a connected server.
@@ -210,7 +237,9 @@ package struct ReplicaSet: Sendable {
 
     /// Whether all open replicas are active members, so that checking the volume is not urgent.
     package var isUndisturbed: Bool {
-        guard row.stage == .established, !isProvisional, !members.isEmpty else { return false }
+        guard row.stage == .established, !isProvisional, !members.isEmpty,
+            !members.contains(where: row.isStranded)
+        else { return false }
         return members.count == replicas.count { $0.observed != nil }
             && members.allSatisfy { member in
                 isActive(member) && !member.isHeld && member.status?.configured == nil
@@ -247,7 +276,8 @@ package struct ReplicaSet: Sendable {
     ///
     /// A reconfiguration does not prevent assigns, because writes wait for it to finish.
     package var isAssignable: Bool {
-        isLive && members.count == wanted && !hasMissing
+        isLive && members.count == wanted && !hasMissing && row.encodings.listed.isEmpty
+            && !isEncoded
             && members.allSatisfy { !$0.server.isSilent && $0.status?.standby ?? 0 == 0 }
             && !members.contains { failingPeer(of: $0) != nil }
     }

@@ -1,5 +1,6 @@
 internal import Allocation
 internal import Model
+internal import ReplicaControl
 
 /// A server's share of the data on one disk type: its actual and its target usage.
 package struct ServerShare: Sendable {
@@ -31,7 +32,9 @@ package struct ServerShare: Sendable {
                 server: server, diskType: diskType, bytes: bytes,
                 capacity: max(1, bytes + capacity.room(map.volumeSizeLimit)))
         }
-        let moves = scheduler.running.values.filter { $0.kind.isMove && $0.diskType == diskType }
+        let moves = scheduler.running.values.filter {
+            $0.kind.isMove && $0.diskType == diskType && $0.shards.isEmpty
+        }
         for move in moves.sorted(by: { $0.id < $1.id }) {
             let present = map.replicas(of: move.volume).map(\.server.key)
             for index in shares.indices {
@@ -190,14 +193,9 @@ package struct Balance: Sendable {
                 return nil
             }
             if targets.isEmpty { continue }
-            let sizes = map.volumes(on: source.server.key).compactMap { id -> (VolumeID, Double)? in
-                guard moved[id].map({ now - $0 >= Balance.restTime }) ?? true,
-                    let info = map.replicas(of: id).first(where: {
-                        $0.server.key == source.server.key
-                    })?.info,
-                    DiskTypeName.inner(info.diskType) == source.diskType
-                else { return nil }
-                return (id, Double(info.size))
+            let sizes = Movable.all(on: source, map).filter { item in
+                // A volume has many shards to spread, so only its replicas rest between moves.
+                item.isShard || moved[item.volume].map { now - $0 >= Balance.restTime } ?? true
             }
             for (rank, target) in targets {
                 guard weighed < Balance.searchLimit else {
@@ -205,10 +203,12 @@ package struct Balance: Sendable {
                     return nil
                 }
                 weighed += sizes.count + 1
-                let gains = sizes.map { (id: $0, gain: source.gain(moving: $1, to: target)) }
-                for (id, _) in gains.filter({ $0.gain > 0 }).sorted(by: { $0.gain > $1.gain }) {
+                let gains = sizes.map {
+                    (item: $0, gain: source.gain(moving: Double($0.bytes), to: target))
+                }
+                for (item, _) in gains.filter({ $0.gain > 0 }).sorted(by: { $0.gain > $1.gain }) {
                     do throws(Obstacle) {
-                        return try planner.balance(id, from: source.server, to: target.server)
+                        return try planner.balance(item, from: source.server, to: target.server)
                     } catch {
                         search.isBusy = search.isBusy || error.kind == .busy
                     }
@@ -219,13 +219,54 @@ package struct Balance: Sendable {
     }
 }
 
+/// A replica or a shard that balancing may move off a server.
+private struct Movable {
+    let volume: VolumeID
+    let bytes: UInt64
+    let isShard: Bool
+
+    static func all(on share: ServerShare, _ map: some ClusterMap) -> [Movable] {
+        let key = share.server.key
+        let replicas = map.volumes(on: key).compactMap { id -> Movable? in
+            guard let replica = map.replicas(of: id).first(where: { $0.server.key == key }),
+                DiskTypeName.inner(replica.info.diskType) == share.diskType
+            else { return nil }
+            return Movable(volume: id, bytes: replica.localSize, isShard: false)
+        }
+        let shards = map.shardVolumes(on: key).compactMap { id -> Movable? in
+            guard let row = map.catalog[id], row.diskType == share.diskType,
+                let shard = map.shards(of: id).first(where: {
+                    $0.server.key == key && $0.encoding == row.encodings.listed.last?.encoding.id
+                })
+            else { return nil }
+            return Movable(volume: id, bytes: shard.status.size, isShard: true)
+        }
+        return replicas + shards
+    }
+}
+
 extension Planner {
     fileprivate func balance(
-        _ id: VolumeID, from source: ConnectedServer, to target: ConnectedServer
+        _ item: Movable, from source: ConnectedServer, to target: ConnectedServer
     ) throws(Obstacle) -> Job {
+        let id = item.volume
         guard let set = ReplicaSet(id, in: map),
-            let member = set.members.first(where: { $0.server.key == source.key }),
-            scheduler.notes[id]?.backOffs[.balance]?.retryAt ?? .zero <= conditions.now,
+            scheduler.notes[id]?.backOffs[.balance]?.retryAt ?? .zero <= conditions.now
+        else { throw Obstacle(.refused, "it cannot be moved now") }
+        let job =
+            item.isShard
+            ? try ShardPlanner(planner: self, set: set).balance(from: source, to: target)
+            : try balance(set, from: source, to: target)
+        guard scheduler.running[id] == nil, scheduler.controlling[id] == nil,
+            scheduler.hasRoom(.transfer, on: [source.key, target.key])
+        else { throw Obstacle(.busy, "it or its servers are busy") }
+        return job
+    }
+
+    private func balance(
+        _ set: ReplicaSet, from source: ConnectedServer, to target: ConnectedServer
+    ) throws(Obstacle) -> Job {
+        guard let member = set.members.first(where: { $0.server.key == source.key }),
             whyIneligible(target, for: set) == nil
         else { throw Obstacle(.refused, "it cannot go there") }
         let others = set.members.filter { $0.server.key != source.key }.map(\.server.location)
@@ -233,9 +274,6 @@ extension Planner {
             throw Obstacle(.refused, Planner.misplaced(target))
         }
         try checkMovable(set)
-        guard scheduler.running[id] == nil, scheduler.controlling[id] == nil,
-            scheduler.hasRoom(.transfer, on: [source.key, target.key])
-        else { throw Obstacle(.busy, "it or its servers are busy") }
         return move(.balance, member, of: set, to: target)
     }
 }

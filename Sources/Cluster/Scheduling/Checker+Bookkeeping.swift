@@ -25,9 +25,17 @@ extension Checker {
         }
         if set.isLive {
             recordExternalChanges(&row)
+            // The row has to outlive the shards. A member that is away may still need them.
+            if hasExpired, !row.encodings.isEmpty,
+                set.missing.allSatisfy({ $0.absence == .expired })
+            {
+                row.markDeleted()
+                return .put(row)
+            }
             if row.members.isEmpty || hasExpired {
                 return row.revision > 0 ? .drop(row.id, revision: row.revision) : nil
             }
+            EncodingBookkeeping(set: set, isIdle: running == nil).update(&row)
             if running == nil {
                 followReplication(&row)
                 endWaiting(&row)
@@ -52,6 +60,7 @@ extension Checker {
             row[replica.directory] = nil
         }
         (row.epoch, row.memberEpoch) = (newest + 1, newest + 1)
+        row.encodings.forget()
         guard self.set.isLive else { return row }
         if row.mode == .epochs, !self.set.hasUnreportedMember, !witnesses.isEmpty,
             witnesses.allSatisfy({ $0.status?.epoch == newest })
@@ -215,7 +224,9 @@ extension Checker {
         // so it is kept until the volume is fully replicated without it. A missing member that does
         // block writes is dropped as soon as enough members remain to accept writes.
         let enough = row.mode == .compatibility || set.hasSource ? set.wanted : set.quorum
-        if !set.missing.isEmpty, set.responsive.count >= enough, isOverdue() {
+        if !set.missing.isEmpty, set.responsive.count(where: { !row.isStranded($0) }) >= enough,
+            isOverdue()
+        {
             row.abandonMissing(of: set)
         }
     }

@@ -12,6 +12,8 @@ struct Checker<Map: ClusterMap> {
     let planner: Planner<Map>
     let set: ReplicaSet
     var note: VolumeSchedulingState
+    /// Whether the running job should be stopped, because a rebuild is waiting for it.
+    var interruptsJob = false
 
     var map: Map { planner.map }
     var now: Duration { planner.conditions.now }
@@ -33,18 +35,30 @@ struct Checker<Map: ClusterMap> {
         {
             return job
         }
-        guard running == nil else { return nil }
-        guard set.isLive else { return deletion() }
-        do throws(Obstacle) {
-            if let job = try redundancy() { return job }
-        } catch {
-            noteObstacle(error)
+        let erasure = ErasureChecker(planner: planner, set: set)
+        if set.row.stage == .converting { return running == nil ? erasure.conversion(&note) : nil }
+        let rebuild = erasure.rebuild(&note)
+        if let running {
+            interruptsJob = rebuild != nil && running.kind == .vacuum && running.isStoppable
+            return nil
         }
-        if let job = maintenanceJob() { return job }
+        guard set.isLive else { return deletion() ?? erasure.cleanup(&note) }
+        // Members come before shards, because a thin replica is copied quickly.
+        if let job = erasure.preparation(&note) { return job }
         do throws(Obstacle) {
-            return try relocation()
+            if var job = try redundancy() {
+                job.isUrgent =
+                    set.members.count == 1 && !set.row.isResizing || rebuild?.isUrgent == true
+                return job
+            }
         } catch {
-            noteObstacle(error)
+            note.add(error, now: now)
+        }
+        if let job = rebuild ?? maintenanceJob() ?? erasure.upkeep(&note) { return job }
+        do throws(Obstacle) {
+            return try relocation() ?? erasure.policy(&note)
+        } catch {
+            note.add(error, now: now)
             return nil
         }
     }
@@ -70,11 +84,6 @@ struct Checker<Map: ClusterMap> {
         note.comparisons = note.comparisons.filter { [note, set] directory, _ in
             note.uniqueFiles(in: directory, of: set) != nil
         }
-    }
-
-    private mutating func noteObstacle(_ obstacle: Obstacle) {
-        if obstacle.kind != .busy, note.obstacle.isEmpty { note.obstacle = obstacle.description }
-        _ = note.hasReached(now + .seconds(obstacle.kind == .busy ? 1 : 2), now: now)
     }
 
     /// Returns a new job, or `nil` while jobs of this kind are backing off.
@@ -119,7 +128,7 @@ struct Checker<Map: ClusterMap> {
 
     /// Returns the ``Standby`` notices still to send, which tell replicas why they are inactive.
     private mutating func notices() -> [DirectoryID: Standby] {
-        guard set.isManaged, set.row.stage != .creating else { return [:] }
+        guard set.isManaged, set.isLive || set.row.stage == .deleted else { return [:] }
         var notices: [DirectoryID: Standby] = [:]
         for replica in set.replicas {
             // Skip a replica that is being removed. A notice could advance the replica to the epoch
@@ -216,12 +225,10 @@ struct Checker<Map: ClusterMap> {
             return job
         }
         if set.isWhole, set.isActive,
-            let leftover = set.leftovers.first(where: { !$0.server.isSilent })
+            let leftover = set.leftovers.first(where: { !$0.server.isSilent }),
+            note.mayTry(.cleanup, now: now)
         {
-            let id = leftover.directory
-            var job = job(.cleanup, [.verify(without: [id]), .remove(id, .proof)], load: .scan)
-            job?.source = leftover.server
-            if let job { return job }
+            return planner.cleanup(leftover, of: set)
         }
         return comparison() ?? expiry()
     }

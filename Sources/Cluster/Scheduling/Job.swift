@@ -38,6 +38,16 @@ package enum JobRequest: Sendable, Hashable {
     case vacuum(threshold: Double, isAutomatic: Bool)
     /// Compares the members, and reports them if they differ.
     case audit
+    /// Moves the volume's data into shards; the default ratio is the present or the configured one.
+    ///
+    /// `force` converts SeaweedFS's shards even if some are missing.
+    case encode(ShardRatio?, force: Bool)
+    /// Turns an encoded volume into a plain one; `force` gives up what cannot be restored.
+    case decode(force: Bool)
+    /// Has every holder read its shards.
+    case verifyShards
+    /// Deletes the shards that neither the catalog nor a replica names.
+    case discardShards
 }
 
 /// The condition under which a replica may be deleted.
@@ -60,6 +70,12 @@ package struct MemberChange: Sendable, Hashable {
     /// Whether to merge the members, along with the replica on `mergeSource` if that is set.
     package var merges = false
     package var mergeSource: ServerKey?
+    /// The encodings to retire, which no member that stays may name in its reply to the fence.
+    package var retire: [EncodingID] = []
+    /// Whether `replication` is raised for an encoded volume, or restored for a decoded one.
+    var transition: Transition?
+
+    enum Transition { case toEncoded, toPlain }
 }
 
 /// One part of a job.
@@ -96,6 +112,9 @@ package enum Step: Sendable, Hashable {
     case compact(threshold: Double)
     /// Waits for uploads whose file ids were assigned before the job began.
     case pause(Duration)
+    case erasure(ErasureStep)
+    /// Plans further steps, and inserts them after this one.
+    case plan(Goal)
 
     /// The step's name in job listings.
     package var name: String {
@@ -116,6 +135,8 @@ package enum Step: Sendable, Hashable {
         case .resume: "resume"
         case .compact: "compact"
         case .pause: "pause"
+        case .erasure(let step): step.name
+        case .plan: "plan"
         }
     }
 }
@@ -128,12 +149,13 @@ package struct Job: Sendable {
         case create, repair, rejoin, join, move, drain, balance, placement, replication
         case prepare, heal, audit, compare, merge, accept, forget
         case cleanup, remove, delete, expire, vacuum
+        case encode, decode, convert, rebuild, rebase, retire, verify
 
         /// Whether this is a control job, which keeps the volume available.
         ///
         /// A control job may run alongside the volume's other job, and is omitted from listings.
         package var isControl: Bool { self == .record || self == .reconfigure || self == .notify }
-        /// Whether the job moves a replica between servers.
+        /// Whether the job moves a replica or a shard between servers.
         package var isMove: Bool { [.move, .drain, .balance, .placement].contains(self) }
     }
 
@@ -169,7 +191,18 @@ package struct Job: Sendable {
     /// The server that failed to create the volume.
     package internal(set) var failedServer: ServerKey?
     package internal(set) var isStopping = false
+    /// The ratio of the shards that the job writes, and the servers that receive them.
+    package internal(set) var ratio: ShardRatio?
+    package internal(set) var shards: [ShardLocation] = []
+    /// The replication setting after an encode or decode.
+    package internal(set) var replication: ReplicaPlacement?
+    /// The shards in which a verification found damage.
+    package internal(set) var damagedShards: [ShardLocation] = []
+    /// The number of files that a forced job could not restore.
+    package internal(set) var lostFiles: UInt64 = 0
 
+    /// Whether the job restores the redundancy of a volume that cannot lose another server.
+    var isUrgent = false
     /// Whether a vacuum has found enough garbage and started compacting.
     var isCompacting = false
     var load = Load.light
@@ -178,11 +211,13 @@ package struct Job: Sendable {
 
     package var step: Step? { state == .running && position < steps.count ? steps[position] : nil }
 
-    /// Whether the job can be cancelled now, leaving at most an unfinished replica behind.
+    /// Whether the job can be cancelled now, leaving at most an unfinished replica or unused
+    /// shards behind.
     package var isStoppable: Bool {
         switch step {
         case nil: state == .waiting
-        case .copy, .catchUp, .prepare, .heal, .audit, .compare, .compact, .pause: true
+        case .copy, .catchUp, .prepare, .heal, .audit, .compare, .compact, .pause, .erasure, .plan:
+            true
         default: false
         }
     }
@@ -199,6 +234,7 @@ package struct Job: Sendable {
     var yieldsToTools: Bool {
         if case .remove(_, _, isTool: true) = request { return false }
         return kind.isMove || [.repair, .cleanup, .remove, .replication].contains(kind)
+            || [.encode, .decode, .convert, .rebuild, .rebase, .retire].contains(kind)
     }
 
     init(_ kind: Kind, _ set: ReplicaSet, _ steps: [Step], load: Load = .light) {
@@ -207,7 +243,7 @@ package struct Job: Sendable {
         self.steps = steps
         self.load = load
         (collection, diskType) = (set.row.collection, set.row.diskType)
-        bytes = set.members.map(\.info.size).max() ?? 0
+        bytes = set.members.map(\.localSize).max() ?? 0
         if load != .light { servers = set.members.map(\.server.key) }
     }
 

@@ -3,6 +3,8 @@ internal import Model
 internal import ReplicaControl
 
 extension JobRequest {
+    fileprivate var removesShards: Bool { self == .delete || self == .discardShards }
+
     var kind: Job.Kind {
         switch self {
         case .create: .create
@@ -10,13 +12,16 @@ extension JobRequest {
         case .repair: .repair
         case .setReplication: .replication
         case .join: .join
-        case .remove, .discard: .remove
+        case .remove, .discard, .discardShards: .remove
         case .delete, .deleteInCollection: .delete
         case .merge: .merge
         case .accept: .accept
         case .forget: .forget
         case .vacuum: .vacuum
         case .audit: .audit
+        case .encode: .encode
+        case .decode: .decode
+        case .verifyShards: .verify
         }
     }
 }
@@ -29,10 +34,10 @@ extension Planner {
                 info, servers, .create(servers, preallocate: preallocate, timeout: timeout))
         }
         if case .discard(let server) = request { return try discard(id, on: server) }
-        guard let set = ReplicaSet(id, in: map) else {
+        guard let set = ReplicaSet(includingShards: id, in: map) else {
             throw Obstacle(.notFound, "volume \(id) is not on any connected server")
         }
-        guard id <= map.acceptedVolumeID else {
+        guard id <= map.acceptedVolumeID || set.hasOnlyShards && request.removesShards else {
             // The id is too high to enter the catalog, but the replicas can still be deleted.
             if case .remove(let server, let rule, let isTool) = request, isTool || rule != .proof {
                 let directory = try replica(on: server, of: set).directory
@@ -44,7 +49,10 @@ extension Planner {
             throw Obstacle(.refused, "its id is too far above the cluster's largest volume id")
         }
         guard !set.isProvisional else { throw Obstacle(.busy, "volume \(id) is being adopted") }
+        if let job = try ExtractionPlanner(planner: self, set: set).plan(request) { return job }
+        let encodings = EncodingPlanner(planner: self, set: set)
         switch request {
+        case .discardShards: return try encodings.discardShards()
         case .delete: return delete(set)
         case .deleteInCollection(let name):
             guard
@@ -69,17 +77,12 @@ extension Planner {
         case .merge(let server): return try merge(set, including: server)
         case .vacuum(let threshold, _): return try vacuum(set, threshold)
         case .audit: return Job(.audit, set, [.audit], load: .differences)
-        case .repair:
-            guard !set.isWhole else { return Job(.repair, set, []) }
-            if set.responsive.count >= set.wanted {
-                // Enough members are responding, so give up the missing ones instead of replacing
-                // them.
-                var row = set.row
-                row.abandonMissing(of: set)
-                return Job(.repair, set, [.record(.put(row))])
-            }
-            if let job = rejoin(set) ?? readmission(set) { return job }
-            return try repair(set)
+        case .encode(let ratio, _): return try encodings.encode(ratio)
+        case .decode(let force): return try encodings.decode(force: force)
+        case .verifyShards:
+            return Job(.verify, set, set.isEncoded ? [.erasure(.scrub)] : [], load: .scan)
+        case .repair where set.isEncoded: return try encodings.repair()
+        case .repair: return set.isWhole ? Job(.repair, set, []) : try replacement(in: set)
         default:
             guard set.members.isEmpty else {
                 throw Obstacle(.refused, "volume \(id) is not lost: it is on \(set.urls)")
@@ -94,6 +97,18 @@ extension Planner {
             }
             return Job(.forget, set, [.record(.drop(id, revision: set.row.revision))])
         }
+    }
+
+    /// Plans to add one member to a volume that is not whole, without the repair delay.
+    func replacement(in set: ReplicaSet) throws(Obstacle) -> Job {
+        if set.responsive.count >= set.wanted {
+            // Enough members are responding, so give up the missing ones instead of replacing them.
+            var row = set.row
+            row.abandonMissing(of: set)
+            return Job(.repair, set, [.record(.put(row))])
+        }
+        if let job = rejoin(set) ?? readmission(set) { return job }
+        return try repair(set)
     }
 
     private func connected(_ key: ServerKey) throws(Obstacle) -> ConnectedServer {
@@ -111,7 +126,7 @@ extension Planner {
         return replica
     }
 
-    private func requireAllMembers(_ set: ReplicaSet) throws(Obstacle) {
+    func requireAllMembers(_ set: ReplicaSet) throws(Obstacle) {
         guard !set.missing.isEmpty || set.responsive.count < set.members.count else { return }
         let isComing = conditions.isWarmingUp || set.missing.contains { $0.absence == .opening }
         throw Obstacle(
@@ -187,6 +202,12 @@ extension Planner {
             return Job(.replication, set, [])
         }
         try requireAllMembers(set)
+        if set.isEncoded, replication.copies == 1, set.members.count > 1 {
+            throw Obstacle(
+                .refused,
+                "the replicas of an encoded volume hold its index and deletes, so it needs at least "
+                    + "two: decode it first (weed volume decode \(set.id))")
+        }
         if replication.copies > set.members.count { try requireCatalog(set) }
         var staying = set.members
         while staying.count > replication.copies {
@@ -272,14 +293,20 @@ extension Planner {
 
     private func delete(_ set: ReplicaSet) -> Job {
         var row = set.row
-        row.stage = .deleted
-        row.endEpoch()
+        row.markDeleted()
         let here = set.replicas.filter {
             $0.observed != nil || [.failed, .unmounted].contains($0.absence)
         }
         for replica in here where replica.role != .member { row[replica.directory] = .redundant }
         var job = Job(
             .delete, set, [.record(.put(row))] + here.map { .remove($0.directory, .force) })
+        let sealing = ExtractionPlanner(planner: self, set: set).sealingOfLateHolders
+        if !set.shards.isEmpty || !sealing.isEmpty {
+            job.steps += sealing + [.erasure(.removeRetired)]
+            if set.shards.allSatisfy({ $0.status.collection.isExactly(row.collection) }) {
+                job.steps.append(.erasure(.removeUnlisted))
+            }
+        }
         let away = set.missing.filter { $0.server == nil }
             .compactMap { map.catalog.directories[$0.directory]?.url }
         if !away.isEmpty {
@@ -318,12 +345,7 @@ extension Planner {
                         "volume \(set.id) has replicas on \(open.map(\.server.url).listed(8)): "
                             + "choose one with node=")
             }
-            let replica = try replica(on: key, of: set)
-            // Remove all other replicas from the row. They may be newer than the accepted one, and
-            // as unlisted replicas they are kept while they have changes that it lacks.
-            (row.replicas, row.stage) = ([CatalogReplica(replica.directory, .member)], .established)
-            row.endEpoch()
-            (row.mode, row.hasDiverged) = (set.wanted == 1 ? .single : .compatibility, false)
+            row.accept(try replica(on: key, of: set))
         } else {
             guard !set.missing.isEmpty || row.stage == .adopting && !set.isWhole,
                 key == nil || set.members.contains(where: { $0.server.key == key })
@@ -350,7 +372,14 @@ extension Planner {
         guard set.members.allSatisfy({ !$0.info.isReadOnly || $0.info.readOnlyCanDelete }) else {
             throw Obstacle(.refused, "volume \(set.id) is read-only")
         }
-        // A merge with a non-member replica would need those tombstones too.
+        try requireCompactable(set)
+        let step: Step =
+            set.isEncoded ? .plan(.vacuum(threshold: threshold)) : .compact(threshold: threshold)
+        return Job(.vacuum, set, [step], load: .compaction)
+    }
+
+    /// Throws if a merge may still need the tombstones that a compaction drops.
+    func requireCompactable(_ set: ReplicaSet) throws(Obstacle) {
         if let other = ReplicaEvidence(set).unproven.first(where: { mayHaveUniqueFiles($0, set) }) {
             throw Obstacle(
                 .refused,
@@ -367,7 +396,6 @@ extension Planner {
             throw Obstacle(
                 error == nil ? .busy : .refused, error ?? "its replicas are being reconciled")
         }
-        return Job(.vacuum, set, [.compact(threshold: threshold)], load: .compaction)
     }
 }
 

@@ -35,6 +35,7 @@ struct Planner<Map: ClusterMap> {
                 relocation?.wants(place, beside: staying)
                 ?? (replication.fit(staying + [place]) > replication.fit(staying))
             return isWanted && replica.status != nil && !replica.server.isSilent
+                && !set.row.isStranded(replica)
         }
     }
 
@@ -62,6 +63,7 @@ struct Planner<Map: ClusterMap> {
         )
         return set.unlisted.first { replica in
             guard !mayHaveUniqueFiles(replica, set), !replica.server.isSilent,
+                !set.row.isStranded(replica),
                 replica.info.collection.isExactly(set.row.collection),
                 replica.info.ttl == set.row.ttl
             else { return false }
@@ -159,10 +161,10 @@ struct Planner<Map: ClusterMap> {
             pool: pool.map(\.location), isDrained: members.allSatisfy(map.isDrained))
     }
 
-    /// Returns the responsive members that did not fail in the last reconfiguration.
+    /// Returns the responsive members that are not stranded, and did not fail in the last reconfiguration.
     private func healthyMembers(_ set: ReplicaSet) -> [ObservedReplica] {
         let failing = scheduler.notes[set.id]?.failing ?? []
-        return set.responsive.filter { !failing.contains($0.directory) }
+        return set.responsive.filter { !failing.contains($0.directory) && !set.row.isStranded($0) }
     }
 
     /// Returns the missing or failing member that a new member replaces.
@@ -172,6 +174,14 @@ struct Planner<Map: ClusterMap> {
         guard set.row.members.count >= set.wanted else { return [] }
         let healthyMembers = healthyMembers(set).map(\.directory)
         return Array(set.row.members.filter { !healthyMembers.contains($0) }.prefix(1))
+    }
+
+    /// Plans to delete a non-member, after the members were verified.
+    func cleanup(_ replica: ObservedReplica, of set: ReplicaSet) -> Job {
+        let id = replica.directory
+        var job = Job(.cleanup, set, [.verify(without: [id]), .remove(id, .proof)], load: .scan)
+        job.source = replica.server
+        return job
     }
 
     // MARK: Moves
@@ -239,12 +249,7 @@ struct Planner<Map: ClusterMap> {
         if let legacy = set.members.first(where: { $0.status == nil }) {
             throw Obstacle(.refused, Planner.cannotMove(legacy.server))
         }
-        guard set.isWhole else {
-            throw Obstacle(
-                conditions.isWarmingUp ? .busy : .refused,
-                "\(set.members.count) of \(max(set.wanted, set.row.members.count)) replicas are "
-                    + "connected: it must be repaired first")
-        }
+        try requireWhole(set)
         guard set.members.count == set.wanted else {
             throw Obstacle(.refused, "it is over-replicated: see weed cluster status")
         }
@@ -255,6 +260,15 @@ struct Planner<Map: ClusterMap> {
             let error = scheduler.notes[set.id]?.errors[.prepare]
             throw Obstacle(
                 error == nil ? .busy : .refused, error ?? "its replicas are being compared")
+        }
+    }
+
+    func requireWhole(_ set: ReplicaSet) throws(Obstacle) {
+        guard set.isWhole else {
+            throw Obstacle(
+                conditions.isWarmingUp ? .busy : .refused,
+                "\(set.members.count) of \(max(set.wanted, set.row.members.count)) replicas are "
+                    + "connected: it must be repaired first")
         }
     }
 
@@ -354,12 +368,14 @@ struct Planner<Map: ClusterMap> {
         let (url, type) = (server.url, set.row.diskType)
         if server.isSilent { return "\(url) is not responding" }
         if map.isDrained(server) { return "\(url) is being drained" }
+        if !server.storesShards, set.isEncoded { return server.lacksErasureCoding }
         if let member = set.members.first(where: { server.failsWith($0.server) }) {
             return "changes fail between \(url) and \(member.server.url)"
         }
         if let replica = set.replica(on: server.key) {
             let isReusable =
                 replica.status != nil && set.isWhole && !map.isDrained(replica)
+                && !set.row.isStranded(replica)
                 && set.leftovers.contains { $0.directory == replica.directory }
             return isReusable ? nil : "\(url) already has a replica"
         }
@@ -371,7 +387,7 @@ struct Planner<Map: ClusterMap> {
         guard capacity.freeVolumes > incoming.count else {
             return "\(url) has no room for another \(type.isEmpty ? "hdd" : type) volume"
         }
-        let bytes = incoming.reduce(set.members.map(\.info.size).max() ?? 0) { $0 &+ $1.bytes }
+        let bytes = incoming.reduce(set.members.map(\.localSize).max() ?? 0) { $0 &+ $1.bytes }
         return capacity.freeBytes ?? .max > bytes ? nil : "\(url) has too little free space"
     }
 
@@ -379,6 +395,7 @@ struct Planner<Map: ClusterMap> {
     private func incoming(_ server: ServerKey, _ diskType: String) -> [Job] {
         scheduler.running.values.filter { job in
             job.target?.key == server && job.diskType == diskType && job.load == .transfer
+                && job.shards.isEmpty
                 && !map.replicas(of: job.volume).contains { $0.server.key == server }
         }
     }

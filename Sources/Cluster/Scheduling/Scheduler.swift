@@ -50,6 +50,8 @@ package struct Scheduler: Sendable {
     private var dirty = VolumeQueue()
     /// The volumes whose next job is waiting for a free slot or the admin lock.
     private var backlog = VolumeQueue()
+    /// The part of the backlog that is retried first; see ``Job/isUrgent``.
+    private var urgentBacklog = VolumeQueue()
     private var loads: [Load: Int] = [:]
     private var serverLoads: [ServerKey: [Load: Int]] = [:]
     /// The scheduled rechecks of volumes.
@@ -88,7 +90,7 @@ package struct Scheduler: Sendable {
     /// Whether a volume has a job, or has not been checked since it changed.
     package func isBusy(_ id: VolumeID) -> Bool {
         running[id] != nil || controlling[id] != nil || dirty.contains(id) || backlog.contains(id)
-            || sweepCursor.map { $0 <= id } ?? false
+            || urgentBacklog.contains(id) || sweepCursor.map { $0 <= id } ?? false
     }
 
     /// Returns the kind of a volume's running job if that job blocks assigns, and otherwise `nil`.
@@ -116,7 +118,7 @@ package struct Scheduler: Sendable {
         }
         if case .move = request,
             (waiting + [running[id]].compactMap(\.self)).contains(where: {
-                $0.volume == id && $0.kind.isMove
+                $0.volume == id && $0.kind.isMove && $0.shards.isEmpty
             })
         {
             throw Obstacle(.refused, "volume \(id) is already being moved")
@@ -136,6 +138,12 @@ package struct Scheduler: Sendable {
         (job.id, job.request, job.asked) = (lastID, request, conditions.wallSeconds)
         waiting.append(job)
         return job
+    }
+
+    func preview(
+        _ request: JobRequest, for id: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
+    ) throws(Obstacle) -> Job {
+        try planner(map, conditions).plan(request, for: id)
     }
 
     /// Cancels a job, or throws if its current step cannot be interrupted.
@@ -210,7 +218,9 @@ package struct Scheduler: Sendable {
                     || server.directories.contains {
                         knownDrains.contains(DrainMark.directory($0.name))
                     }
-                if isAffected { markDirty(map.volumes(on: server.key)) }
+                if isAffected {
+                    markDirty(map.volumes(on: server.key) + map.shardVolumes(on: server.key))
+                }
             }
         }
         guard nextPatrol <= now else { return }
@@ -222,6 +232,7 @@ package struct Scheduler: Sendable {
     }
 
     private mutating func retryBacklog() {
+        for _ in 0..<64 { if let id = urgentBacklog.popFirst() { dirty.append(id) } }
         for _ in 0..<64 { if let id = backlog.popFirst() { dirty.append(id) } }
     }
 
@@ -269,12 +280,14 @@ package struct Scheduler: Sendable {
             planner: planner(map, conditions), set: set, note: notes[id] ?? VolumeSchedulingState())
         let job = checker.nextJob()
         var note = checker.note
+        let interruptsJob = checker.interruptsJob
         _ = consume checker
+        if interruptsJob { running[id]?.isStopping = true }
         var started: [Job] = []
         if let job {
             if let obstacle = obstacle(to: job, conditions) {
                 if obstacle.kind != .busy { note.obstacle = obstacle.description }
-                backlog.append(id)
+                if job.isUrgent { urgentBacklog.append(id) } else { backlog.append(id) }
             } else {
                 started = [start(job, conditions)]
             }
@@ -284,7 +297,7 @@ package struct Scheduler: Sendable {
         return started
     }
 
-    private func planner<Map: ClusterMap>(_ map: Map, _ conditions: Conditions) -> Planner<Map> {
+    func planner<Map: ClusterMap>(_ map: Map, _ conditions: Conditions) -> Planner<Map> {
         Planner(map: map, conditions: conditions, scheduler: self)
     }
 
@@ -350,7 +363,8 @@ package struct Scheduler: Sendable {
         let removed =
             started.kind.isControl
             ? controlling.removeValue(forKey: id) : running.removeValue(forKey: id)
-        guard let job = removed else { return }
+        guard var job = removed else { return }
+        job.hasCompacted = job.isCompacting && error == nil
         count(job, -1)
         dirty.append(id)
         if job.load != .light { retryBacklog() }

@@ -1,5 +1,5 @@
 package import Allocation
-internal import Model
+package import Model
 internal import ReplicaControl
 
 package struct SchedulerSettings: Sendable {
@@ -12,6 +12,10 @@ package struct SchedulerSettings: Sendable {
     /// How often the members of each volume are compared; `nil` disables audits.
     package var auditInterval: Duration?
     package var garbageThreshold = 0.3
+    /// How long a full volume must be unchanged before it is encoded; `nil` encodes only on request.
+    package var encodeAfter: Duration?
+    /// The ratio for volumes that are encoded without naming one.
+    package var encodeRatio = ShardRatio.standard
     /// The volume count above which a new leader defers its sweep (a check of every volume) until
     /// the servers have reconnected.
     package var eagerSweepLimit = 4096
@@ -50,6 +54,8 @@ package struct Conditions: Sendable {
 package struct VolumeSchedulingState: Sendable {
     /// When the volume started to lack a member.
     package internal(set) var degradedSince: Duration?
+    /// When the volume started to lack a shard.
+    package internal(set) var shardsMissingSince: Duration?
     /// Why a needed job, such as a repair, cannot start; empty if the job is merely queued.
     package internal(set) var obstacle = ""
     /// Connected members that the last reconfiguration could not reconcile.
@@ -57,6 +63,8 @@ package struct VolumeSchedulingState: Sendable {
     /// The last failure of each kind of job, until one succeeds.
     package internal(set) var errors: [Job.Kind: String] = [:]
 
+    /// Whether a server has refused the last rebuild or conversion, as it does if data is lost.
+    var isBeyondRepair = false
     var comparisons: [DirectoryID: Comparison] = [:]
     /// For each replica, the epoch in which a fence directive cleared its `hasUnreplicatedChanges`
     /// flag.
@@ -85,7 +93,7 @@ package struct VolumeSchedulingState: Sendable {
     var isEmpty: Bool {
         degradedSince == nil && obstacle.isEmpty && comparisons.isEmpty && failing.isEmpty
             && resets.isEmpty && backOffs.isEmpty && completeSince == nil
-            && emptySince == nil
+            && emptySince == nil && shardsMissingSince == nil
             && abandonedSince == nil && nextComparison == nil && wakeAt == nil
     }
 
@@ -102,6 +110,16 @@ package struct VolumeSchedulingState: Sendable {
 
     /// Returns whether a status predates the fence recorded in `resets`.
     func isOutdated(_ status: ReplicaStatus) -> Bool { status.epoch < resets[status.openID] ?? 0 }
+
+    /// Records why a needed job cannot start, and schedules another check.
+    mutating func add(_ new: Obstacle, now: Duration) {
+        if new.kind != .busy, obstacle.isEmpty { obstacle = new.description }
+        _ = hasReached(now + .seconds(new.kind == .busy ? 1 : 2), now: now)
+    }
+
+    mutating func addFailedTarget(_ key: ServerKey) {
+        failedTargets = failedTargets.filter { $0 != key } + [key]
+    }
 
     /// Returns whether `moment` has passed, and otherwise schedules a check for that time.
     mutating func hasReached(_ moment: Duration, now: Duration) -> Bool {
@@ -127,6 +145,7 @@ struct BackOff: Sendable {
             case .record, .reconfigure, .notify: (.milliseconds(25), .seconds(3))
             case .rejoin, .cleanup, .delete: (.milliseconds(500), .seconds(60))
             case .vacuum, .expire: (.seconds(900), .seconds(86_400))
+            case .encode: (.seconds(60), .seconds(21_600))
             case .heal: (.seconds(10), .seconds(3600))
             default: (.seconds(2), .seconds(600))
             }

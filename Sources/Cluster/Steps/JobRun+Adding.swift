@@ -54,7 +54,9 @@ extension JobRun {
         let failing = try environment.withState { scheduler, _, _ in
             scheduler.notes[id]?.failing ?? []
         }
-        let sources = set.responsive.filter { !failing.contains($0.directory) }
+        let sources = set.responsive.filter {
+            !failing.contains($0.directory) && !set.row.isStranded($0)
+        }
         // On a tie, prefer the planned source, whose load the scheduler has accounted for.
         let ordered = sources.filter { $0.server.key == job.source?.key } + sources
         guard let source = ordered.min(by: { $0.sourceRank < $1.sourceRank }) else {
@@ -82,7 +84,7 @@ extension JobRun {
                 [self] bytes in updateJob { $0.copied = bytes }
             }
         } catch {
-            updateNote { $0.failedTargets = $0.failedTargets.filter { $0 != key } + [key] }
+            updateNote { $0.addFailedTarget(key) }
             throw error
         }
         try await awaitReport { set in
@@ -103,7 +105,7 @@ extension JobRun {
         let target = try set.require(on: key)
         try await prepare(set.responsive + [target])
         set = try currentReplicas()
-        guard set.hasSource else {
+        guard set.hasSource, !set.members.contains(where: set.row.isStranded) else {
             throw StepError(.unreachable, "no member of volume \(id) is known to be current")
         }
         let sources = set.responsive.sorted { $0.sourceRank < $1.sourceRank }.compactMap {

@@ -31,7 +31,9 @@ extension JobRun {
             throw StepError(.stale, "the replica on \(member.server.url) is not reconciled yet")
         }
         let peers = set.replicas.compactMap(\.observed)
-            .filter { $0.directory != member.directory }.compactMap { $0.peer() }
+            .filter { $0.directory != member.directory && !set.hasAbandonedBase($0) }.compactMap {
+                $0.peer()
+            }
         return try await direct(member, .heal(from: peers, readsAll: readsAll))
     }
 
@@ -68,6 +70,7 @@ extension JobRun {
             throw StepError(
                 .refused, "the other replicas of volume \(id) have lost part of their data")
         }
+        try await verifyBases(of: staying, replacing: directories, in: set)
         let verified = staying.filter { $0.status != nil }
         let results = await verified.inParallel { [self] member throws(StepError) -> UInt32 in
             let reply = try await heal(member, in: set, readsAll: true)
@@ -105,6 +108,24 @@ extension JobRun {
         proof = (directories, staying.map { ($0.directory, $0.status?.openID) })
     }
 
+    /// Verifies the shards of thin members, if a replica is to go that does not depend on them.
+    private func verifyBases(
+        of staying: [ObservedReplica], replacing directories: [DirectoryID], in set: ReplicaSet
+    ) async throws(StepError) {
+        guard !staying.contains(where: set.row.isStranded) else {
+            throw StepError(.stale, "a member of volume \(id) reads from shards that are not kept")
+        }
+        guard staying.allSatisfy({ $0.base != nil }) else { return }
+        for base in set.bases.map(\.encoding)
+        where staying.contains(where: { $0.base?.id == base.id }) {
+            let losesNothing = directories.allSatisfy { directory in
+                guard let leaving = set.replica(in: directory) else { return false }
+                return leaving.base?.id == base.id || set.hasAbandonedBase(leaving)
+            }
+            if !losesNothing { try await ShardRun(self).requireIntact(base) }
+        }
+    }
+
     func remove(_ directory: DirectoryID, _ rule: RemovalRule) async throws(StepError) {
         if case .discard(let key) = job.request {
             return try await delete(on: try server(key), .replica)
@@ -125,7 +146,9 @@ extension JobRun {
         }
         try await awaitReport(within: .seconds(5)) { $0.replica(in: directory) == nil }
         guard let row = try environment.withState({ _, map, _ in map.catalog[id] }) else { return }
-        if row.stage != .deleted, row.members.allSatisfy({ $0 == directory }) {
+        if row.stage != .deleted, row.stage != .converting,
+            row.members.allSatisfy({ $0 == directory })
+        {
             // The last member is gone. Drop the catalog row instead of marking it deleted, since a
             // tool may bring the volume back, as after erasure coding.
             return try await record(.drop(id, revision: row.revision))
@@ -212,15 +235,20 @@ extension JobRun {
         }
     }
 
+    func measureGarbage(of members: [ObservedReplica]) async throws(StepError) -> [Double] {
+        var garbage: [Double] = []
+        for member in members {
+            garbage.append(try await call(.measureGarbage(id), on: member.server).garbage)
+        }
+        return garbage
+    }
+
     /// Compacts the volume if the garbage ratio of any member exceeds `threshold`.
     ///
     /// Every member with garbage is compacted. They switch to their new files once all are done.
     func compact(_ threshold: Double) async throws(StepError) {
         let members = try currentReplicas().members
-        var garbage: [Double] = []
-        for member in members {
-            garbage.append(try await call(.measureGarbage(id), on: member.server).garbage)
-        }
+        let garbage = try await measureGarbage(of: members)
         guard garbage.contains(where: { $0 > threshold }) else { return }
         updateJob { $0.isCompacting = true }
         let wanting = zip(members, garbage).filter { $1 > 0 }.map(\.0.server)
@@ -242,7 +270,6 @@ extension JobRun {
             for server in begun { _ = try? await call(.discardCompaction(id), on: server) }
             throw error
         }
-        updateJob { $0.hasCompacted = true }
         environment.log(.info, "volume \(id) vacuumed on \(wanting.count) replicas")
     }
 }

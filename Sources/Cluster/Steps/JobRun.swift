@@ -9,6 +9,8 @@ struct JobRun: Sendable {
     static let longTimeout = Duration.seconds(24 * 3600)
     /// How long to wait for a heartbeat to confirm a step.
     static let reportTimeout = Duration.seconds(15)
+    /// The maximum number of steps, for a job whose goal keeps receding.
+    private static let stepLimit = 256
 
     let job: Job
     let environment: any ClusterEnvironment
@@ -26,6 +28,19 @@ struct JobRun: Sendable {
     /// While the size is unchanged, the expensive comparison need not be repeated.
     var comparedSizes: [DirectoryID: UInt64] = [:]
 
+    /// The encoding that this job has written, and those whose shards it has verified.
+    var written: Encoding?
+    var verifiedEncodings: [EncodingID] = []
+    /// The SeaweedFS shards that this job has sealed.
+    var sealed: [ObservedShard] = []
+    /// The job's steps, including those that were planned while it ran.
+    private var steps: [Step]
+    private var position = 0
+
+    private init(job: Job, environment: any ClusterEnvironment) {
+        (self.job, self.environment, steps) = (job, environment, job.steps)
+    }
+
     var id: VolumeID { job.volume }
 
     /// Runs a job to completion, and returns its error if it failed.
@@ -39,9 +54,11 @@ struct JobRun: Sendable {
         if job.load == .transfer { environment.log(.info, "\(name) started") }
         if !job.remark.isEmpty { environment.log(.warning, "\(name): \(job.remark)") }
         do throws(StepError) {
-            for (position, step) in job.steps.enumerated() {
-                try await run.enter(step, at: position)
+            while run.position < run.steps.count {
+                let step = run.steps[run.position]
+                try await run.enter(step)
                 try await run.perform(step)
+                run.position += 1
             }
             environment.log(isRoutine ? .debug : .info, "\(name) done")
             return nil
@@ -57,7 +74,7 @@ struct JobRun: Sendable {
     /// A reconfiguration or removal waits for the volume's control job (see `Job.Kind.isControl`)
     /// to end. If the job yields to admin tools, these steps also wait until no tool holds the
     /// admin lock.
-    private func enter(_ step: Step, at position: Int) async throws(StepError) {
+    private func enter(_ step: Step) async throws(StepError) {
         guard !job.kind.isControl else { return }
         let isExclusive: Bool
         switch step {
@@ -69,7 +86,7 @@ struct JobRun: Sendable {
                 scheduler.controlling[id] != nil
                 || job.yieldsToTools && conditions.lockHolder != nil
             if isExclusive, isBlocked { return Bool?.none }
-            scheduler.update(job) { $0.position = position }
+            scheduler.update(job) { ($0.steps, $0.position) = (steps, position) }
             scheduler.markDirty([id])
             return true
         }
@@ -95,6 +112,12 @@ struct JobRun: Sendable {
         case .resume(let directory): try await resume(directory)
         case .compact(let threshold): try await compact(threshold)
         case .pause(let duration): try await environment.sleep(duration)
+        case .erasure(let step): try await perform(erasure: step)
+        case .plan(let goal):
+            guard steps.count < JobRun.stepLimit else {
+                throw StepError(.stale, "volume \(id) keeps changing: try again")
+            }
+            steps.insert(contentsOf: try await plan(toward: goal), at: position + 1)
         }
     }
 

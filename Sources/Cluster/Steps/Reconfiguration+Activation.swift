@@ -54,6 +54,9 @@ extension Reconfiguration {
     func enterCompatibility(
         applying change: MemberChange, hasDiverged: Bool = false
     ) async throws(StepError) {
+        guard change.retire.isEmpty, change.transition == nil else {
+            throw StepError(.stale, "volume \(id) has entered compatibility mode")
+        }
         let added = change.add == nil ? nil : added
         let row = try await job.update { row throws(StepError) in
             try requireSameMembers(row)
@@ -62,7 +65,10 @@ extension Reconfiguration {
             for directory in change.drop { row[directory] = nil }
             // Leave the adopting stage, in which the dropped replica would be made a member again.
             if !change.drop.isEmpty, row.stage == .adopting { row.stage = .established }
-            if let added { row[added.directory] = .member }
+            if let added {
+                try requireReadyBases([added], in: row)
+                row[added.directory] = .member
+            }
             if let replication = change.replication {
                 (row.replication, row.isResizing) = (
                     replication, row.members.count < replication.copies

@@ -79,6 +79,7 @@ struct Reconfiguration: Sendable {
         }
         let epoch = try await beginEpoch(invited)
         let fenced = try await fence(invited, outsiders, in: epoch)
+        try requireReadyBases(fenced.map(\.replica), in: set.row)
         let responded = fenced.filter { set.row[$0.directory] == .member }
         let verdict = await compareWitnesses(responded, in: epoch)
         if verdict == .unreplicated || verdict == .diverged {
@@ -107,6 +108,7 @@ struct Reconfiguration: Sendable {
             : set.row.members.filter { member in
                 !reconciled.contains { $0.directory == member }
             }
+        try requireRetirable(members)
         try await storeEpoch(on: members, excludes: !absorbed.isEmpty, in: epoch)
         let mode = try await commit(members, excluding: absorbed, unlisting: unlisted, in: epoch)
         try await activate(members, leaving: responded + absorbed, mode, in: epoch)
@@ -131,6 +133,36 @@ struct Reconfiguration: Sendable {
         else { throw StepError(.stale, "the members of volume \(id) have changed") }
     }
 
+    /// Throws if a replica is stranded, other than one that is only merged into the members.
+    ///
+    /// Its heartbeat then makes ``EncodingBookkeeping`` exclude it, or list its base.
+    func requireReadyBases(_ replicas: [ObservedReplica], in row: VolumeRow) throws(StepError) {
+        for replica in replicas
+        where row.isStranded(replica) && replica.server.key != change.mergeSource {
+            throw StepError(
+                .stale, "the replica on \(replica.server.url) reads from shards that are not kept")
+        }
+    }
+
+    /// Throws unless all members that stay are as they were verified, and need no shard that goes.
+    ///
+    /// Only the replies to the fence show that, because the fence voids every delayed rebase.
+    private func requireRetirable(_ members: [Fenced]) throws(StepError) {
+        guard !change.retire.isEmpty || change.transition == .toPlain else { return }
+        let verified = job.proof?.members ?? []
+        let areUnchanged = members.map(\.replica).allSatisfy { member in
+            verified.contains { $0 == member.directory && $1 == member.status?.openID }
+                && member.base.map {
+                    job.verifiedEncodings.contains($0.id) && !change.retire.contains($0.id)
+                } ?? true
+        }
+        guard areUnchanged, members.count == verified.count,
+            !change.retire.contains(where: try job.currentReplicas().isUsedByOutsider)
+        else {
+            throw StepError(.stale, "the replicas of volume \(id) changed after they were verified")
+        }
+    }
+
     // MARK: 1. Fence
 
     private func beginEpoch(_ members: [ObservedReplica]) async throws(StepError) -> Epoch {
@@ -144,7 +176,10 @@ struct Reconfiguration: Sendable {
         let endsRoles = hasRoles ? try await ReplicaGate(job).hasLostProof(set) : false
         let epoch = try await job.update { row throws(StepError) in
             try requireSameMembers(row)
-            if endsRoles { row.unlistFormerMembers() }
+            if endsRoles {
+                row.unlistFormerMembers()
+                row.forgetEncodings(unusedBy: set.members)
+            }
             row.epoch += isFanningOut ? 2 : 1
         }.epoch
         // Compatibility-mode writes carry no epoch, so a fenced replica still accepts them from
@@ -428,6 +463,12 @@ struct Reconfiguration: Sendable {
             }
             for directory in directories { row[directory] = .member }
             for outsider in absorbed { row[outsider.directory] = .excluded }
+            switch change.transition {
+            case .toEncoded: row.encodings.plainReplication = row.replication
+            case .toPlain: (row.encodings.plainReplication, row.encodings.domain) = (nil, .server)
+            case nil: break
+            }
+            row.encodings.retire(change.retire.filter { row.encodings[$0] != nil })
             if change.replication != nil { row.replication = replication }
             row.isResizing =
                 (row.isResizing || change.replication != nil)

@@ -165,7 +165,7 @@ struct ReplicaGate {
         // Release 0.2 leaves deletes out of its count, so compare its index as well.
         if count == 0, !haveFingerprints || replica.status?.isEarlierRelease == true {
             let audit = LegacyComparison(
-                volume: VolumeName(collection: set.row.collection, id: id),
+                volume: set.name,
                 others: others.map(\.server.address),
                 isMember: set.row[replica.directory] == .member,
                 isThorough: isThorough && !haveFingerprints)

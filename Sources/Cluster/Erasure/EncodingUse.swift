@@ -1,0 +1,138 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+extension ObservedReplica {
+    /// The encoding that a thin replica reads from.
+    var base: Encoding? { status?.base }
+
+    /// The bytes that the replica takes on its own disk.
+    package var localSize: UInt64 { base == nil ? info.size : status?.localSize ?? 0 }
+
+    /// The bytes that a compacted full replica would take.
+    var liveSize: UInt64 { info.size - min(info.deletedByteCount, info.size) }
+}
+
+extension VolumeRow {
+    /// Returns whether a replica is *stranded*: the row does not keep the shards of its base.
+    ///
+    /// That happens to a disk that is restored from before a vacuum. Such a replica must be neither
+    /// a source nor a member.
+    func isStranded(_ replica: ObservedReplica) -> Bool {
+        replica.base.map { encodings[$0.id]?.isReady != true } ?? false
+    }
+
+    /// Forgets the encodings that `members` do not use, so that their shards become unlisted.
+    ///
+    /// A replica that is given up without proof may have files in them that the members lack.
+    mutating func forgetEncodings(unusedBy members: [ObservedReplica]) {
+        encodings.listed.removeAll { entry in
+            entry.isReady && !members.contains { $0.base?.id == entry.encoding.id }
+        }
+    }
+}
+
+/// Which of a volume's encodings are in use.
+extension ReplicaSet {
+    /// Whether the volume depends on shards.
+    package var isEncoded: Bool {
+        members.isEmpty
+            ? row.encodings.listed.contains(where: \.isReady)
+            : members.contains { $0.status?.base != nil }
+    }
+
+    /// The ready encodings that members use, oldest first; all if no member is connected.
+    package var bases: [ShardSet] {
+        row.encodings.listed.filter { entry in
+            entry.isReady
+                && (members.isEmpty || members.contains { $0.base?.id == entry.encoding.id })
+        }.map { ShardSet($0.encoding, among: shards) }
+    }
+
+    /// The encoding that all members should use: the newest of ``bases``, if possible a readable one.
+    package var base: ShardSet? {
+        let bases = bases
+        return bases.last(where: \.isReadable) ?? bases.last
+    }
+
+    /// The shards that neither the row nor an open replica names. Only an operator deletes them.
+    package var unlistedShards: [ObservedShard] {
+        shards.filter { shard in
+            row.encodings[shard.encoding] == nil && !row.encodings.retired.contains(shard.encoding)
+                && !replicas.contains { $0.observed?.base?.id == shard.encoding }
+        }
+    }
+
+    /// The shards of retired encodings that can be deleted now.
+    var retiredShards: [ObservedShard] {
+        shards.filter { row.encodings.retired.contains($0.encoding) && !$0.server.isSilent }
+    }
+
+    /// Returns whether a non-member that may have changes of its own reads from an encoding.
+    func isUsedByOutsider(_ encoding: EncodingID) -> Bool {
+        ReplicaEvidence(self).unproven.contains { $0.base?.id == encoding }
+    }
+
+    /// Returns whether a replica's base cannot be read, and no rebuild will change that.
+    func hasAbandonedBase(_ replica: ObservedReplica) -> Bool {
+        guard let base = replica.base, !members.contains(where: { $0.base?.id == base.id }) else {
+            return false
+        }
+        return row.encodings.retired.contains(base.id) || !ShardSet(base, among: shards).isReadable
+    }
+}
+
+/// The updates of a row's encodings that follow from heartbeats alone.
+struct EncodingBookkeeping {
+    let set: ReplicaSet
+    /// Whether the volume has no job, which might be writing shards.
+    let isIdle: Bool
+
+    func update(_ row: inout VolumeRow) {
+        guard !row.encodings.isEmpty || set.isEncoded else { return }
+        let members = set.members.filter { row[$0.directory] == .member }
+        admitBases(of: members, to: &row)
+        excludeStranded(members, from: &row)
+        // No replica was told to use a pending encoding, so it needs no fence. The members must
+        // confirm that, because the row may come from a backup.
+        guard isIdle, set.missing.isEmpty, set.takesDirectives else { return }
+        let unfinished = row.encodings.listed.filter { !$0.isReady && $0.encoding.kind == .shards }
+        row.encodings.retire(unfinished.map(\.encoding.id))
+    }
+
+    /// Lists the base of a stranded member if the row is outdated, or if there is no other member.
+    private func admitBases(of members: [ObservedReplica], to row: inout VolumeRow) {
+        let stranded = members.filter(row.isStranded)
+        let admitted = stranded.compactMap { member -> Encoding? in
+            guard let base = member.base else { return nil }
+            let hasNoChoice = stranded.count == row.members.count
+            guard !row.encodings.retired.contains(base.id) else {
+                return hasNoChoice && !isLagging(member, row) ? base : nil
+            }
+            let isTrusted = row.mode != .epochs || member.status?.isWitness == true
+            return hasNoChoice || isTrusted || row.encodings[base.id] != nil ? base : nil
+        }
+        for base in admitted.sorted(by: { $0.startedAt < $1.startedAt }) {
+            row.encodings.list(base, isReady: true)
+        }
+    }
+
+    /// Returns whether a member's heartbeat may predate the fence that retired its base.
+    private func isLagging(_ member: ObservedReplica, _ row: VolumeRow) -> Bool {
+        member.status.map { $0.phase == .active && $0.epoch < row.memberEpoch } ?? false
+    }
+
+    private func excludeStranded(_ members: [ObservedReplica], from row: inout VolumeRow) {
+        let stranded = members.filter(row.isStranded)
+        guard stranded.count < members.count else { return }
+        let hasWitness = members.contains { $0.isWitness && !row.isStranded($0) }
+        for member in stranded where !isLagging(member, row) {
+            let isOlder = row.encodings.retired.contains { $0 == member.base?.id }
+            row[member.directory] =
+                isOlder || hasWitness || row.stage == .adopting ? .excluded : nil
+            // Waiting cannot bring this replica back, so its replacement needs no repair delay.
+            row.isResizing = true
+            row.endEpoch()
+        }
+    }
+}

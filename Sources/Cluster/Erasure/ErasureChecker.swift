@@ -1,0 +1,105 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// The part of ``Checker`` that keeps shards complete and well placed, and finishes or undoes
+/// interrupted encodes, decodes and conversions.
+struct ErasureChecker<Map: ClusterMap> {
+    /// The share of the size limit from which the policy regards a volume as full.
+    private static var fullShare: Double { 0.95 }
+
+    typealias Note = VolumeSchedulingState
+
+    let planner: Planner<Map>
+    let set: ReplicaSet
+
+    private var now: Duration { planner.conditions.now }
+    private var shards: ShardPlanner<Map> { ShardPlanner(planner: planner, set: self.set) }
+    private var encodings: EncodingPlanner<Map> { EncodingPlanner(planner: planner, set: self.set) }
+
+    /// Returns the job that `plan` makes, unless its kind is backing off; notes any obstacle.
+    private func attempt(_ note: inout Note, _ plan: () throws -> Job?) -> Job? {
+        do {
+            return try plan().flatMap { note.mayTry($0.kind, now: now) ? $0 : nil }
+        } catch {
+            if let obstacle = error as? Obstacle { note.add(obstacle, now: now) }
+            return nil
+        }
+    }
+
+    /// Returns a job for the damaged shards, and for those that are missing for the repair delay.
+    func rebuild(_ note: inout Note) -> Job? {
+        let incomplete = set.bases.filter { !$0.isComplete }
+        let hasMissing = incomplete.contains { !$0.missing.isEmpty }
+        note.shardsMissingSince = hasMissing ? note.shardsMissingSince ?? now : nil
+        if incomplete.isEmpty { note.isBeyondRepair = false }
+        var isOverdue = false
+        if let since = note.shardsMissingSince, let delay = planner.scheduler.settings.repairDelay {
+            let earliest = planner.conditions.isWarmingUp ? now + .seconds(1) : now
+            isOverdue = note.hasReached(max(since + delay, earliest), now: now)
+        }
+        for base in incomplete.reversed() {
+            let due = base.lacking.filter { isOverdue || !base.missing.contains($0) }
+            if !due.isEmpty, let job = attempt(&note, { try shards.rebuild(due, of: base) }) {
+                return job
+            }
+        }
+        return nil
+    }
+
+    func conversion(_ note: inout Note) -> Job? {
+        attempt(&note) {
+            try ExtractionPlanner(planner: planner, set: set).conversion(force: false)
+        }
+    }
+
+    /// Returns a job that removes what is obsolete; it also applies to a deleted volume.
+    func cleanup(_ note: inout Note) -> Job? {
+        guard !set.row.encodings.isEmpty else { return nil }
+        return attempt(&note) {
+            var steps = ExtractionPlanner(planner: planner, set: set).sealingOfLateHolders
+            if !set.retiredShards.isEmpty { steps.append(.erasure(.removeRetired)) }
+            return steps.isEmpty ? nil : Job(.cleanup, set, steps)
+        }
+    }
+
+    /// Returns a job that has to precede the addition of members.
+    func preparation(_ note: inout Note) -> Job? {
+        guard set.replicas.contains(where: { $0.observed?.base != nil }) else { return nil }
+        return attempt(&note, encodings.removalOfStranded) ?? attempt(&note, encodings.raising)
+    }
+
+    /// Returns the next job toward one base for all members, with one well placed copy per shard.
+    func upkeep(_ note: inout Note) -> Job? {
+        guard !set.row.encodings.isEmpty else { return nil }
+        if let job = cleanup(&note) ?? attempt(&note, encodings.rebasing) { return job }
+        if let job = attempt(&note, encodings.retirement) { return job }
+        for base in set.bases.reversed() {
+            if let job = attempt(&note, { shards.removalOfSurplus(base) }) { return job }
+            if let job = attempt(&note, { try shards.drain(base) }) { return job }
+            if let job = attempt(&note, { try shards.correctPlacement(of: base) }) { return job }
+        }
+        return nil
+    }
+
+    /// Returns a job that encodes a full, quiet volume, if the operator has asked for that.
+    ///
+    /// The patrol comes by often enough, so a volume that is not due needs no timer.
+    func policy(_ note: inout Note) -> Job? {
+        guard let quiet = planner.scheduler.settings.encodeAfter, !planner.conditions.isWarmingUp,
+            set.row.encodings.listed.isEmpty, set.isWhole, note.mayTry(.encode, now: now)
+        else { return nil }
+        let full = Double(planner.map.volumeSizeLimit) * ErasureChecker.fullShare
+        let latest = Int64(clamping: planner.conditions.wallSeconds) - quiet.components.seconds
+        guard set.members.contains(where: { Double($0.info.size) >= full && $0.info.files > 0 }),
+            set.members.allSatisfy({ $0.info.modifiedAtSecond <= latest })
+        else { return nil }
+        do throws(Obstacle) {
+            return try encodings.encode(nil)
+        } catch {
+            // A failed job shows the operator why the policy has no effect, and backs off.
+            guard error.kind == .refused else { return nil }
+            return Job(.encode, set, [.plan(.encoding(planner.scheduler.settings.encodeRatio))])
+        }
+    }
+}

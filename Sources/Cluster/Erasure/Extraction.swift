@@ -1,0 +1,171 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Executes the steps that ``ExtractionPlanner`` plans.
+struct Extraction {
+    let job: JobRun
+
+    private var id: VolumeID { job.id }
+
+    init(_ job: JobRun) { self.job = job }
+
+    // MARK: Sealing
+
+    /// Seals SeaweedFS's shards, and returns them.
+    func seal(on keys: [ServerKey], converts: Bool) async throws(StepError) -> [ObservedShard] {
+        let set = try job.currentShards()
+        var encoding = job.environment.newEncoding(.standard)
+        encoding.kind = .seaweedFS
+        if converts, let listed = set.sealedEncoding {
+            encoding = listed
+        } else if converts {
+            guard set.row.mayBeginConversion || set.row.stage == .converting else { throw changed }
+            var row = set.row
+            (row.stage, row.replicas, row.encodings.wasConverted) = (.converting, [], true)
+            row.encodings.list(encoding, isReady: false)
+            try await job.record(.put(row))
+        }
+        let label = encoding.id
+        let results = await keys.inParallel { [job] key throws(StepError) -> [ObservedShard] in
+            let server = try job.server(key)
+            return try await ShardRun(job).perform(.seal(set.name, as: label), on: server).shards
+                .map {
+                    ObservedShard(server: server, directory: server.directories[0].id, status: $0)
+                }
+        }
+        var sealed: [ObservedShard] = []
+        for result in results { sealed += try result.get() }
+        _ = try await job.environment.wait(within: JobRun.reportTimeout) { _, map, _ in
+            map.shards(of: id).count { $0.encoding == label } >= sealed.count ? true : nil
+        }
+        return sealed
+    }
+
+    private var changed: StepError {
+        StepError(.stale, "volume \(id) changed meanwhile: try again")
+    }
+
+    // MARK: Extracting
+
+    func run(on key: ServerKey, acceptsLoss: Bool) async throws(StepError) {
+        let (set, target) = (try job.currentShards(), try job.server(key))
+        guard set.members.isEmpty else { throw changed }
+        guard var encoding = set.sealedEncoding else { return try await salvage(set, on: target) }
+        encoding.ratio = job.sealed.lazy.compactMap(\.status.ratio).first ?? encoding.ratio
+        guard acceptsLoss || Set(job.sealed.map(\.number)).count >= encoding.ratio.total else {
+            throw StepError(.failed, "not all shards of volume \(id) could be sealed")
+        }
+        if set.replica(on: key).flatMap({ set.row[$0.directory] }) == nil {
+            try await job.update { row throws(StepError) in
+                guard row.stage == .converting else { throw changed }
+                for directory in target.directories { row[directory.id] = .joining }
+            }
+            try await build(encoding, from: job.sealed, set, on: target, acceptsLoss: acceptsLoss)
+        }
+        try await commitConversion(on: target)
+    }
+
+    private func build(
+        _ encoding: Encoding, from shards: [ObservedShard], _ set: ReplicaSet,
+        on target: ConnectedServer, acceptsLoss: Bool
+    ) async throws(StepError) {
+        let extraction = ShardExtraction(
+            volume: set.name, diskType: set.row.diskType, encoding: encoding,
+            sources: shards.map(\.location), acceptsLoss: acceptsLoss)
+        do throws(StepError) {
+            let reply = try await ShardRun(job).perform(.extract(extraction), on: target)
+            job.reportLoss(of: reply.lostFiles, on: target)
+        } catch {
+            job.updateNote { note in
+                note.addFailedTarget(target.key)
+                note.isBeyondRepair = error.kind == .refused
+            }
+            throw error
+        }
+        _ = try await job.environment.wait(within: JobRun.reportTimeout) { _, map, _ in
+            map.replicas(of: id).first { $0.server.key == target.key }?.status
+        }
+    }
+
+    private func commitConversion(on target: ConnectedServer) async throws(StepError) {
+        let replica = try job.currentReplicas().require(on: target.key)
+        let others = try job.environment.withState { _, map, _ in
+            map.connectedServers.filter {
+                $0.key != target.key && $0.storesShards && !map.isDrained($0)
+            }.map(\.location)
+        }
+        // The shards survived the loss of a server, so a single replica must not replace them.
+        let original = replica.info.replication
+        let replication = original.raised(to: 2, members: [target.location], others: others).first
+        try await job.update { row throws(StepError) in
+            guard row.stage == .converting else { throw changed }
+            for directory in target.directories { row[directory.id] = nil }
+            row[replica.directory] = .member
+            (row.replication, row.ttl) = (replication ?? original, replica.info.ttl)
+            (row.stage, row.mode) = (.established, .single)
+            row.isResizing = row.replication.copies > 1
+            row.endEpoch()
+        }
+    }
+
+    private func salvage(_ set: ReplicaSet, on target: ConnectedServer) async throws(StepError) {
+        guard set.hasOnlyShards || set.isLive else { throw changed }
+        let shards = try await newestShards(of: set)
+        if set.isLive {
+            // The lost members are newer than the shards. If one returns, it must not be
+            // reconciled with the new replica, and it needs its base for a merge.
+            try await job.update { row throws(StepError) in
+                guard row.revision == set.row.revision else { throw changed }
+                row.unlistFormerMembers()
+                row.encodings.listed = []
+                row.mode = .compatibility
+                row.endEpoch()
+            }
+        }
+        try await build(shards.encoding, from: shards.sources, set, on: target, acceptsLoss: true)
+        let now = try job.currentReplicas()
+        let replica = try now.require(on: target.key)
+        // A volume without a row is adopted like any other.
+        guard set.isLive else { return }
+        try await job.update { row throws(StepError) in
+            guard row.stage != .deleted, now.members.allSatisfy({ $0.server.key == target.key })
+            else { throw changed }
+            row.replication = row.encodings.plainReplication ?? row.replication
+            row.encodings.plainReplication = nil
+            row.accept(replica)
+        }
+    }
+
+    /// Returns the newest encoding that can be read, or else the one with the most shards.
+    private func newestShards(of set: ReplicaSet) async throws(StepError) -> ShardSet {
+        var found: [ShardSet] = []
+        for shard in set.salvageableShards
+        where !found.contains(where: { $0.encoding.id == shard.encoding }) {
+            var encoding = set.row.encodings[shard.encoding]?.encoding
+            if encoding == nil {
+                encoding = try await ShardRun(job).perform(
+                    .verify(shard.status.id), on: shard.server
+                )
+                .encoding
+            }
+            if let encoding, encoding.isComplete {
+                found.append(ShardSet(encoding, among: set.shards))
+            }
+        }
+        func rank(_ shards: ShardSet) -> (Int, UInt64) {
+            (shards.isReadable ? .max : shards.readableCount, shards.encoding.startedAt)
+        }
+        guard let newest = found.max(by: { rank($0) < rank($1) }) else {
+            throw StepError(.refused, "no shard of volume \(id) can be read")
+        }
+        return newest
+    }
+}
+
+extension ReplicaSet {
+    /// The encoding that stands for SeaweedFS's shards while they are being converted.
+    fileprivate var sealedEncoding: Encoding? {
+        row.stage == .converting ? row.encodings.listed.first?.encoding : nil
+    }
+}

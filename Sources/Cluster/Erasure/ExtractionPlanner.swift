@@ -1,0 +1,214 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// A server that has shards of a volume in SeaweedFS's format.
+package struct SeaweedFSHolder: Sendable {
+    package var server: ConnectedServer
+    /// A bit for each shard.
+    package var numbers: UInt32
+    package var collection: String
+    package var diskType: String
+    /// The size of one shard in bytes; 0 if it is unknown.
+    package var shardSize: UInt64
+
+    package init(
+        server: ConnectedServer, numbers: UInt32, collection: String, diskType: String,
+        shardSize: UInt64
+    ) {
+        self.server = server
+        self.numbers = numbers
+        self.collection = collection
+        self.diskType = diskType
+        self.shardSize = shardSize
+    }
+}
+
+/// Plans the jobs that build a replica from shards alone.
+///
+/// That is how SeaweedFS's shards are converted, and the last resort when every member is lost.
+struct ExtractionPlanner<Map: ClusterMap> {
+    let planner: Planner<Map>
+    let set: ReplicaSet
+    let holders: [SeaweedFSHolder]
+
+    private var map: Map { planner.map }
+
+    init(planner: Planner<Map>, set: ReplicaSet) {
+        (self.planner, self.set) = (planner, set)
+        holders = planner.map.seaweedFSHolders(of: set.id)
+    }
+
+    /// Whether the volume's content is in SeaweedFS's shards.
+    var isUnconverted: Bool {
+        self.set.row.stage == .converting || self.set.row.mayBeginConversion && !holders.isEmpty
+    }
+
+    /// Plans a request that concerns a volume without a member, or returns `nil` for any other.
+    func plan(_ request: JobRequest) throws(Obstacle) -> Job? {
+        let id = set.id
+        switch request {
+        case .encode(let wanted, let force) where isUnconverted:
+            let ratio = wanted ?? planner.scheduler.settings.encodeRatio
+            var job = try conversion(force: force)
+            let layout = try ShardPlanner(planner: planner, set: set).layout(
+                ratio, bytes: job.bytes)
+            (job.kind, job.ratio, job.shards) = (.encode, ratio, layout.targets.map(\.location))
+            job.steps.append(.plan(.encoding(ratio)))
+            return job
+        case .decode(let force) where isUnconverted:
+            var job = try conversion(force: force)
+            job.kind = .decode
+            return job
+        case .decode(let force) where set.hasOnlyShards || set.isLive && set.members.isEmpty:
+            return try salvage(force: force)
+        case .delete where set.hasOnlyShards:
+            return try deletion()
+        case .deleteInCollection(let name) where set.hasOnlyShards:
+            // The servers delete SeaweedFS's shards of a collection themselves.
+            guard holders.isEmpty, set.shards.allSatisfy({ $0.status.collection.isExactly(name) })
+            else { throw Obstacle(.notFound, "volume \(id) is not in the catalog") }
+            return try deletion()
+        case .delete, .deleteInCollection, .remove: return nil
+        case _ where isUnconverted:
+            throw Obstacle(
+                .refused,
+                "volume \(id) is in SeaweedFS's shards: convert it first (weed volume encode \(id))"
+            )
+        case .discardShards: return nil
+        case _ where set.hasOnlyShards:
+            throw Obstacle(
+                .notFound, "only shards of volume \(id) are left: see weed cluster status")
+        default: return nil
+        }
+    }
+
+    private func deletion() throws(Obstacle) -> Job {
+        try requireCurrentHolders()
+        return Job(.delete, set, sealing(holders) + [.erasure(.removeUnlisted)])
+    }
+
+    private func requireCurrentHolders() throws(Obstacle) {
+        guard let older = holders.first(where: { !$0.server.storesShards }) else { return }
+        throw Obstacle(.refused, "\(older.server.lacksErasureCoding): upgrade it")
+    }
+
+    private func sealing(_ holders: [SeaweedFSHolder]) -> [Step] {
+        holders.isEmpty ? [] : [.erasure(.seal(holders.map(\.server.key), converts: false))]
+    }
+
+    /// The steps that stop holders which missed the conversion from serving outdated files.
+    var sealingOfLateHolders: [Step] {
+        let (encodings, shards) = (self.set.row.encodings, self.set.shards)
+        return sealing(
+            holders.filter { holder in
+                encodings.wasConverted && holder.server.storesShards
+                    && !shards.contains {
+                        $0.server.key == holder.server.key
+                            && encodings[$0.encoding]?.encoding.kind != .shards
+                    }
+            })
+    }
+
+    /// Plans to turn SeaweedFS's shards into a plain volume.
+    func conversion(force: Bool) throws(Obstacle) -> Job {
+        try planner.requireErasureCoding()
+        try requireCurrentHolders()
+        let present = holders.filter { !$0.server.isSilent }
+        let count = present.reduce(0) { $0 | $1.numbers }.nonzeroBitCount
+        // Heartbeats give the ratio only after sealing, and SeaweedFS's own tools write only 10+4.
+        let ratio = set.shards.lazy.compactMap(\.status.ratio).first ?? .standard
+        guard !planner.conditions.isWarmingUp else { throw Planner<Map>.warmingUp }
+        guard count >= (force ? 1 : ratio.total) else {
+            throw Obstacle(
+                .refused,
+                "only \(count) of the \(ratio.total) shards of volume \(set.id) are connected, and "
+                    + "the other holders may know of deletes: start them, or use -force, which can "
+                    + "bring deleted files back")
+        }
+        let bytes = (present.map(\.shardSize).max() ?? 0) &* UInt64(ratio.data)
+        // An interrupted conversion may have built the replica already.
+        let built = set.replicas.first {
+            set.row.stage == .converting && $0.role != nil && $0.observed?.server.isSilent == false
+        }
+        var job = try extraction(.convert, bytes: bytes, on: built?.server, acceptsLoss: force)
+        job.steps.insert(.erasure(.seal(present.map(\.server.key), converts: true)), at: 0)
+        job.steps.append(.plan(.completion))
+        if count < ratio.total {
+            job.remark = "deletes that only the holders of the missing shards know are undone"
+        }
+        return job
+    }
+
+    /// Plans to restore the content that a volume had when it was encoded.
+    func salvage(force: Bool) throws(Obstacle) -> Job {
+        try planner.requireErasureCoding()
+        guard !planner.conditions.isWarmingUp else { throw Planner<Map>.warmingUp }
+        if let url = set.replicas.lazy.compactMap(\.observed).first?.server.url {
+            throw Obstacle(
+                .refused,
+                "volume \(set.id) has only a stale replica: go on with it first (weed volume accept "
+                    + "-node=\(url.shellWord) \(set.id))")
+        }
+        guard let shard = set.salvageableShards.first else {
+            throw Obstacle(.refused, "no replica or shard of volume \(set.id) is connected")
+        }
+        let loss = "undoes the deletes and overwrites since the volume was encoded"
+        guard force else {
+            throw Obstacle(
+                .refused,
+                "no replica of volume \(set.id) is connected: start its servers, or use -force, "
+                    + "which \(loss)")
+        }
+        let bytes = shard.status.size &* UInt64(shard.status.ratio?.data ?? 1)
+        var job = try extraction(.decode, bytes: bytes, on: nil, acceptsLoss: true)
+        job.remark = "building it from shards alone \(loss)"
+        return job
+    }
+
+    private func extraction(
+        _ kind: Job.Kind, bytes: UInt64, on chosen: ConnectedServer?, acceptsLoss: Bool
+    ) throws(Obstacle) -> Job {
+        let (type, failed) = (
+            set.row.diskType, planner.scheduler.notes[set.id]?.failedTargets ?? []
+        )
+        let near = set.shards.map(\.server.key)
+        func rank(_ server: ConnectedServer) -> (Int, Int, Double) {
+            (
+                failed.firstIndex(of: server.key) ?? -1, near.contains(server.key) ? 0 : 1,
+                planner.fill(server.key, type)
+            )
+        }
+        // SeaweedFS may have left an empty data file behind, which only a holder knows to replace.
+        let pool = (kind == .convert ? holders.map(\.server) : map.connectedServers).filter {
+            $0.storesShards && planner.whyIneligible($0, for: set) == nil
+                && map.capacity(of: $0.key, diskType: type).freeBytes ?? .max > bytes
+        }
+        guard let target = chosen ?? pool.min(by: { rank($0) < rank($1) }) else {
+            throw Obstacle(
+                .refused,
+                "no server has a free slot and \(Quantity.size(bytes)) for a replica of volume \(set.id)"
+            )
+        }
+        let step = ErasureStep.extract(on: target.key, acceptsLoss: acceptsLoss)
+        var job = Job(kind, set, [.erasure(step)], load: .compaction)
+        (job.target, job.servers, job.bytes) = (target, [target.key], bytes)
+        return job
+    }
+}
+
+extension VolumeRow {
+    /// Whether SeaweedFS's shards, if there are any, are all that is left of the volume.
+    var mayBeginConversion: Bool { stage == .deleted && !encodings.wasConverted }
+}
+
+extension ReplicaSet {
+    /// The shards from which a volume without members can be built, of any encoding.
+    var salvageableShards: [ObservedShard] {
+        shards.filter {
+            !$0.server.isSilent && $0.status.ratio != nil
+                && !row.encodings.retired.contains($0.encoding)
+                && row.encodings[$0.encoding]?.isReady != false
+        }
+    }
+}

@@ -1,0 +1,112 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Passes each erasure step to the type that executes it, and keeps what later steps need.
+extension JobRun {
+    mutating func perform(erasure step: ErasureStep) async throws(StepError) {
+        let shards = ShardRun(self)
+        switch step {
+        case .write(let source, let ratio, let domain, let targets):
+            written = try await shards.write(from: source, ratio, domain, to: targets)
+        case .confirm: try await shards.confirm(writtenEncoding)
+        case .verify(let id):
+            try await shards.requireIntact(shards.readyShards(id, in: currentReplicas()).encoding)
+            verifiedEncodings.append(id)
+        case .scrub: try await shards.scrub()
+        case .rebase(let member, .full(let acceptsLoss)):
+            try await Rebasing(job: self, directory: member, target: nil, acceptsLoss: acceptsLoss)
+                .run()
+        case .rebase(let member, .written):
+            try await Rebasing(job: self, directory: member, target: writtenEncoding.id).run()
+        case .rebase(let member, .existing(let id)):
+            try await Rebasing(job: self, directory: member, target: id).run()
+        case .rebuild(let id, let targets): try await shards.rebuild(id, on: targets)
+        case .removeCopy(let shard, let server, let other):
+            try await shards.removeCopy(shard, from: server, keeping: other)
+        case .removeRetired: try await shards.remove(currentShards().retiredShards)
+        case .removeUnlisted: try await shards.remove(currentShards().unlistedShards)
+        case .seal(let servers, let converts):
+            sealed = try await Extraction(self).seal(on: servers, converts: converts)
+        case .extract(let server, let acceptsLoss):
+            try await Extraction(self).run(on: server, acceptsLoss: acceptsLoss)
+        }
+    }
+
+    private var writtenEncoding: Encoding {
+        guard let written else { preconditionFailure("the job uses shards before it writes them") }
+        return written
+    }
+
+    /// Plans the steps that follow a ``Step/plan(_:)``, and shows their details in the job.
+    func plan(toward goal: Goal) async throws(StepError) -> [Step] {
+        if case .vacuum(let threshold) = goal {
+            let garbage = try await measureGarbage(of: try currentReplicas().members)
+            guard garbage.contains(where: { $0 > threshold }) else { return [] }
+            updateJob { $0.isCompacting = true }
+        }
+        var result = Result<Job?, Obstacle>.success(nil)
+        _ = try await environment.wait(within: JobRun.reportTimeout) { scheduler, map, conditions in
+            result = scheduler.continuation(goal, of: id, map, conditions)
+            if case .failure(let obstacle) = result, obstacle.kind == .busy { return Bool?.none }
+            return true
+        }
+        switch result {
+        case .failure(let obstacle):
+            throw StepError(obstacle.kind == .busy ? .failed : .refused, obstacle.description)
+        case .success(nil): return []
+        case .success(let part?):
+            updateJob { job in
+                (job.source, job.target) = (part.source, part.target)
+                job.replication = part.replication ?? job.replication
+                guard !part.shards.isEmpty else { return }
+                (job.ratio, job.shards, job.bytes) = (part.ratio, part.shards, part.bytes)
+            }
+            return part.steps
+        }
+    }
+
+    /// Returns the volume's replicas and shards, even if only shards are left.
+    func currentShards() throws(StepError) -> ReplicaSet {
+        let set = try environment.withState { _, map, _ in ReplicaSet(includingShards: id, in: map)
+        }
+        guard let set else { throw StepError(.notFound, "volume \(id) is gone") }
+        return set
+    }
+
+    /// Waits for a reconfiguration to end, and throws unless the members are then in sync.
+    func awaitActiveMembers() async throws(StepError) -> ReplicaSet {
+        try await awaitReport { $0.isActive || !$0.missing.isEmpty }
+        let set = try currentReplicas()
+        guard set.isActive, set.row.mode != .compatibility else {
+            throw StepError(.unreachable, "not all replicas of volume \(id) are in service")
+        }
+        return set
+    }
+
+    func reportLoss(of files: UInt64, on server: ConnectedServer) {
+        guard files > 0 else { return }
+        updateJob { $0.lostFiles = max($0.lostFiles, files) }
+        environment.log(
+            .error,
+            "volume \(id): \(server.url) could not restore \(Quantity.count(files, "file")) from shards"
+        )
+    }
+}
+
+extension Scheduler {
+    fileprivate func continuation(
+        _ goal: Goal, of id: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
+    ) -> Result<Job?, Obstacle> {
+        Result { () throws(Obstacle) in
+            guard let set = ReplicaSet(id, in: map), set.isLive else {
+                throw Obstacle(.notFound, "volume \(id) was deleted")
+            }
+            guard controlling[id] == nil, !set.isProvisional else {
+                throw Obstacle(.busy, "its replicas are being reconciled")
+            }
+            return try EncodingPlanner(planner: planner(map, conditions), set: set).continuation(
+                goal)
+        }
+    }
+}

@@ -1,0 +1,71 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// The part of ``Remedies`` for issues with shards.
+struct ShardRemedies<Map: ClusterMap> {
+    private let planner: Planner<Map>
+    private let volume: VolumeHealth
+    private let set: ReplicaSet
+
+    init(_ planner: Planner<Map>, _ volume: VolumeHealth) {
+        (self.planner, self.volume, self.set) = (planner, volume, volume.set)
+    }
+
+    /// Whether some encoding has enough shards to build a replica without a member.
+    var canSalvage: Bool {
+        let shards = self.set.salvageableShards
+        return shards.contains { shard in
+            Set(shards.filter { $0.encoding == shard.encoding }.map(\.number)).count
+                >= shard.status.ratio?.data ?? .max
+        }
+    }
+
+    func commands(for kind: VolumeIssue.Kind) -> [JobRequest] {
+        let extraction = ExtractionPlanner(planner: planner, set: set)
+        let isRefused = volume.note?.isBeyondRepair == true
+        switch kind {
+        case .shardsLost: return set.members.isEmpty ? [] : [.decode(force: true)]
+        case .shardsMissing, .shardDamaged:
+            // With enough intact shards, a refusal has another cause than lost data.
+            let hasTooFew = set.bases.contains { $0.lacking.count > $0.encoding.ratio.parity }
+            if isRefused, hasTooFew, !set.members.isEmpty { return [.decode(force: true)] }
+            return kind == .shardsMissing ? [.repair] : []
+        case .shardsMisplaced: return replacementOfLayout()
+        case .converting:
+            guard volume.job == nil, isRefused || volume.note?.obstacle.isEmpty == false else {
+                return []
+            }
+            return extraction.holders.isEmpty ? [.delete] : [.decode(force: true)]
+        case .unlistedShards where extraction.isUnconverted:
+            return [.decode(force: (try? extraction.conversion(force: false)) == nil)]
+        case .unlistedShards where set.hasOnlyShards && canSalvage: return [.decode(force: true)]
+        case .unlistedShards: return !set.isLive || set.isActive ? [.discardShards] : []
+        default: return []
+        }
+    }
+
+    /// Returns the command for shards that no move can place well: another ratio, or none.
+    private func replacementOfLayout() -> [JobRequest] {
+        guard volume.job == nil, set.isWhole else { return [] }
+        let shards = ShardPlanner(planner: planner, set: set)
+        for base in set.bases where base.isComplete {
+            do throws(Obstacle) {
+                _ = try shards.correctPlacement(of: base)
+            } catch {
+                guard error.kind == .refused else { continue }
+                let ratio = shards.fittingRatio(bytes: base.encoding.baseSize)
+                let isOther = ratio != nil && ratio != set.base?.encoding.ratio
+                return [isOther ? .encode(ratio, force: false) : .decode(force: false)]
+            }
+        }
+        return []
+    }
+}
+
+extension ReplicaSet {
+    /// Returns whether merging a non-member has failed, and its base is gone for good.
+    func isBeyondMerging(_ directory: DirectoryID?, _ note: VolumeSchedulingState?) -> Bool {
+        note?.errors[.merge] != nil && directory.flatMap(replica(in:)).map(hasAbandonedBase) == true
+    }
+}

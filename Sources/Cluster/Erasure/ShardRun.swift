@@ -1,0 +1,171 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Executes the steps that write, verify and delete shards.
+struct ShardRun: Sendable {
+    let job: JobRun
+
+    private var id: VolumeID { job.id }
+
+    init(_ job: JobRun) { self.job = job }
+
+    /// Sends an operation, and shows its progress in the job.
+    @discardableResult
+    func perform(_ operation: ShardOperation, on server: ConnectedServer) async throws(StepError)
+        -> ShardReply
+    {
+        switch operation {
+        case .write, .extract:
+            job.updateJob { $0.copied = 0 }
+            return try await job.call(.shards(operation), on: server) { [job] bytes in
+                job.updateJob { ($0.copied, $0.bytes) = (bytes, max($0.bytes, bytes)) }
+            }.shards
+        default: return try await job.call(.shards(operation), on: server).shards
+        }
+    }
+
+    func readyShards(_ encoding: EncodingID, in set: ReplicaSet) throws(StepError) -> ShardSet {
+        guard let entry = set.row.encodings[encoding], entry.isReady else {
+            throw StepError(.stale, "the encodings of volume \(id) have changed")
+        }
+        return ShardSet(entry.encoding, among: set.shards)
+    }
+
+    // MARK: Writing
+
+    func write(
+        from directory: DirectoryID, _ ratio: ShardRatio, _ domain: VolumeEncodings.FailureDomain,
+        to targets: [ShardTarget]
+    ) async throws(StepError) -> Encoding {
+        let set = try await job.awaitActiveMembers()
+        guard let source = set.members.first(where: { $0.directory == directory }),
+            let openID = source.status?.openID
+        else { throw StepError(.stale, "the members of volume \(id) have changed") }
+        let pending = job.environment.newEncoding(ratio)
+        try await job.update { row throws(StepError) in
+            row.encodings.list(pending, isReady: false)
+            row.encodings.domain = domain
+            guard row.stage == .established, row.encodings[pending.id] != nil else {
+                throw StepError(.stale, "volume \(id) has changed")
+            }
+        }
+        let write = ShardWrite(
+            volume: set.name, diskType: set.row.diskType, encoding: pending,
+            source: .replica(openID), targets: targets.map(\.location))
+        guard let encoding = try await perform(.write(write), on: source.server).encoding,
+            encoding.id == pending.id, encoding.ratio == ratio, encoding.isComplete
+        else { throw StepError(.failed, "\(source.server.url) did not describe the new shards") }
+        try await job.awaitReport { ShardSet(encoding, among: $0.shards).missing.isEmpty }
+        return encoding
+    }
+
+    func confirm(_ encoding: Encoding) async throws(StepError) {
+        try await requireIntact(encoding)
+        try await job.update { row throws(StepError) in
+            guard row.encodings[encoding.id] != nil else {
+                throw StepError(.stale, "the encodings of volume \(id) have changed")
+            }
+            row.encodings.list(encoding, isReady: true)
+        }
+    }
+
+    func rebuild(_ encoding: EncodingID, on targets: [ShardTarget]) async throws(StepError) {
+        let set = try job.currentReplicas()
+        let before = try readyShards(encoding, in: set)
+        guard let worker = targets.first?.server else { return }
+        let write = ShardWrite(
+            volume: set.name, diskType: set.row.diskType, encoding: before.encoding,
+            source: .shards(before.sources.map(\.location)), targets: targets.map(\.location))
+        do throws(StepError) {
+            try await perform(.write(write), on: try job.server(worker))
+        } catch {
+            job.updateNote { note in
+                if targets.allSatisfy({ $0.server == worker }) { note.addFailedTarget(worker) }
+                note.isBeyondRepair = error.kind == .refused
+            }
+            throw error
+        }
+        let tokens = before.copies.map(\.status.token)
+        let isShown = try await job.environment.wait(within: JobRun.reportTimeout) { _, map, _ in
+            let written = ShardSet(before.encoding, among: map.shards(of: id)).intact.filter {
+                !tokens.contains($0.status.token) && !map.isDrained($0)
+            }.map(\.location)
+            return targets.allSatisfy { written.contains($0.location) } ? true : nil
+        }
+        guard isShown == nil else { return }
+        throw StepError(.failed, "the new shards of volume \(id) were not reported")
+    }
+
+    // MARK: Verifying
+
+    /// Has the holders read these copies, and returns the copies with their new status.
+    private func read(_ copies: [ObservedShard]) async throws(StepError) -> [ObservedShard] {
+        // A server reads one shard at a time, so that its disk does not seek between them.
+        let results = await Set(copies.map(\.server.key)).sorted().inParallel {
+            key throws(StepError) -> [ObservedShard] in
+            var read: [ObservedShard] = []
+            for var copy in copies where copy.server.key == key {
+                let reply = try await perform(.verify(copy.status.id), on: copy.server)
+                guard let status = reply.shards.first(where: { $0.id == copy.status.id }) else {
+                    throw StepError(.failed, "\(copy.server.url) did not verify \(copy.status.id)")
+                }
+                copy.status = status
+                read.append(copy)
+            }
+            return read
+        }
+        var read: [ObservedShard] = []
+        for result in results { read += try result.get() }
+        // Later steps take damage and tokens from heartbeats.
+        let tokens = copies.map(\.status.token)
+        try await job.awaitReport(within: .seconds(5)) { now in
+            !now.shards.contains { tokens.contains($0.status.token) }
+        }
+        return read
+    }
+
+    /// Throws unless every shard was read, and has the encoding's checksum.
+    func requireIntact(_ encoding: Encoding) async throws(StepError) {
+        var shards = ShardSet(encoding, among: try job.currentReplicas().shards)
+        if shards.isComplete { shards = ShardSet(encoding, among: try await read(shards.intact)) }
+        guard !shards.isComplete else { return }
+        throw StepError(
+            .failed, "volume \(id) has no intact copy of shard \(shards.lacking.listed())")
+    }
+
+    func scrub() async throws(StepError) {
+        for base in try job.currentReplicas().bases {
+            let found = ShardSet(base.encoding, among: try await read(base.copies))
+            job.updateJob { $0.damagedShards += found.damaged.map(\.location) }
+            guard !found.missing.isEmpty else { continue }
+            job.updateJob { $0.remark = "no connected server has shard \(found.missing.listed())" }
+        }
+    }
+
+    // MARK: Deleting
+
+    func removeCopy(_ shard: ShardID, from server: ServerKey, keeping other: ServerKey)
+        async throws(StepError)
+    {
+        // The token must be older than the verification. Another leader that keeps this copy
+        // verifies it first, which makes the removal fail.
+        let shards = try readyShards(shard.encoding, in: try job.currentReplicas())
+        let copies = shards.copies.filter { $0.status.id == shard }
+        let kept = try await read(copies.filter { $0.server.key == other })
+        guard kept.contains(where: { $0.status.isIntact(in: shards.encoding) }) else {
+            throw StepError(.failed, "the copy of \(shard) that was to stay is missing or damaged")
+        }
+        try await remove(copies.filter { $0.server.key == server })
+    }
+
+    func remove(_ copies: [ObservedShard]) async throws(StepError) {
+        let results = await copies.inParallel { copy throws(StepError) in
+            try await perform(.remove(copy.status.id, token: copy.status.token), on: copy.server)
+        }
+        for case .failure(let error) in results where error.kind != .notFound { throw error }
+        _ = try await job.environment.wait(within: .seconds(5)) { _, map, _ in
+            map.shards(of: id).contains { copies.contains(where: $0.isSameCopy) } ? nil : true
+        }
+    }
+}

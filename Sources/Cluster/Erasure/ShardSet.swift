@@ -1,0 +1,69 @@
+package import Allocation
+package import Model
+package import ReplicaControl
+
+/// A copy of a shard as its server last reported it.
+package struct ObservedShard: Sendable {
+    package var server: ConnectedServer
+    package var directory: DirectoryID
+    package var status: ShardStatus
+
+    package init(server: ConnectedServer, directory: DirectoryID, status: ShardStatus) {
+        self.server = server
+        self.directory = directory
+        self.status = status
+    }
+
+    var number: Int { status.id.number }
+    var encoding: EncodingID { status.id.encoding }
+    var location: ShardLocation { ShardLocation(number: number, server: server.address) }
+
+    func isSameCopy(as other: ObservedShard) -> Bool {
+        status.id == other.status.id && server.key == other.server.key
+    }
+}
+
+/// The shards of one encoding: its description joined with the servers' heartbeats.
+package struct ShardSet: Sendable {
+    package let encoding: Encoding
+    /// The copies on servers that send heartbeats. A shard has several during a move.
+    package let copies: [ObservedShard]
+    /// The copies that have the encoding's checksum and no known damage.
+    package let intact: [ObservedShard]
+
+    package init(_ encoding: Encoding, among shards: [ObservedShard]) {
+        self.encoding = encoding
+        copies = shards.filter { $0.encoding == encoding.id && !$0.server.isSilent }
+        intact = copies.filter { $0.status.isIntact(in: encoding) }
+    }
+
+    package var damaged: [ObservedShard] { copies.filter { !$0.status.isIntact(in: encoding) } }
+    /// The shards of which there is no copy at all.
+    package var missing: [Int] { numbers(without: copies) }
+    /// The shards of which there is no intact copy.
+    var lacking: [Int] { numbers(without: intact) }
+    package var isComplete: Bool { lacking.isEmpty }
+
+    /// The copies that can supply pages, intact ones first.
+    var sources: [ObservedShard] { intact + damaged.filter { $0.status.belongs(to: encoding) } }
+    /// The number of different shards among ``sources``.
+    var readableCount: Int { encoding.ratio.total - numbers(without: sources).count }
+    /// Whether the base can be read, unless too many shards are damaged at the same place.
+    package var isReadable: Bool { readableCount >= encoding.ratio.data }
+
+    /// The number of servers that can be lost, whichever they are.
+    package var tolerance: Int { ShardPlacement(self, .server).tolerance }
+
+    private func numbers(without shards: [ObservedShard]) -> [Int] {
+        let present = shards.reduce(UInt32(0)) { $0 | 1 << $1.number }
+        return (0..<encoding.ratio.total).filter { present >> $0 & 1 == 0 }
+    }
+}
+
+extension ShardStatus {
+    fileprivate func belongs(to encoding: Encoding) -> Bool {
+        encoding.checksums.indices.contains(id.number) && encoding.checksums[id.number] == checksum
+    }
+
+    func isIntact(in encoding: Encoding) -> Bool { !isDamaged && belongs(to: encoding) }
+}
