@@ -100,18 +100,29 @@ struct ClusterVolumes: Sendable {
             "name the volumes by id: here -collection only checks that they belong to it")
     }
 
+    /// Returns whether any volume is named by id, or throws if the selection is invalid.
+    func namesIDs() throws -> Bool { try !numbers.ids().isEmpty }
+
     /// Returns whether nothing is selected, or throws if the selection is invalid.
     func isEmpty() throws -> Bool { try numbers.ids().isEmpty && collection == nil }
 
     /// Returns the selected ids, which are empty only if nothing is selected.
-    func ids(_ masters: MasterList) throws -> [VolumeID] {
+    ///
+    /// A collection's volumes in SeaweedFS's shards are skipped with a notice, unless they are
+    /// named or `includingUnconverted` is set.
+    func ids(_ masters: MasterList, includingUnconverted: Bool = false) throws -> [VolumeID] {
         let named = try numbers.ids()
         guard let collection else { return named }
         let inventory = try AdminSession.with(masters) { cluster async throws(CommandFailure) in
             try await cluster.inventory(collection: collection, named, isExhaustive: true)
         }
         if let gap = inventory.gap { throw CommandFailure(gap) }
-        let found = inventory.volumes.map(\.id)
+        let skipped: [VolumeID] =
+            includingUnconverted || !named.isEmpty ? [] : inventory.unconverted.map(\.id)
+        if !skipped.isEmpty {
+            Terminal.error("weed: skipping the volumes in SeaweedFS's shards: \(skipped.ranges)")
+        }
+        let found = (skipped.isEmpty ? inventory.all : inventory.volumes).map(\.id)
         let missing = Array(Set(named).subtracting(found))
         guard missing.isEmpty, !found.isEmpty else {
             throw CommandFailure(

@@ -49,7 +49,7 @@ extension ModelConnection: BackupSource {
             let names = rows.filter { !$0.isErasureCoded }.map(\.info.name)
             return SourceVolumes(
                 sizes: Dictionary(uniqueKeysWithValues: names.map { ($0, 0) }),
-                erasureCoded: rows.filter(\.isErasureCoded).map(\.info.name))
+                unconverted: rows.filter(\.isErasureCoded).map(\.info.name))
         }
     }
 

@@ -141,6 +141,8 @@ import Testing
         try preview("volume grow", "-count=2", says: "would get 2 new volumes")
         try preview("volume vacuum", "-garbageThreshold=0", says: "would be vacuumed")
         try preview("volume move", "-to=\(first) 2", says: "from \(second) to \(first)")
+        try preview("volume encode", "1", says: "10+4", code: 1)
+        try preview("volume decode", "1", says: "nothing would be changed")
         try preview("volume merge", "-yes 1", says: "no file would change")
         try preview("cluster balance", "-now", says: "\(first): holds")
         try preview(

@@ -25,10 +25,20 @@ import Testing
         ("volume jobs -stop=1 3", "specify either volumes or -stop"),
         ("volume grow -count=0", "-count must be from 1 to 10000"),
         ("volume vacuum -garbage=2", "-garbage must be from 0 to 1"),
+        ("volume encode", "specify volumes or -all"),
+        ("volume decode -all 3", "specify volumes or -all"),
+        ("volume decode -force -all", "name the volumes by id: -force can lose data"),
+        ("volume delete -unlistedShards -node=a:1 3", "specify either -node or -unlistedShards"),
         ("volume lst", "unknown command \"lst\"; did you mean \"list\"?"),
     ])
     func wrong(line: String, expected: String) {
         #expect(Line.message(line.split(separator: " ").map(String.init)) == expected)
+    }
+
+    @Test(arguments: ["", "4", "4+0", "0+2", "4+2+1", "30+3", "4+-2", "1+9223372036854775807"])
+    func `an impossible ratio is refused`(ratio: String) {
+        #expect(
+            Line.message(["volume", "encode", "-shards=\(ratio)", "3"]).contains("is not a ratio"))
     }
 
     @Test("numbers of volumes, read and written")

@@ -30,7 +30,7 @@ import Testing
         "volume list", "volume files", "volume verify", "volume mark -readonly", "volume vacuum",
         "volume replication 001", "volume move", "volume repair", "volume merge", "volume accept",
         "volume forget", "volume delete", "jobs", "backup", "backup list", "backup verify",
-        "restore",
+        "restore", "volume encode", "volume decode",
         "export", "compare a:1 b:1", "compact", "fix", "index stats", "index list", "index verify",
         "index export", "index get 1",
     ])
@@ -43,7 +43,11 @@ import Testing
         }
     }
 
-    @Test(arguments: ["delete -yes", "forget", "accept", "merge -yes -force"], ["a", ""])
+    @Test(
+        arguments: [
+            "delete -yes", "forget", "accept", "merge -yes -force", "encode -force",
+            "decode -force",
+        ], ["a", ""])
     func `a command that gives up data needs ids`(command: String, collection: String) {
         let message = Line.message(words("volume \(command) -collection=\(collection)"))
         #expect(message.hasPrefix("name the volumes by id"))
@@ -59,7 +63,9 @@ import Testing
     @Test func `variables for other commands do not set the added flags`() throws {
         let variables = [
             "WEED_VOLUMEID": "9", "WEED_COLLECTION": "a", "WEED_GARBAGETHRESHOLD": "1",
+            "WEED_FORCE": "true",
         ]
+        #expect(try !read(VolumeAdmin.Coding.self, "volume decode 3", variables).isForced)
         #expect(throws: UsageError.self) {
             try read(VolumeAdmin.Delete.self, "volume delete -yes", variables)
         }

@@ -15,7 +15,7 @@ package struct BackupRun {
     private var pruner: Pruner
     /// The volumes to back up, with their sizes.
     private var planned: [VolumeID: (name: VolumeName, size: UInt64)] = [:]
-    private var erasureCoded: Set<VolumeID> = []
+    private var unconverted: Set<VolumeID> = []
 
     /// The selected ids that neither the cluster nor an earlier run knows.
     private var unknown: [VolumeID] { options.scope.ids.filter { planned[$0] == nil } }
@@ -58,7 +58,7 @@ package struct BackupRun {
     }
 
     private func preview(_ name: VolumeName, size: UInt64) async throws -> String {
-        guard !erasureCoded.contains(name.id) else { throw ClientFailure("it is erasure-coded") }
+        guard !unconverted.contains(name.id) else { throw ClientFailure.unconverted(name.id) }
         let (members, history) = (
             try await source.members(of: name.id), directory.history(of: name.id)
         )
@@ -127,13 +127,13 @@ package struct BackupRun {
         let saved = try (scope.namesVolumes ? scope.ids : directory.volumes()).compactMap {
             try directory.history(of: $0).newestIntact()?.name
         }
-        for name in unfinished + saved + found.erasureCoded where scope.contains(name) {
+        for name in unfinished + saved + found.unconverted where scope.contains(name) {
             planned[name.id] = (name, 0)
         }
         for (name, size) in found.sizes { planned[name.id] = (name, size) }
         generation.gap = found.gap
         guard !planned.isEmpty || scope.isEverything else { throw absence(of: scope.ids) }
-        erasureCoded = Set(found.erasureCoded.map(\.id))
+        unconverted = Set(found.unconverted.map(\.id))
         if let number = options.generations { pruner.keep(number, of: scope, with: planned.keys) }
         generation.keeps = planned.values.map { pruner.keeps($0.name) }.max() ?? generation.keeps
         generation.volumes = planned.values.map(\.name.description).sorted()
@@ -186,11 +186,8 @@ package struct BackupRun {
     private mutating func backUp(
         _ name: VolumeName, with saver: inout VolumeSaver
     ) async throws -> Result<VolumeSaver.Outcome, ClientFailure> {
-        guard !erasureCoded.contains(name.id) else {
-            return .failure(
-                ClientFailure(
-                    "not backed up: it is erasure-coded; decode it with SeaweedFS's `ec.decode`, or "
-                        + "back up the other volumes with -collection"))
+        guard !unconverted.contains(name.id) else {
+            return .failure(ClientFailure("not backed up: \(ClientFailure.unconverted(name.id))"))
         }
         do {
             let outcome = try await saver.save(name.id)

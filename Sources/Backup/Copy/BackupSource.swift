@@ -49,7 +49,7 @@ package struct SourceVolumes: Sendable {
     /// The size of each volume in bytes.
     var sizes: [VolumeName: UInt64]
     /// SeaweedFS's erasure-coded volumes, which a backup cannot read.
-    var erasureCoded: [VolumeName] = []
+    var unconverted: [VolumeName] = []
     /// A message about volumes or files that exist but could not be listed; `nil` if the listing is
     /// complete.
     var gap: String?

@@ -23,11 +23,10 @@ package struct RemoteSource: BackupSource {
         let found = try await cluster.inventory(
             collection: scope.collection, scope.ids, isExhaustive: true,
             access: access)
-        let sizes = found.volumes.map {
-            (VolumeName(collection: $0.info.collection, id: $0.id), $0.info.size)
-        }
+        let sizes = found.volumes.map { ($0.name, $0.info.size) }
         return SourceVolumes(
-            sizes: Dictionary(sizes) { first, _ in first }, erasureCoded: found.erasureCoded,
+            sizes: Dictionary(sizes) { first, _ in first },
+            unconverted: found.unconverted.map(\.name),
             gap: found.gap ?? found.divergence)
     }
 
@@ -46,11 +45,18 @@ package struct RemoteSource: BackupSource {
                 nodes: replicas.sorted { $0.info.files > $1.info.files }.map(\.node))
         }
         guard let volume = try await cluster.client.catalogVolume(id) else { return nil }
+        // SeaweedFS may have encoded the volume since the run listed it.
+        guard !volume.isUnconverted else { throw ClientFailure.unconverted(id) }
+        // The backup holds a plain data file, so it needs the replication of the plain volume.
+        var info = volume.info
+        if let plain = volume.decodedReplication {
+            info.replication = try ReplicaPlacement(parsing: plain)
+        }
         // Prefer witnesses: a member that has just restarted may be running on an older disk, and
         // is not trusted until it is reconciled.
         let witnesses = volume.members.filter { $0.witness == true }
         return VolumeMembers(
-            info: volume.info,
+            info: info,
             nodes: (witnesses.isEmpty ? volume.members : witnesses).compactMap(\.address),
             epoch: volume.epoch, differ: volume.has(.diverged), isDeleted: volume.isDeleted)
     }

@@ -11,7 +11,8 @@ package final class ClusterSource: ExportSource {
     private let masters: MasterList
     private let node: PeerAddress?
     private let console: any Console
-    private let erasureCoded: Set<VolumeID>
+    /// The volumes in SeaweedFS's shards, which cannot be exported.
+    package let unconverted: Set<VolumeID>
     package let volumes: [VolumeName]
     package let gap: String?
 
@@ -25,15 +26,14 @@ package final class ClusterSource: ExportSource {
         let found = try AdminSession.with(masters) { cluster async throws(ClientFailure) in
             try await cluster.inventory(scope.ids, isExhaustive: true)
         }
-        let listed = found.volumes.filter { volume in
+        let listed = found.all.filter { volume in
             scope.namesVolumes || node == nil || volume.replicas.contains { $0.node == node }
                 || volume.entry?.missing.contains { $0.node == node?.http } == true
+                || volume.unconverted != nil && volume.shardHolders.contains { $0 == node?.http }
         }
-        let names = listed.map { VolumeName(collection: $0.info.collection, id: $0.id) }
-        erasureCoded = Set(found.erasureCoded.map(\.id))
-        volumes = (names + (node == nil ? found.erasureCoded : [])).filter(scope.contains).sorted {
-            $0.id < $1.id
-        }
+        let names = listed.map(\.name)
+        unconverted = Set(found.unconverted.map(\.id))
+        volumes = names.filter(scope.contains)
         gap = node == nil ? found.gap : nil
         guard let id = Set(scope.ids).subtracting(volumes.map(\.id)).min() else { return }
         throw ClientFailure(
@@ -44,9 +44,7 @@ package final class ClusterSource: ExportSource {
 
     package func replicas(_ index: Int) throws -> [ExportReplica] {
         let (name, node, masters, console) = (volumes[index], node, masters, console)
-        guard !erasureCoded.contains(name.id) else {
-            throw ClientFailure("it is erasure-coded; decode it with SeaweedFS's `ec.decode`")
-        }
+        guard !unconverted.contains(name.id) else { throw ClientFailure.unconverted(name.id) }
         let servers = try AdminSession.with(masters) { cluster async throws(ClientFailure) in
             try await cluster.readableReplicas(of: name.id, on: node)
         }

@@ -28,7 +28,10 @@ package struct RemoteTarget: RestoreTarget {
     }
 
     package func volume(_ id: VolumeID) async throws -> CatalogVolume? {
-        try await cluster.client.catalogVolume(id)
+        let row = try await cluster.client.catalogVolume(id)
+        // A restored replica would hide the newer files and deletes in SeaweedFS's shards.
+        if row?.hasMembers != true { try await cluster.client.checkConverted(id) }
+        return row
     }
 
     package func placement(

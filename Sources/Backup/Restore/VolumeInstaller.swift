@@ -223,7 +223,7 @@ extension CatalogVolume {
     var hasMembers: Bool { !isDeleted && !members.isEmpty }
     /// Whether the volume has too few members although no replica is missing, as after an
     /// interrupted restore.
-    var awaitsReplicas: Bool { absence != nil && missing.isEmpty }
+    var awaitsReplicas: Bool { absence != nil && missing.isEmpty && ratio == nil }
 }
 
 extension RestoreTarget {

@@ -17,7 +17,7 @@ struct HealthSummary: Decodable, Sendable {
     var troubles: [Issue]
     /// Whether the catalog is enabled, or `nil` if the leader runs release 0.1.
     var catalog: Bool?
-    var volumesUnavailable, volumesDiverged: Int?
+    var volumesUnavailable, volumesDiverged, volumesEncoded: Int?
 }
 
 extension ClusterClient {
@@ -69,7 +69,8 @@ extension AdminSession {
         return MasterStatus(response)?.topologyID ?? ""
     }
 
-    static var disabledHTTP: ClientFailure {
+    /// The failure of a command that needs the routes that `-disableHttp` turns off.
+    package static var disabledHTTP: ClientFailure {
         ClientFailure(
             "the leader runs with -disableHttp, and this command needs its HTTP API: restart the "
                 + "masters without that flag, and restrict access with -whiteList")

@@ -16,6 +16,12 @@ package struct CatalogVolume: Sendable, Decodable {
         /// Whether the replica is a witness: a member activated since its server last opened it.
         package var witness: Bool?
         var issues: [String]
+        /// The id of a thin replica's encoding.
+        var base: String?
+        var localSize: UInt64?
+
+        /// The size of the replica's own data file, which for a thin replica excludes the shards.
+        package var diskSize: UInt64 { localSize ?? size ?? 0 }
 
         package var isOpen: Bool { size != nil }
 
@@ -23,6 +29,9 @@ package struct CatalogVolume: Sendable, Decodable {
 
         package var address: PeerAddress? { PeerAddress(node, grpcPort: grpcPort) }
     }
+
+    /// A server with shards that SeaweedFS wrote.
+    struct SeaweedFSHolder: Sendable, Decodable { var node: String }
 
     fileprivate struct Page: Sendable, Decodable {
         var volumes: [CatalogVolume]
@@ -40,6 +49,12 @@ package struct CatalogVolume: Sendable, Decodable {
     /// The id of the job that is working on the volume.
     package var job: Int?
     package var replicas: [Replica]
+    /// The numbers of data and parity shards, such as `10+4`; `nil` unless the volume is encoded.
+    package var ratio: String?
+    /// The replication setting that an encoded volume had before, and gets back when it is decoded.
+    package var decodedReplication: String?
+    package var encodings: [ListedEncoding]?
+    var seaweedFSShards: [SeaweedFSHolder]?
 
     package var isDeleted: Bool { stage == .deleted }
     /// Whether no up-to-date replica is connected.
@@ -56,6 +71,31 @@ package struct CatalogVolume: Sendable, Decodable {
         guard members.count < wanted || !missing.isEmpty else { return nil }
         let all = max(wanted, members.count + missing.count)
         return "only \(members.count) of \(all) replicas are connected and current"
+    }
+
+    /// The encodings that the members read from; the ready ones if no member is connected.
+    private var bases: [ListedEncoding] {
+        let used = members.map(\.base)
+        return (encodings ?? []).filter { used.isEmpty ? $0.state == .ready : used.contains($0.id) }
+    }
+
+    /// The connected shards that hold the volume's files.
+    package var shards: [ListedEncoding.Shard] { bases.flatMap { $0.shards ?? [] } }
+    package var missingShards: [Int] { bases.flatMap { $0.missing ?? [] } }
+    /// The bytes in the members' data files and in ``shards``.
+    package var diskSize: UInt64 { (members.map(\.diskSize) + shards.map(\.size)).reduce(0, +) }
+
+    /// A message about missing or damaged shards, or `nil` if there are none.
+    package var shardProblem: String? {
+        let damaged = shards.count { $0.state != .intact }
+        let parts = [(missingShards.count, "missing"), (damaged, "damaged")].filter { $0.0 > 0 }
+            .map { "\(Quantity.count($0.0, "shard")) \($0.1)" }
+        return parts.isEmpty ? nil : parts.joined(separator: ", ")
+    }
+
+    /// Whether the volume's files are only in SeaweedFS's shards.
+    package var isUnconverted: Bool {
+        stage == .converting || members.isEmpty && seaweedFSShards?.isEmpty == false
     }
 
     /// The volume's settings, without sizes or file counts.
@@ -102,9 +142,26 @@ extension ClusterClient {
         try await catalog([("volumeId", "\(id)")]).first
     }
 
+    /// Fetches the volumes that have shards, including those that are not in the catalog.
+    package func volumesWithShards(_ id: VolumeID? = nil) async throws(ClientFailure)
+        -> [CatalogVolume]
+    {
+        // A leader of release 0.2 ignores the filter.
+        try await catalog([("encoded", "true")] + (id.map { [("volumeId", "\($0)")] } ?? []))
+            .filter { $0.encodings != nil || $0.seaweedFSShards != nil }
+    }
+
+    /// Throws if the volume's files are only in SeaweedFS's shards.
+    package func checkConverted(_ id: VolumeID) async throws(ClientFailure) {
+        if try await volumesWithShards(id).contains(where: \.isUnconverted) {
+            throw ClientFailure.unconverted(id)
+        }
+    }
+
     package func requireVolume(_ id: VolumeID) async throws(ClientFailure) -> CatalogVolume {
-        guard let volume = try await catalogVolume(id) else { throw ClientFailure.unknownVolume }
-        return volume
+        if let volume = try await catalogVolume(id) { return volume }
+        try await checkConverted(id)
+        throw ClientFailure.unknownVolume
     }
 }
 
@@ -112,4 +169,11 @@ extension ClientFailure {
     /// The failure for a volume that is not in the catalog.
     package static let unknownVolume = ClientFailure(
         "not on any connected server; see `weed volume list`")
+
+    /// Returns the failure for a volume whose files are only in SeaweedFS's shards.
+    package static func unconverted(_ id: VolumeID) -> ClientFailure {
+        ClientFailure(
+            "it is erasure-coded in SeaweedFS's format; convert it with `weed volume encode \(id)`, "
+                + "or with `ec.decode` while SeaweedFS serves it")
+    }
 }

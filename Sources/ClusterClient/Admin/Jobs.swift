@@ -17,6 +17,16 @@ package struct ListedJob: Sendable, Decodable {
     var cause: Reported<CauseName>?
     /// The leader's value for ``isQueued``; a leader of release 0.2 does not send it.
     var queued: Bool?
+    /// The shards that failed a verification.
+    package var damagedShards: [PlacedShard]?
+
+    /// The current step, with its progress if the step reports any.
+    package var progress: String? {
+        let amount = "\(Quantity.size(copied)) of \(Quantity.size(bytes))"
+        return step.map {
+            $0 == "copy" ? amount : copied > 0 && copied < bytes ? "\($0), \(amount)" : $0
+        }
+    }
 
     package var isRefused: Bool { cause.map { $0 == .refused } ?? false }
 
@@ -33,9 +43,20 @@ package struct ListedJob: Sendable, Decodable {
     }
 }
 
+/// The job that the leader would run for a request.
+package struct JobPlan: Sendable, Decodable {
+    package var bytes: UInt64
+    /// The names of the steps; empty if there is nothing to do.
+    package var steps: [String]
+    package var remark, ratio, replication: String?
+    /// The shards that would be written.
+    package var shards: [PlacedShard]?
+}
+
 /// The error of a job that was refused, failed or was stopped.
-package struct JobFailure: Error {
+package struct JobFailure: Error, CustomStringConvertible {
     package let text: String
+    package var description: String { text }
     /// Whether the master refused the job, as opposed to failing while running it.
     package var isRefusal = false
 
@@ -55,20 +76,42 @@ extension AdminSession {
             "\(leader.http) does not offer this: it runs SeaweedFS or an earlier release")
     }
 
+    /// Throws unless the leader has the jobs for erasure coding.
+    package func requireErasureCoding() async throws(ClientFailure) {
+        try await requireJobs()
+        // A leader rejects the name of an issue that it does not know.
+        let probe = [("issue", "shardsMissing"), ("volumeId", "1")]
+        guard try await client.send("GET", "/vol/replicas", probe).response.status == 400 else {
+            return
+        }
+        throw ClientFailure("\(leader.http) runs a release without erasure coding: upgrade it")
+    }
+
+    /// Asks the leader to plan an erasure coding job without running it.
+    package func plan(_ kind: String, _ id: VolumeID, _ parameters: [(String, String)] = [])
+        async throws(JobFailure) -> JobPlan
+    {
+        struct Reply: Decodable { var plan: JobPlan }
+        return try await submit(kind, id, parameters + [("dryRun", "true")], as: Reply.self).plan
+    }
+
     /// Submits a job and waits for it to end, resubmitting it if the leader changes.
     ///
-    /// - Parameter isDone: After a leader change, checks whether the job already took effect.
+    /// After a leader change, `isDone` checks whether the job already took effect. `onProgress`
+    /// receives each state of the job while it waits or runs.
+    ///
     /// - Returns: The finished job, or `nil` if it finished under a previous leader.
     @discardableResult
     package func perform(
         _ kind: String, _ id: VolumeID, _ parameters: [(String, String)] = [],
-        isDone: (CatalogVolume?) -> Bool = { _ in false }
+        isDone: (CatalogVolume?) -> Bool = { _ in false },
+        onProgress: (ListedJob) -> Void = { _ in }
     ) async throws(JobFailure) -> ListedJob? {
         while true {
-            let job = try await submit([("kind", kind), ("volumeId", "\(id)")] + parameters)
+            let job = try await submit(kind, id, parameters, as: ListedJob.One.self).job
             let ended: ListedJob?
             do throws(ClientFailure) {
-                ended = try await follow(job)
+                ended = try await follow(job, onProgress)
                 if ended == nil, isDone(try await client.catalogVolume(id)) { return nil }
             } catch {
                 throw JobFailure(error.description)
@@ -81,27 +124,33 @@ extension AdminSession {
         }
     }
 
-    private func submit(_ parameters: [(String, String)]) async throws(JobFailure) -> ListedJob {
-        struct Refusal: Decodable { var cause: Reported<CauseName> }
+    private struct Refusal: Decodable { var cause: Reported<CauseName> }
+
+    private func submit<Reply: Decodable>(
+        _ kind: String, _ id: VolumeID, _ parameters: [(String, String)], as type: Reply.Type
+    ) async throws(JobFailure) -> Reply {
         let response: ClusterClient.Response
         do throws(ClientFailure) {
             response = try await client.send(
-                "POST", "/vol/job", parameters, retriesUnreachable: true
+                "POST", "/vol/job", [("kind", kind), ("volumeId", "\(id)")] + parameters,
+                retriesUnreachable: true
             )
             .response
         } catch {
             throw JobFailure(error.description)
         }
-        guard let job = response.decoded(ListedJob.One.self)?.job else {
+        guard let reply = response.decoded(type) else {
             throw JobFailure(
                 [401, 403].contains(response.status) ? response.failure : response.errorMessage,
                 isRefusal: response.decoded(Refusal.self).map { $0.cause == .refused } ?? false)
         }
-        return job
+        return reply
     }
 
     /// Polls a job until it ends, or returns `nil` if the leader no longer knows it.
-    private func follow(_ submitted: ListedJob) async throws(ClientFailure) -> ListedJob? {
+    private func follow(_ submitted: ListedJob, _ onProgress: (ListedJob) -> Void)
+        async throws(ClientFailure) -> ListedJob?
+    {
         var (pause, movedAt) = (Duration.milliseconds(20), ContinuousClock.now)
         while true {
             try? await Task.sleep(for: pause)
@@ -109,6 +158,7 @@ extension AdminSession {
             let found = try await jobs([("id", "\(submitted.id)")])
             guard let job = found.first(where: submitted.isSame) else { return nil }
             guard job.state == .waiting || job.state == .running else { return job }
+            onProgress(job)
             if job.state == .running || job.isQueued { movedAt = .now }
             guard ContinuousClock.now - movedAt > AdminSession.timeout else { continue }
             // Cancel the blocked job, so that it cannot start after the command has failed.

@@ -13,6 +13,12 @@ package struct ListedVolume: Sendable {
         package var info: VolumeInfo
     }
 
+    /// The connected shards of a volume that SeaweedFS has encoded.
+    package struct SeaweedFSShards: Sendable {
+        var collection, diskType: String
+        var holders: Set<String> = []
+    }
+
     package let id: VolumeID
     package var replicas: [Replica]
     /// The reason why the volume is not writable, or `nil` if it is.
@@ -20,16 +26,33 @@ package struct ListedVolume: Sendable {
     let limit: UInt64
     /// The volume's row in the catalog, set only if a replica of the volume is missing.
     package internal(set) var entry: CatalogVolume?
+    /// The volume's row in the catalog, set only if the volume is encoded.
+    package internal(set) var encoded: CatalogVolume?
+    /// The volume's shards, set only if its files are in SeaweedFS's shards and in no replica.
+    package internal(set) var unconverted: SeaweedFSShards?
+
+    package var name: VolumeName { VolumeName(collection: info.collection, id: id) }
+    /// The servers that have shards of the volume, sorted.
+    package var shardHolders: [String] {
+        (unconverted?.holders ?? Set(encoded?.shards.map(\.node) ?? [])).sorted()
+    }
 
     /// The settings and counters of the largest replica.
     package var info: VolumeInfo {
-        replicas.map(\.info).max { $0.size < $1.size } ?? entry?.info ?? VolumeInfo(id: id)
+        replicas.map(\.info).max { $0.size < $1.size } ?? entry?.info
+            ?? VolumeInfo(
+                id: id, collection: unconverted?.collection ?? "",
+                diskType: unconverted?.diskType ?? "")
     }
     /// The number of live files.
     package var files: UInt64 { info.files }
     /// Whether the volume has reached the size limit.
     package var isFull: Bool { info.size >= limit }
-    package var isUnderReplicated: Bool { entry != nil || replicas.count < info.replication.copies }
+    /// Whether the volume is within 5 % of the size limit, as the masters' encoding policy requires.
+    package var isNearlyFull: Bool { info.size >= limit - limit / 20 }
+    package var isUnderReplicated: Bool {
+        entry != nil || unconverted == nil && replicas.count < info.replication.copies
+    }
     /// A message about missing replicas, or `nil` if none is missing.
     ///
     /// The message is derived from the catalog, so it is also `nil` if the leader keeps no catalog.
@@ -48,6 +71,12 @@ package struct ListedVolume: Sendable {
                     + replicas.map(\.node.http).joined(separator: ", "))
         }
         return chosen
+    }
+
+    /// Returns the listing of a volume whose files are only in SeaweedFS's shards.
+    static func inShards(_ id: VolumeID, _ shards: SeaweedFSShards) -> ListedVolume {
+        ListedVolume(
+            id: id, replicas: [], reason: "in SeaweedFS's shards", limit: .max, unconverted: shards)
     }
 
     /// The reason why the volume is not writable, inferred for masters that do not report one.
@@ -73,7 +102,7 @@ extension AdminSession {
         try await connectedVolumes(collection: collection, ids).volumes
     }
 
-    /// Like ``volumes(collection:_:)``, but also names the volumes that exist only as erasure-coded
+    /// Like ``volumes(collection:_:)``, but also names the volumes that exist only in SeaweedFS's
     /// shards.
     func connectedVolumes(
         collection: String?, _ ids: [VolumeID]
@@ -87,7 +116,7 @@ extension AdminSession {
             })
         let limit = response.volumeSizeLimitMb << 20
         var found: [VolumeID: ListedVolume] = [:]
-        var erasureCoded: [VolumeID: String] = [:]
+        var sharded: [VolumeID: ListedVolume.SeaweedFSShards] = [:]
         for center in response.topologyInfo.dataCenterInfos {
             for (rack, node) in center.rackInfos.flatMap({ rack in
                 rack.dataNodeInfos.map { (rack.id, $0) }
@@ -97,7 +126,10 @@ extension AdminSession {
                 let server = PeerAddress(
                     host: address.host, port: address.port, grpcPort: Int(node.grpcPort))
                 for shards in node.diskInfos.values.flatMap(\.ecShardInfos) {
-                    erasureCoded[shards.id] = shards.collection
+                    sharded[
+                        shards.id,
+                        default: .init(collection: shards.collection, diskType: shards.diskType)
+                    ].holders.insert(server.http)
                 }
                 for message in node.diskInfos.values.flatMap(\.volumeInfos) {
                     let replica = ListedVolume.Replica(
@@ -109,6 +141,8 @@ extension AdminSession {
                 }
             }
         }
+        // SeaweedFS can leave an empty data file beside the shards, which must not hide them.
+        for id in sharded.keys where found[id]?.info.fileCount == 0 { found[id] = nil }
         // Older SeaweedFS masters ignore the filters in the request.
         let wanted = Set(ids)
         func isWanted(_ id: VolumeID, _ name: String) -> Bool {
@@ -120,20 +154,32 @@ extension AdminSession {
             volume.reason = response.unwritableReasons[volume.id] ?? volume.inferredReason
             return volume
         }
-        let names = erasureCoded.filter { found[$0.key] == nil && isWanted($0.key, $0.value) }
-            .map { VolumeName(collection: $0.value, id: $0.key) }
+        let unconverted = sharded.filter {
+            found[$0.key] == nil && isWanted($0.key, $0.value.collection)
+        }
+        .map { ListedVolume.inShards($0.key, $0.value) }
         return VolumeInventory(
-            volumes: volumes.sorted { $0.id < $1.id }, erasureCoded: names.sorted { $0.id < $1.id })
+            volumes: volumes.sorted { $0.id < $1.id },
+            unconverted: unconverted.sorted { $0.id < $1.id })
     }
 
     /// Returns the volumes with these ids, or throws if any is not found.
     ///
-    /// A volume without a connected replica is found only with `includingLost`.
-    package func volumes(named ids: [VolumeID], includingLost: Bool = false)
+    /// A volume without a connected replica is found only with `includingLost`, and one in
+    /// SeaweedFS's shards only with `includingUnconverted`.
+    package func volumes(
+        named ids: [VolumeID], includingLost: Bool = false, includingUnconverted: Bool = false
+    )
         async throws(ClientFailure)
         -> [ListedVolume]
     {
-        let found = includingLost ? try await inventory(ids).volumes : try await volumes(ids)
+        let listed =
+            includingLost
+            ? try await inventory(ids) : try await connectedVolumes(collection: nil, ids)
+        if !includingUnconverted, !ids.isEmpty, let id = listed.unconverted.first?.id {
+            throw ClientFailure("volume \(id): \(ClientFailure.unconverted(id))")
+        }
+        let found = includingUnconverted ? listed.all : listed.volumes
         let missing = Set(ids).subtracting(found.map(\.id))
         guard missing.isEmpty else {
             let isOne = missing.count == 1

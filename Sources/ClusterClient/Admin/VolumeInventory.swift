@@ -1,17 +1,25 @@
 internal import Cluster
 package import Model
+internal import ReplicaControl
 
 /// The volumes of a cluster, connected or not, as far as its leader knows them.
 package struct VolumeInventory: Sendable {
     /// The volumes, sorted by id.
     package var volumes: [ListedVolume]
-    /// SeaweedFS's erasure-coded volumes, which are not among ``volumes``.
-    package var erasureCoded: [VolumeName]
+    /// The volumes in SeaweedFS's shards, which are not among ``volumes``.
+    package var unconverted: [ListedVolume]
     /// A warning that ``volumes`` is incomplete, set if the leader reports unavailable volumes
     /// without their ids.
     package var gap: String?
     /// A warning that is set if the leader reports differing replicas without their volume ids.
     package var divergence: String?
+    /// Whether the leader reports encoded volumes without their ids.
+    package var hidesShards = false
+
+    /// ``volumes`` and ``unconverted``, sorted by id.
+    package var all: [ListedVolume] {
+        unconverted.isEmpty ? volumes : (volumes + unconverted).sorted { $0.id < $1.id }
+    }
 }
 
 extension AdminSession {
@@ -42,14 +50,28 @@ extension AdminSession {
             } else if isExhaustive {
                 try await client.catalog([])
             } else {
-                try await client.catalog(with: absences)
+                try await client.catalog(with: absences) + client.volumesWithShards()
             }
         var found = Dictionary(inventory.volumes.map { ($0.id, $0) }) { first, _ in first }
         let wanted = Set(ids)
+        var unconverted = Set(inventory.unconverted.map(\.id))
         for entry in entries
         where (wanted.isEmpty || wanted.contains(entry.volume))
             && collection?.isExactly(entry.collection) ?? true
         {
+            if entry.stage == .converting, unconverted.insert(entry.volume).inserted {
+                // The replica that a conversion is building does not count before it is a member.
+                found[entry.volume] = nil
+                let holders = Set(entry.seaweedFSShards?.map(\.node) ?? [])
+                inventory.unconverted.append(
+                    .inShards(
+                        entry.volume,
+                        .init(
+                            collection: entry.collection, diskType: entry.diskType, holders: holders
+                        )))
+            }
+            guard !unconverted.contains(entry.volume) else { continue }
+            defer { if entry.ratio != nil { found[entry.volume]?.encoded = entry } }
             let isUnlisted = found[entry.volume] == nil && !entry.isDeleted && isExhaustive
             guard isUnlisted || absences.contains(where: entry.has) else { continue }
             var volume =
@@ -62,7 +84,7 @@ extension AdminSession {
             found[entry.volume] = volume
         }
         inventory.volumes = found.values.sorted { $0.id < $1.id }
-        inventory.erasureCoded.removeAll { found[$0.id] != nil }
+        inventory.unconverted.sort { $0.id < $1.id }
         return inventory
     }
 
@@ -103,6 +125,7 @@ extension VolumeInventory {
         if reports.contains(where: { $0.volumesDiverged ?? 0 > 0 }) {
             divergence = "the replicas of some volumes differ: \(advice)"
         }
+        hidesShards = reports.contains { $0.volumesEncoded ?? 0 > 0 }
         guard unavailable != nil else { return }
         for (index, volume) in volumes.enumerated() where volume.isUnderReplicated {
             volumes[index].absence =

@@ -29,6 +29,7 @@ struct ClusterReport: Decodable {
         var dataCenter: String
         var rack: String
         var volumes: Int
+        var shards: Int?
         var maxVolumes: Int
         var diskBytes: UInt64
         var freeBytes: UInt64
@@ -139,7 +140,8 @@ struct ClusterReport: Decodable {
 
     private var serverTable: TextTable {
         var table = TextTable(
-            "VOLUME SERVER", "DATA CENTER", "RACK", "VOLUMES#", "SLOTS#", "FREE#", "CAPACITY#",
+            "VOLUME SERVER", "DATA CENTER", "RACK", "VOLUMES#", "SHARDS#", "SLOTS#", "FREE#",
+            "CAPACITY#",
             "OLDEST SCRUB", "STATE", "VERSION")
         for server in servers ?? [] {
             func size(_ bytes: UInt64) -> String {
@@ -147,9 +149,11 @@ struct ClusterReport: Decodable {
             }
             table.add(
                 server.address, server.dataCenter, server.rack, "\(server.volumes)",
+                server.shards.flatMap { $0 > 0 ? "\($0)" : nil } ?? "",
                 "\(server.maxVolumes)", size(server.freeBytes), size(server.diskBytes),
                 Self.ago(server.scrubbedAt), Self.label(server.state), server.version ?? "unknown")
         }
+        table.omitIfBlank("SHARDS#")
         return table
     }
 

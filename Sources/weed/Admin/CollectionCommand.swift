@@ -98,7 +98,7 @@ enum CollectionCommand {
             let name = name
             let found = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) in
-                await cluster.refreshed(try await cluster.inventory(collection: name).volumes)
+                await cluster.refreshed(try await cluster.inventory(collection: name).all)
             }
             guard !found.isEmpty else {
                 throw CommandFailure(
@@ -115,7 +115,7 @@ enum CollectionCommand {
             let summary =
                 "collection \(name): \(Quantity.count(found.count, "volume")), "
                 + "\(Quantity.count(files, "file")), \(Quantity.size(bytes))"
-            try Confirmation.ask(summary, isGiven: isConfirmed)
+            try Confirmation.ask(summary + found.uncounted, isGiven: isConfirmed)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 func delete() async throws(CommandFailure) {
                     _ = try await cluster.ask(

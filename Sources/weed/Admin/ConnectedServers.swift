@@ -77,7 +77,11 @@ struct ConnectedServers: Sendable {
     private func targets(for volume: ListedVolume) -> [Server] {
         let type = DiskTypeName.inner(volume.info.diskType)
         let holders = volume.replicas.map(\.node.http)
-        return servers.filter { $0.diskTypes.contains(type) && !holders.contains($0.address.http) }
+        // A thin replica needs no slot.
+        return servers.filter {
+            (volume.encoded != nil || $0.diskTypes.contains(type))
+                && !holders.contains($0.address.http)
+        }
     }
 }
 

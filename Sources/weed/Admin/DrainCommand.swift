@@ -33,6 +33,11 @@ struct DrainPlace: Sendable, Equatable {
                 && (path == directory + "/" || path + "/" == directory)
     }
 
+    /// Whether the drain covers this directory of this server.
+    func contains(_ server: String, _ path: String?) -> Bool {
+        server == node && (directory.isEmpty || isDirectory(path ?? ""))
+    }
+
     /// Throws if a directory is named that the server does not have.
     func checkDirectory(on server: PeerAddress, _ cluster: AdminSession) async throws {
         guard !directory.isEmpty else { return }
@@ -111,25 +116,33 @@ struct DrainCommand: Previewable {
             if drain == nil {
                 try await place.checkDirectory(on: servers.require(place.node), cluster)
             }
-            let listed = Dictionary(grouping: try await cluster.volumes(), by: \.id)
+            let listed = Dictionary(grouping: try await cluster.inventory().volumes, by: \.id)
             var count = 0
             for volume in try await cluster.client.catalog([("node", place.node)])
             where !volume.isDeleted {
-                for replica in volume.replicas
-                where replica.node == place.node
-                    && (place.directory.isEmpty || place.isDirectory(replica.directory ?? ""))
-                {
+                let replicas = volume.replicas.filter { place.contains($0.node, $0.directory) }
+                let shards = volume.shards.filter { place.contains($0.node, $0.directory) }
+                if !replicas.isEmpty || !shards.isEmpty { count += 1 }
+                if !shards.isEmpty {
+                    preview.add(volume: volume.volume) {
+                        let size = Quantity.size(shards.reduce(0) { $0 + $1.size })
+                        return
+                            "\(Quantity.count(shards.count, "shard")) would be moved off \(place.node) "
+                            + "(\(size)), if other servers can take more"
+                    }
+                }
+                for replica in replicas {
                     preview.add(volume: volume.volume) {
                         if replica.role == .member {
-                            guard let found = listed[volume.volume]?.first else {
+                            guard let found = listed[volume.volume]?.first, !found.replicas.isEmpty
+                            else {
                                 throw CommandFailure.unknownVolume
                             }
                             try servers.checkMove(of: found, from: replica.node)
                         }
                         return
-                            "would be moved off \(replica.node) (\(Quantity.size(replica.size ?? 0)))"
+                            "would be moved off \(replica.node) (\(Quantity.size(replica.diskSize)))"
                     }
-                    count += 1
                 }
             }
             preview.add(text ?? "") {

@@ -41,8 +41,19 @@ extension AdminSession {
 extension ListedVolume {
     /// The number of files, the size and the servers, for messages.
     var contents: String {
+        guard unconverted == nil else { return "SeaweedFS's shards on \(shardHolders.listed())" }
         guard !replicas.isEmpty else { return "no replica is connected" }
         return "\(Quantity.count(files, "file")), \(Quantity.size(info.size)), on "
-            + replicas.map(\.node.http).listed()
+            + Set(replicas.map(\.node.http) + shardHolders).sorted().listed()
+    }
+}
+
+extension [ListedVolume] {
+    /// A clause to append to a count of these volumes' files; empty if the count is complete.
+    var uncounted: String {
+        (contains { $0.replicas.isEmpty && $0.unconverted == nil }
+            ? "; the files of unavailable volumes are not counted" : "")
+            + (contains { $0.unconverted != nil }
+                ? "; the files in SeaweedFS's shards are not counted" : "")
     }
 }

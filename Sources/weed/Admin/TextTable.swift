@@ -1,6 +1,6 @@
 /// A plain-text table with aligned columns.
 struct TextTable {
-    private let titles: [String]
+    private var titles: [String]
     private var rows: [[String]] = []
 
     /// Creates an empty table; a title that ends in `#` marks a right-aligned numeric column.
@@ -10,6 +10,14 @@ struct TextTable {
     mutating func add(_ cells: String...) {
         precondition(cells.count == titles.count, "a row has a text for each column")
         rows.append(cells.map(Terminal.line))
+    }
+
+    /// Removes the column with this title if all its cells are empty.
+    mutating func omitIfBlank(_ title: String) {
+        guard let column = titles.firstIndex(of: title), rows.allSatisfy({ $0[column].isEmpty })
+        else { return }
+        titles.remove(at: column)
+        for row in rows.indices { rows[row].remove(at: column) }
     }
 
     var isEmpty: Bool { rows.isEmpty }

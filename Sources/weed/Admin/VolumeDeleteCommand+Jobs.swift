@@ -9,10 +9,12 @@ extension VolumeAdmin.Delete {
         of id: VolumeID, _ cluster: AdminSession, _ outcomes: Outcomes
     ) async {
         do throws(CommandFailure) {
-            let open = try await cluster.client.requireVolume(id).replicas.filter(\.isOpen)
+            // A volume in SeaweedFS's shards has no row, so a missing row does not prove its deletion.
+            let row = try await cluster.client.catalogVolume(id)
+            let open = row?.replicas.filter(\.isOpen) ?? []
             let job: ListedJob?
             do throws(JobFailure) {
-                job = try await cluster.perform("delete", id) { $0?.isDeleted ?? true }
+                job = try await cluster.perform("delete", id) { $0?.isDeleted ?? (row != nil) }
             } catch {
                 throw CommandFailure("not deleted everywhere: \(error.text)")
             }

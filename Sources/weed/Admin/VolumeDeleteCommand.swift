@@ -22,23 +22,36 @@ extension VolumeAdmin {
 
         let admin: AdminFlags
         let node: PeerAddress?
+        let isUnlistedShards: Bool
         let isConfirmed: Bool
         let selection: ClusterVolumes
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags, isDestructive: true)
             node = flags.node("node", "Delete only the replicas on this volume server (host:port).")
+            isUnlistedShards = flags.isOn(
+                "unlistedShards",
+                "Delete only the shards that neither the catalog nor a connected replica uses.")
             isConfirmed = Confirmation.isGiven(flags)
             selection = ClusterVolumes(flags)
         }
 
-        func check() throws { try selection.checkNamedByID() }
+        func check() throws {
+            try selection.checkNamedByID()
+            guard node == nil || !isUnlistedShards else {
+                throw UsageError("specify either -node or -unlistedShards")
+            }
+        }
 
         func preview(_ preview: Preview) throws {
             let ids = try selection.ids(admin.masters)
+            if isUnlistedShards {
+                return try UnlistedShards(admin: admin, ids: ids).preview(preview)
+            }
             try AdminSession.reading(admin.masters) { cluster in
                 try await cluster.checkUnlocked()
-                let volumes = try await cluster.volumes(named: ids, includingLost: true)
+                let volumes = try await cluster.volumes(
+                    named: ids, includingLost: true, includingUnconverted: node == nil)
                 for volume in await cluster.refreshed(volumes) {
                     preview.add(volume: volume.id) {
                         guard let node else { return "would be deleted (\(volume.contents))" }
@@ -63,11 +76,15 @@ extension VolumeAdmin {
 
         func run() throws {
             let (ids, node, isConfirmed) = (try selection.ids(admin.masters), node, isConfirmed)
+            if isUnlistedShards {
+                return try UnlistedShards(admin: admin, ids: ids).delete(isConfirmed: isConfirmed)
+            }
             if node == nil {
                 let volumes = try AdminSession.with(admin.masters) {
                     cluster async throws(CommandFailure) in
                     await cluster.refreshed(
-                        try await cluster.volumes(named: ids, includingLost: true))
+                        try await cluster.volumes(
+                            named: ids, includingLost: true, includingUnconverted: true))
                 }
                 try Confirmation.ask(Delete.summary(volumes), isGiven: isConfirmed)
             }
@@ -159,17 +176,19 @@ extension VolumeAdmin {
         }
 
         private static func summary(_ volumes: [ListedVolume]) -> String {
-            let lost = volumes.filter(\.replicas.isEmpty)
             let away = volumes.flatMap { $0.entry?.missing.map(\.node) ?? [] }
             let files = volumes.reduce(0) { $0 + $1.files }
             let bytes = volumes.reduce(0) { $0 + $1.info.size }
-            let nodes = Set(volumes.flatMap(\.replicas).map(\.node.http) + away).sorted()
+            let nodes = Set(
+                volumes.flatMap(\.replicas).map(\.node.http) + volumes.flatMap(\.shardHolders)
+                    + away
+            ).sorted()
             let ids: [VolumeID] = volumes.map(\.id)
             return
                 "volume\(volumes.count == 1 ? "" : "s") \(ids.ranges): "
                 + "\(Quantity.count(files, "file")), \(Quantity.size(bytes)), on "
                 + nodes.joined(separator: ", ")
-                + (lost.isEmpty ? "" : "; the files of unavailable volumes are not counted")
+                + volumes.uncounted
         }
     }
 }

@@ -70,8 +70,7 @@ extension VolumeAdmin {
             if let stop { return Terminal.out("job \(stop): stopping") }
             var table = TextTable("JOB#", "KIND", "VOLUME#", "FROM", "TO", "STATE", "DETAILS")
             for job in jobs {
-                let copied = "\(Quantity.size(job.copied)) of \(Quantity.size(job.bytes))"
-                let details = [job.step == "copy" ? copied : job.step, job.error, job.remark]
+                let details = [job.progress, job.error, job.remark]
                 table.add(
                     "\(job.id)", "\(job.kind)", "\(job.volume)", job.source ?? "", job.target ?? "",
                     "\(job.state)", details.compactMap(\.self).joined(separator: "; "))

@@ -7,15 +7,15 @@ internal import ReplicaControl
 enum VolumeAdmin {
     static let commands = [
         List.command, Files.command, Verify.command, Mark.command, Replication.command,
-        Grow.command, Vacuum.command, Move.command, Balance.command.alias(from: "weed cluster"),
-        Repair.command,
+        Grow.command, Vacuum.command, Coding.encodeCommand, Coding.decodeCommand, Move.command,
+        Balance.command.alias(from: "weed cluster"), Repair.command,
         Merge.command, Accept.command, Forget.command, Jobs.command.alias(from: "weed"),
         Delete.command,
     ]
 
     /// The values of `weed volume list -state`.
     enum Selection: String, CaseIterable, FlagValue {
-        case all, writable, unwritable, readonly, full, missing
+        case all, writable, unwritable, readonly, full, missing, encoded, unconverted
 
         func matches(_ volume: ListedVolume) -> Bool {
             switch self {
@@ -24,7 +24,9 @@ enum VolumeAdmin {
             case .unwritable: volume.reason != nil
             case .readonly: volume.isReadOnly
             case .full: volume.isFull
-            case .missing: volume.isUnderReplicated
+            case .missing: volume.isUnderReplicated || volume.encoded?.shardProblem != nil
+            case .encoded: volume.encoded != nil
+            case .unconverted: volume.unconverted != nil
             }
         }
     }
@@ -52,7 +54,8 @@ enum VolumeAdmin {
             node = flags.node("node", "Only volumes on this volume server (host:port).")
             state = flags.value(
                 "state", default: .all,
-                "Only volumes in this state; missing means under-replicated or unavailable."
+                "Only volumes in this state; missing means lacking replicas or shards, and "
+                    + "unconverted means in SeaweedFS's shards."
             )
             numbers = VolumeArguments(flags, isRequired: false)
         }
@@ -65,9 +68,12 @@ enum VolumeAdmin {
                 cluster async throws(CommandFailure) in
                 try await cluster.inventory(collection: collection, ids)
             }
-            let found = inventory.volumes.filter { volume in
-                state.matches(volume)
-                    && (node.map { node in volume.replicas.contains { $0.node == node } } ?? true)
+            guard state != .encoded || !inventory.hidesShards else {
+                throw AdminSession.disabledHTTP
+            }
+            let found = inventory.all.filter { volume in
+                let servers = volume.replicas.map(\.node.http) + volume.shardHolders
+                return state.matches(volume) && (node.map { servers.contains($0.http) } ?? true)
             }
             Terminal.out(admin.format == .json ? List.json(found) : List.table(found))
             if let gap = inventory.gap { throw CommandFailure("the list is incomplete: \(gap)") }
@@ -76,16 +82,27 @@ enum VolumeAdmin {
         private static func table(_ volumes: [ListedVolume]) -> String {
             var table = TextTable(
                 "VOLUME#", "COLLECTION", "REPLICATION", "TTL", "FILES#", "SIZE#", "GARBAGE#",
-                "REPLICAS", "STATE")
+                "REPLICAS", "SHARDS", "STATE")
             for volume in volumes {
                 let info = volume.info
+                let holders = "on \(Quantity.count(volume.shardHolders.count, "server"))"
+                let state = [volume.reason ?? "writable", volume.encoded?.shardProblem].compactMap(
+                    \.self
+                ).joined(separator: "; ")
+                guard volume.unconverted == nil else {
+                    // Servers report neither the settings nor the files of these volumes.
+                    table.add(
+                        "\(volume.id)", info.collection, "", "", "", "", "", "", holders, state)
+                    continue
+                }
                 table.add(
                     "\(volume.id)", info.collection, "\(info.replication)", "\(info.ttl)",
                     "\(volume.files)", Quantity.size(info.size),
                     Quantity.size(info.deletedByteCount),
                     volume.replicas.map(\.node.http).joined(separator: ", "),
-                    volume.reason ?? "writable")
+                    volume.encoded?.ratio.map { "\($0) \(holders)" } ?? "", state)
             }
+            table.omitIfBlank("SHARDS")
             return table.text
         }
 
@@ -113,6 +130,8 @@ extension ListedVolume {
             $0.field("garbageBytes", info.deletedByteCount)
             $0.field("takesFiles", reason == nil)
             if let reason { $0.field("reason", reason) }
+            if unconverted != nil { $0.field("isUnconverted", true) }
+            encoded?.writeShards(to: &$0)
             $0.array("copies") {
                 for replica in replicas {
                     $0.object {
@@ -121,6 +140,25 @@ extension ListedVolume {
                         $0.field("bytes", replica.info.size)
                         $0.field("isReadOnly", replica.info.isReadOnly)
                     }
+                }
+            }
+        }
+    }
+}
+
+extension CatalogVolume {
+    fileprivate func writeShards(to json: inout JSONWriter) {
+        if let ratio { json.field("ratio", ratio) }
+        if let decodedReplication { json.field("decodedReplication", decodedReplication) }
+        json.field("diskBytes", diskSize)
+        json.field("missingShards", missingShards.count)
+        json.array("shards") { list in
+            for shard in shards {
+                list.object {
+                    $0.field("number", shard.number)
+                    $0.field("node", shard.node)
+                    $0.field("bytes", shard.size)
+                    $0.field("state", "\(shard.state)")
                 }
             }
         }

@@ -13,7 +13,8 @@ extension VolumeAdmin {
                 weed volume move -from=10.0.0.1:8080 3-7
 
                 Without -to, the master chooses the target. Moves continue if this command is \
-                interrupted. To empty a whole server, use `weed drain`.
+                interrupted. The shards of an erasure-coded volume stay where they are. To empty \
+                a whole server, use `weed drain`.
                 """, DryRun.option(Move.init))
 
         let admin: AdminFlags
@@ -43,10 +44,11 @@ extension VolumeAdmin {
             try AdminSession.reading(admin.masters) { cluster in
                 let servers = try await ConnectedServers(cluster)
                 if let target { try servers.require(target.http) }
-                let volumes = Dictionary(grouping: try await cluster.volumes(ids), by: \.id)
+                let volumes = Dictionary(
+                    grouping: try await cluster.inventory(ids).volumes, by: \.id)
                 for id in ids {
                     preview.add(volume: id) {
-                        guard let volume = volumes[id]?.first else {
+                        guard let volume = volumes[id]?.first, !volume.replicas.isEmpty else {
                             throw CommandFailure.unknownVolume
                         }
                         let replicas = try volume.replicas(on: source)
@@ -59,9 +61,10 @@ extension VolumeAdmin {
                             throw CommandFailure("it is already on \(target.http)")
                         }
                         try servers.checkMove(of: volume, from: replicas[0].node.http, to: target)
+                        let size = volume.encoded?.replica(on: replicas[0].node)?.diskSize
                         return "would be moved from \(replicas[0].node.http) to "
                             + "\(target?.http ?? "a server that the leader chooses") "
-                            + "(\(Quantity.size(volume.info.size)))"
+                            + "(\(Quantity.size(size ?? volume.info.size)))"
                     }
                 }
             }

@@ -8,13 +8,13 @@ extension VolumeAdmin {
     /// `weed volume repair`.
     struct Repair: Previewable {
         static let command = Command(
-            "repair", "Replace missing replicas now, without the repair delay.",
+            "repair", "Replace missing replicas and shards now, without the repair delay.",
             details: """
                 weed volume repair 3 5-7
                 weed volume repair -all
 
-                Waits until the volumes have all their replicas, and exits with 1 and the reason \
-                if one cannot get them.
+                Waits until the volumes have all their replicas and shards, and exits with 1 and \
+                the reason if one cannot get them.
                 """, DryRun.option(Repair.init))
 
         let admin: AdminFlags
@@ -23,7 +23,7 @@ extension VolumeAdmin {
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
-            isAll = flags.isOn("all", "Repair all under-replicated volumes.")
+            isAll = flags.isOn("all", "Repair all volumes that lack replicas or shards.")
             selection = ClusterVolumes(flags, isRequired: false)
         }
 
@@ -40,11 +40,14 @@ extension VolumeAdmin {
                 for id in named.isEmpty ? try await Repair.incomplete(cluster) : named {
                     await preview.ask(volume: id) {
                         let volume = try await cluster.client.requireVolume(id)
-                        guard let absence = volume.absence else { return nil }
-                        guard !volume.members.isEmpty else { throw CommandFailure(absence) }
-                        return
-                            "would be repaired from \(volume.members.map(\.node).listed()), if a server "
-                            + "has room: \(absence)"
+                        guard let absence = volume.shortfall else { return nil }
+                        guard !volume.members.isEmpty, !volume.has(.shardsLost) else {
+                            throw CommandFailure(absence)
+                        }
+                        let sources =
+                            volume.ratio == nil
+                            ? " from \(volume.members.map(\.node).listed())" : ""
+                        return "would be repaired\(sources), if a server has room: \(absence)"
                     }
                 }
             }
@@ -53,8 +56,13 @@ extension VolumeAdmin {
         private static func incomplete(_ cluster: AdminSession) async throws(CommandFailure)
             -> [VolumeID]
         {
-            try await cluster.client.catalog(with: [.lost, .onlyStale, .underReplicated]).map(
-                \.volume)
+            let short = try await cluster.client.catalog(with: [
+                .lost, .onlyStale, .underReplicated,
+            ])
+            let encoded = try await cluster.client.volumesWithShards().filter {
+                $0.shardProblem != nil
+            }
+            return Set((short + encoded).map(\.volume)).sorted()
         }
 
         func run() throws {
@@ -75,14 +83,14 @@ extension VolumeAdmin {
         /// The maximum number of distinct errors that are retried for one volume.
         private static let failureLimit = 3
 
-        /// Submits repair jobs, each of which adds one replica, until no replica is missing.
+        /// Submits repair jobs until no replica or shard is missing.
         private static func repair(_ id: VolumeID, _ cluster: AdminSession)
             async throws(CommandFailure)
             -> String
         {
             var volume = try await cluster.client.requireVolume(id)
             var failures: [String] = []
-            for _ in 0...volume.wanted + failureLimit where volume.absence != nil {
+            for _ in 0...volume.wanted + failureLimit where volume.shortfall != nil {
                 do throws(JobFailure) {
                     try await cluster.perform("repair", id)
                 } catch {
@@ -94,8 +102,9 @@ extension VolumeAdmin {
                 }
                 volume = try await cluster.client.requireVolume(id)
             }
-            if let absence = volume.absence { throw CommandFailure("not repaired: \(absence)") }
+            if let absence = volume.shortfall { throw CommandFailure("not repaired: \(absence)") }
             return "on \(volume.members.map(\.node).joined(separator: ", "))"
+                + (volume.ratio.map { ", with all \($0) shards" } ?? "")
         }
     }
 
@@ -174,5 +183,13 @@ extension VolumeAdmin {
             }
             try outcomes.finish()
         }
+    }
+}
+
+extension CatalogVolume {
+    /// A message about the replicas and shards that a repair has to replace, or `nil` if none.
+    fileprivate var shortfall: String? {
+        let parts = [absence, shardProblem].compactMap(\.self)
+        return parts.isEmpty ? nil : parts.joined(separator: "; ")
     }
 }

@@ -9,6 +9,10 @@ extension VolumeAdmin.Replication {
         _ replication: ReplicaPlacement, of id: VolumeID, isConfirmed: Bool, _ cluster: AdminSession
     ) async throws(CommandFailure) -> String {
         let before = try await cluster.client.requireVolume(id)
+        // This check comes first, because the steps below give up replicas.
+        guard before.ratio == nil else {
+            throw CommandFailure("not changed: \(encodedRefusal(id))")
+        }
         if let absence = before.absence,
             before.members.isEmpty
                 || !before.missing.isEmpty && before.replication != "\(replication)"
@@ -40,6 +44,10 @@ extension VolumeAdmin.Replication {
             isChosen = true
         }
         return text(before, try await cluster.awaitPlacement(of: id))
+    }
+
+    static func encodedRefusal(_ id: VolumeID) -> String {
+        "it is erasure-coded, so its replication follows from its shards; run `weed volume decode \(id)` first"
     }
 
     /// Chooses and removes the surplus replicas.

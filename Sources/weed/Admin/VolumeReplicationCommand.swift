@@ -67,8 +67,11 @@ extension VolumeAdmin {
                     let (old, added) = (
                         volume.info.replication, wanted.copies - volume.replicas.count
                     )
-                    guard old != wanted || added != 0 else { continue }
+                    guard old != wanted || added != 0 || volume.encoded != nil else { continue }
                     preview.add(volume: volume.id) {
+                        guard volume.encoded == nil else {
+                            throw CommandFailure(Replication.encodedRefusal(volume.id))
+                        }
                         if let absence = volume.absence,
                             volume.replicas.isEmpty
                                 || !isConfirmed && old != wanted

@@ -10,14 +10,15 @@ extension VolumeAdmin {
     /// `weed volume verify`.
     struct Verify: Runnable {
         static let command = Command(
-            "verify", "Verify the checksum of every file on every replica.",
+            "verify", "Verify the checksum of every file on every replica, and of every shard.",
             details: """
                 weed volume verify 3 5-7
                 weed volume verify -all
 
                 Lists each damaged file with its volume and server, and exits with 1 if there is \
                 any, or if replicas are missing or known to differ. Volumes stay online. A damaged \
-                file is read from another replica, and the masters repair it from there.
+                file is read from another replica, and the masters repair it from there. Missing \
+                and damaged shards are listed in the same way, and rebuilt from the others.
                 """, Verify.init)
 
         let admin: AdminFlags
@@ -28,7 +29,8 @@ extension VolumeAdmin {
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             isAll = flags.isOn("all", "Verify all volumes.")
-            node = flags.node("node", "Only the replicas on this volume server (host:port).")
+            node = flags.node(
+                "node", "Only the replicas and shards on this volume server (host:port).")
             selection = ClusterVolumes(flags, isRequired: false)
         }
 
@@ -38,10 +40,12 @@ extension VolumeAdmin {
             }
         }
 
-        /// The result of verifying one replica.
+        /// The result of verifying one replica or shard.
         private struct Finding: Sendable {
             var volume: VolumeID
+            /// Empty for a shard that no connected server has.
             var node: String
+            var shard: Int?
             var files: UInt64 = 0
             /// Empty if the replica is intact.
             var problems: [String] = []
@@ -53,7 +57,9 @@ extension VolumeAdmin {
         private static let fullScrub: UInt32 = 2
 
         func run() throws {
-            let (ids, node, format) = (try selection.ids(admin.masters), node, admin.format)
+            let (ids, node, format) = (
+                try selection.ids(admin.masters, includingUnconverted: true), node, admin.format
+            )
             let (findings, unchecked) = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) -> ([Finding], String?) in
                 let access = try await cluster.catalogAccess()
@@ -61,13 +67,15 @@ extension VolumeAdmin {
                 let volumes =
                     ids.isEmpty
                     ? inventory.volumes
-                    : try await cluster.volumes(named: ids, includingLost: true)
+                    : try await cluster.volumes(
+                        named: ids, includingLost: true, includingUnconverted: true)
                 var work: [PeerAddress: [(VolumeID, UInt64)]] = [:]
                 for volume in volumes {
                     for replica in volume.replicas where node.map({ $0 == replica.node }) ?? true {
                         work[replica.node, default: []].append((volume.id, replica.info.size))
                     }
                 }
+                var findings = await Verify.verifyShards(of: volumes, on: node, cluster)
                 let total = work.values.joined().reduce(0) { $0 + $1.1 }
                 let progress = ComparisonProgress("verify", total: total)
                 var entries = volumes.compactMap(\.entry)
@@ -76,10 +84,10 @@ extension VolumeAdmin {
                     entries += try await cluster.client.catalog(with: [.diverged])
                         .filter { others.contains($0.volume) }
                 }
-                var findings = Verify.catalogFindings(entries, on: node)
-                for finding in findings where format == .text {
-                    progress.recordDifference(
-                        Terminal.line("\(finding.node): \(finding.problems[0])"))
+                findings += Verify.catalogFindings(entries, on: node)
+                for finding in findings where format == .text && !finding.problems.isEmpty {
+                    let server = finding.node.isEmpty ? "" : "\(finding.node): "
+                    progress.recordDifference(Terminal.line(server + finding.problems[0]))
                 }
                 await OrderedWork.run(
                     work.sorted { $0.key.http < $1.key.http }, parallel: Verify.parallel
@@ -106,11 +114,69 @@ extension VolumeAdmin {
                 // by one, so report them in a single message.
                 let short = volumes.first { $0.entry == nil && $0.absence != nil }
                 let absence = short.map { "volume \($0.id): \($0.absence ?? "")" }
-                return (
-                    findings, node == nil ? inventory.gap ?? absence ?? inventory.divergence : nil
-                )
+                let unchecked = node == nil ? inventory.gap ?? absence ?? inventory.divergence : nil
+                return (findings, unchecked ?? Verify.uncheckedShards(in: inventory, on: node))
             }
             try report(findings, unchecked: unchecked)
+        }
+
+        /// Returns why some shards cannot be verified, or `nil` if all can.
+        private static func uncheckedShards(in inventory: VolumeInventory, on node: PeerAddress?)
+            -> String?
+        {
+            let first = inventory.unconverted.first { volume in
+                node.map { volume.shardHolders.contains($0.http) } ?? true
+            }
+            if let id = first?.id { return "volume \(id): \(CommandFailure.unconverted(id))" }
+            return inventory.hidesShards
+                ? "shards cannot be verified while the leader runs with -disableHttp" : nil
+        }
+
+        private static func verifyShards(
+            of volumes: [ListedVolume], on node: PeerAddress?, _ cluster: AdminSession
+        ) async -> [Finding] {
+            let rows = volumes.compactMap(\.encoded).filter { row in
+                node == nil || row.shards.contains { $0.node == node?.http }
+            }
+            let bar = ProgressBar(
+                "verify shards", total: UInt64(rows.count), unit: .items("volumes"))
+            defer { bar.finish() }
+            var findings: [Finding] = []
+            await OrderedWork.run(rows, parallel: AdminSession.parallelJobs) { row in
+                await verifyShards(of: row, cluster)
+            } deliver: { found in
+                findings += found.filter { node == nil || $0.node == node?.http }
+                bar.advance()
+            }
+            return findings
+        }
+
+        /// Has the leader verify a volume's shards, and returns a finding for each.
+        private static func verifyShards(of listed: CatalogVolume, _ cluster: AdminSession) async
+            -> [Finding]
+        {
+            let id = listed.volume
+            func finding(_ number: Int, on node: String, _ problem: String?) -> Finding {
+                Finding(
+                    volume: id, node: node, shard: number,
+                    problems: problem.map { ["shard \(number) of volume \(id) \($0)"] } ?? [])
+            }
+            var (row, damaged, failure) = (listed, [PlacedShard](), String?.none)
+            do {
+                damaged = try await cluster.perform("verifyShards", id)?.damagedShards ?? []
+                // A server may have left while the job was waiting for its turn.
+                row = try await cluster.client.requireVolume(id)
+            } catch {
+                failure = "was not verified: \(error)"
+            }
+            let others = row.shards.filter {
+                !damaged.contains(PlacedShard(number: $0.number, node: $0.node))
+            }
+            var findings = damaged.map { finding($0.number, on: $0.node, "is damaged") }
+            findings += others.map {
+                finding($0.number, on: $0.node, $0.state == .intact ? failure : "is damaged")
+            }
+            return findings + row.missingShards.map { finding($0, on: "", "is missing") }
         }
 
         /// Returns findings for missing and diverged replicas, which checksums cannot reveal.
@@ -172,6 +238,7 @@ extension VolumeAdmin {
                         $0.object {
                             $0.field("volume", finding.volume)
                             $0.field("node", finding.node)
+                            if let shard = finding.shard { $0.field("shard", shard) }
                             $0.field("files", finding.files)
                             $0.array("problems") {
                                 for problem in finding.problems { $0.value(problem) }
@@ -181,13 +248,16 @@ extension VolumeAdmin {
                 }
                 Terminal.out(json.text)
             }
+            let shards = findings.count { $0.shard != nil }
+            let withShards = shards == 0 ? "" : " and \(Quantity.count(shards, "shard"))"
             guard broken.isEmpty else {
                 func count(_ findings: [Finding]) -> Int {
-                    Set(findings.map { "\($0.volume) \($0.node)" }).count
+                    Set(findings.map { "\($0.volume) \($0.node) \($0.shard ?? -1)" }).count
                 }
+                let replicas = count(findings.filter { $0.shard == nil })
                 throw CommandFailure(
-                    "\(count(broken)) of \(Quantity.count(count(findings), "replica")) are damaged "
-                        + "or could not be read")
+                    "\(count(broken)) of \(Quantity.count(replicas, "replica"))\(withShards) are "
+                        + "damaged or could not be read")
             }
             if let unchecked {
                 throw CommandFailure("not all replicas were verified: \(unchecked)")
@@ -197,7 +267,8 @@ extension VolumeAdmin {
                 let files = findings.reduce(0) { $0 + $1.files }
                 Terminal.out(
                     "\(Quantity.count(files, "file")) in "
-                        + "\(Quantity.count(findings.count, "replica")) verified: no damage found"
+                        + "\(Quantity.count(findings.count - shards, "replica"))\(withShards) verified: "
+                        + "no damage found"
                 )
             }
         }

@@ -119,7 +119,11 @@ struct ExportCommand: Previewable {
         let source = try openSource()
         for name in source.volumes {
             preview.add(volume: name.id) {
-                "its files would be exported to \(output == "-" ? "standard output" : output)"
+                if (source as? ClusterSource)?.unconverted.contains(name.id) == true {
+                    throw CommandFailure.unconverted(name.id)
+                }
+                return
+                    "its files would be exported to \(output == "-" ? "standard output" : output)"
             }
         }
         if case .tar = target, output != "-" { preview.addFile(output, content: "a tar archive") }

@@ -1,0 +1,188 @@
+internal import ClusterClient
+internal import Flags
+internal import Model
+
+extension VolumeAdmin {
+    /// `weed volume encode` and `weed volume decode`.
+    struct Coding: Previewable {
+        static let encodeCommand = Command(
+            "encode", "Erasure-code volumes, so that they take less space than replicas.",
+            details: """
+                weed volume encode 3 5-7
+                weed volume encode -shards=4+2 -collection=pics
+
+                Volumes stay online. Afterwards they take overwrites and deletes, but no new files. \
+                No server gets more shards than can be lost, so 10+4 needs four servers, and 4+2 \
+                three. Volumes in SeaweedFS's shards are converted. Without ids, volumes that are \
+                not full are skipped. Jobs that have begun continue if the command is interrupted; \
+                run it again for the rest.
+                """, DryRun.option { Coding(.encode, $0) })
+
+        static let decodeCommand = Command(
+            "decode", "Turn erasure-coded volumes back into full replicas.",
+            details: """
+                weed volume decode 3 5-7
+                weed volume decode -collection=pics
+
+                Volumes stay online, and get back their earlier replication. The shards are deleted \
+                once the replicas are verified. Volumes in SeaweedFS's shards are converted. Jobs \
+                that have begun continue if the command is interrupted; run it again for the rest.
+                """, DryRun.option { Coding(.decode, $0) })
+
+        /// The kinds of job, as `/vol/job` names them.
+        enum Kind: String { case encode, decode }
+
+        let kind: Kind
+        let admin: AdminFlags
+        let ratio: String?
+        let isAll: Bool
+        let isForced: Bool
+        let selection: ClusterVolumes
+
+        init(_ kind: Kind, _ flags: FlagReader) {
+            self.kind = kind
+            admin = AdminFlags(flags, isDestructive: true)
+            ratio =
+                kind == .decode
+                ? nil
+                : flags.optional(
+                    "shards", as: String.self,
+                    "Data and parity shards, such as 4+2. Default: the volume's present ratio, else the "
+                        + "master's -encodeShards.")
+            // Variables such as `WEED_FORCE` may have been set for another command.
+            isAll = flags.commandLineOnly {
+                $0.isOn(
+                    "all",
+                    kind == .encode
+                        ? "All full volumes, and those in SeaweedFS's shards."
+                        : "All erasure-coded volumes.")
+            }
+            isForced = flags.commandLineOnly {
+                $0.isOn(
+                    "force",
+                    kind == .encode
+                        ? "Convert SeaweedFS's shards even if some are missing; deleted files may return."
+                        : "Give up files that cannot be restored. If only shards are left, use them "
+                            + "alone; deleted files and older versions then return.")
+            }
+            selection = ClusterVolumes(flags, isRequired: false)
+        }
+
+        func check() throws {
+            if let ratio, ShardRatio(parsing: ratio) == nil {
+                throw UsageError(
+                    "-shards: \"\(ratio)\" is not a ratio such as 10+4, with at least 1 of each kind "
+                        + "and at most \(ShardRatio.totalLimit) in all")
+            }
+            guard try selection.isEmpty() == isAll else {
+                throw UsageError("specify volumes or -all")
+            }
+            guard try !isForced || selection.namesIDs() else {
+                throw UsageError("name the volumes by id: -force can lose data")
+            }
+        }
+
+        private var parameters: [(String, String)] {
+            [("force", "\(isForced)")] + (ratio.map { [("shards", $0)] } ?? [])
+        }
+
+        /// Returns the named ids, or else those of the selected volumes that need the job.
+        private func ids() throws -> [VolumeID] {
+            let selected = try selection.ids(admin.masters, includingUnconverted: true)
+            let isNamed = try selection.namesIDs()
+            return try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.requireErasureCoding()
+                try await cluster.checkUnlocked()
+                if isNamed { return selected }
+                return try await cluster.inventory(
+                    collection: selection.collection, isExhaustive: true
+                )
+                .all.filter(needsJob).map(\.id)
+            }
+        }
+
+        private func needsJob(_ volume: ListedVolume) -> Bool {
+            if volume.unconverted != nil { return true }
+            guard let present = volume.encoded?.ratio else {
+                return kind == .encode && volume.isNearlyFull
+            }
+            return kind == .decode
+                || ShardRatio(parsing: ratio ?? present) != ShardRatio(parsing: present)
+        }
+
+        func preview(_ preview: Preview) throws {
+            let ids = try ids()
+            try AdminSession.reading(admin.masters) { cluster in
+                for id in ids {
+                    await preview.ask(volume: id) {
+                        describe(try await cluster.plan(kind.rawValue, id, parameters))
+                    }
+                }
+            }
+        }
+
+        private func describe(_ plan: JobPlan) -> String? {
+            guard !plan.steps.isEmpty else { return nil }
+            var text = "would be \(kind)d"
+            if kind == .encode, let ratio = plan.ratio { text += " as \(ratio)" }
+            if kind == .decode, let replication = plan.replication {
+                text += " to replication \(replication)"
+            }
+            if plan.bytes > 0 { text += " (\(Quantity.size(plan.bytes)))" }
+            let holders = Dictionary(grouping: plan.shards ?? [], by: \.node).sorted {
+                $0.key < $1.key
+            }
+            .map { "\($0.value.count) on \($0.key)" }
+            if !holders.isEmpty { text += "; shards: \(holders.joined(separator: ", "))" }
+            return Coding.adding(plan.remark, to: text)
+        }
+
+        func run() throws {
+            let (ids, outcomes) = (try ids(), Outcomes(admin.format))
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+                let progress = JobProgress(kind.rawValue, volumes: ids.count)
+                defer { progress.finish() }
+                await outcomes.record(each: ids) { id async throws(CommandFailure) in
+                    defer { progress.end(id) }
+                    let job: ListedJob?
+                    do throws(JobFailure) {
+                        // Both jobs can be repeated, so a new leader is simply asked again.
+                        job = try await cluster.perform(
+                            kind.rawValue, id, parameters, onProgress: progress.update)
+                    } catch {
+                        throw CommandFailure("not \(kind)d: \(error.text)")
+                    }
+                    return Coding.adding(
+                        job?.remark, to: Coding.describe(try await cluster.client.requireVolume(id))
+                    )
+                }
+            }
+            if ids.isEmpty, admin.format == .text {
+                Terminal.out(
+                    kind == .encode
+                        ? "no full volume is left to encode; name others by id"
+                        : "no volume is erasure-coded")
+            }
+            try outcomes.finish()
+        }
+
+        private static func describe(_ volume: CatalogVolume) -> String {
+            guard let ratio = volume.ratio else {
+                return
+                    "replication \(volume.replication), on \(volume.members.map(\.node).listed())"
+            }
+            let servers = Quantity.count(Set(volume.shards.map(\.node)).count, "server")
+            let size = Quantity.size(volume.members.compactMap(\.size).max() ?? 0)
+            return adding(
+                volume.shardProblem,
+                to:
+                    "\(ratio) shards on \(servers), \(Quantity.size(volume.diskSize)) on disk for \(size)"
+            )
+        }
+
+        private static func adding(_ remark: String?, to text: String) -> String {
+            guard let remark, !remark.isEmpty else { return text }
+            return "\(text); \(remark)"
+        }
+    }
+}
