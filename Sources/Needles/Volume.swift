@@ -44,6 +44,11 @@ struct VolumeEnvironment: Sendable {
     var offsets = OffsetWidthDetector()
     /// Receives every change of a volume; `nil` if the volume is opened outside a store.
     var changes: VolumeChanges?
+    /// Supplies the bases of thin replicas; without it, they do not open.
+    var bases: BaseProvider?
+    /// Threads that may wait for a base; `nil` if the volume is opened outside a store.
+    var baseReaders: WorkerPool?
+    var rebaseRules = RebaseRules()
     /// Notifies the store of a change that must be reported to the master.
     var onChange: @Sendable () -> Void
     /// Returns the time in Unix nanoseconds; simulations substitute their own clock.

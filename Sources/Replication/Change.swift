@@ -101,7 +101,7 @@ extension NeedleError {
         case .readOnly, .cookieMismatch, .conditionFailed, .notFound, .volumeFull, .overloaded,
             .moving, .invalid:
             true
-        default: false
+        default: isBaseUnreachable
         }
     }
 }

@@ -43,6 +43,8 @@ extension ReplicaHost {
         case .audit(let peers):
             reply.digest = replica.volume.digest.map { ReplicaDigest(sum: $0.sum, files: $0.files) }
             reply.files = try await audit(replica, against: peers, in: directive.epoch)
+        case .rebase(let rebase):
+            reply.files = try await ReplicaRebase(rebase, of: replica, directive, environment).run()
         case .remove:
             try await remove(replica, directive)
             return reply
@@ -242,7 +244,7 @@ extension ReplicaHost {
 }
 
 extension Replica.State {
-    fileprivate func refusal(_ directive: Directive) -> StepError {
+    func refusal(_ directive: Directive) -> StepError {
         StepError(
             .stale,
             "volume \(directive.volume): a directive of epoch \(directive.epoch) is out of date; "

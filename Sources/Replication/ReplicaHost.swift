@@ -385,6 +385,8 @@ package final class ReplicaHost: Sendable {
         status.hasFingerprints = volume.digest != nil
         status.isIncomplete = volume.isIncomplete
         status.damagedFiles = UInt32(clamping: volume.damagedFileCount)
+        status.base = volume.base
+        if status.base != nil { status.localSize = volume.localSize }
         let scrub = volume.scrubStatus
         (status.scrubbedAt, status.isScrubOverdue) = (scrub.scrubbedAt ?? 0, scrub.isOverdue)
         if let file = volume.replicaFile {

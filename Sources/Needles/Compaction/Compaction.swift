@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Model
 internal import Platform
+internal import Synchronization
 
 /// The state of a running compaction.
 final class CompactionProgress: @unchecked Sendable {
@@ -13,6 +14,8 @@ final class CompactionProgress: @unchecked Sendable {
     var copied: UInt64
     /// Whether the compacted file has replaced the data file.
     var isSwitched = false
+    /// The request, unless this is the plain compaction of a full replica.
+    var rebase: RebaseRequest?
 
     init(
         source: Volume.Generation, target: Volume.Generation, copier: CompactionCopier,
@@ -22,6 +25,24 @@ final class CompactionProgress: @unchecked Sendable {
         self.target = target
         self.copier = copier
         self.copied = copied
+    }
+
+    /// Checks that a rebase changes no file, and appends its last record; writes are paused.
+    func finishRebase(of volume: Volume) throws(NeedleError) {
+        guard let rebase else { return }
+        if let refusal = rebase.refusal(for: volume) { throw .invalid(refusal) }
+        try copier.catchUpSummaries()
+        let (before, latest) = volume.state.withLock { ($0.tally?.complete, $0.counts.lastAppend) }
+        guard let before, let copied = copier.builder.digest,
+            volume.environment.rebaseRules.isUnchanged(
+                before, copier.expired?.added(to: copied) ?? copied)
+        else {
+            throw .invalid(
+                "volume \(volume.id): the fingerprints of its copy differ, so it is unchanged; try again"
+            )
+        }
+        let newest = max(latest, copier.builder.counts.lastAppend)
+        try copier.terminate(at: max(volume.environment.now(), newest + 1))
     }
 }
 
@@ -33,6 +54,8 @@ struct CompactionCopier {
     static let piece = 1 << 20
     /// The number of bytes after which writeback is started, to keep the final sync short.
     static let writeback: UInt64 = 8 << 20
+    /// The append time of a record that only hides an older version; it has long expired.
+    static let placeholderTime = RecordScanner.earliestTime + 1
 
     let source: DataFile
     let target: DataFile
@@ -48,6 +71,10 @@ struct CompactionCopier {
     private var damagedFiles: [NeedleKey: Recovery.DamagedFile] = [:]
     /// Whether the last record so far is damaged.
     private var endsDamaged = false
+    /// The number of files that ``giveUp(_:_:cookie:)`` has recorded as lost.
+    private(set) var lostFiles: UInt64 = 0
+    /// The files that were dropped; only a rebase tracks them.
+    var expired: ExpiredFiles?
     private var pacer: Pacer
     private let isOver: @Sendable () -> Bool
     /// Returns a key's summary (fingerprint and append time) from the source's index.
@@ -66,7 +93,7 @@ struct CompactionCopier {
         self.source = source
         self.target = target
         builder = IndexBuilder(index: index, data: target, from: nil)
-        end = target.superBlock.firstRecord
+        end = target.firstLocalRecord
         bufferStart = end
         writebackStart = end
         self.pacer = pacer
@@ -90,7 +117,7 @@ struct CompactionCopier {
                     source.volume, offset: entry.offset, expected: "needle \(hex(key))",
                     found: Volume.fingerprintFault)
             }
-            if needle.isExpired(at: now) { return }
+            if needle.isExpired(at: now) { return try drop(key, entry) }
             time = needle.appendedAtNanoseconds
             if needle.hasZeroedCookie { try noteDamage(key, entry, SealFault.text) }
         } catch {
@@ -113,6 +140,74 @@ struct CompactionCopier {
             time = frame.appendedAt
         }
         try append(key, entry.size, from: entry.offset, length: length, time: time, isDelete: false)
+    }
+
+    /// Leaves out an expired file, without uncovering another version in the target's base.
+    mutating func drop(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
+        expired?.add(key, entry)
+        guard let row = try target.thin?.table.row(key) else { return }
+        try delete(row, at: (entry.summary?.stamp ?? 0) &+ 1, isLastVersion: false)
+    }
+
+    /// Appends a tombstone for a file of the target's base, which was deleted at `time`.
+    ///
+    /// Unless the row is the file's last version, an expired record goes first. Otherwise an
+    /// undelete would restore an older version.
+    mutating func delete(_ row: BaseRow, at time: UInt64, isLastVersion: Bool) throws(NeedleError) {
+        let (key, cookie) = (row.key, row.header.cookie)
+        var written = Self.placeholderTime
+        if !isLastVersion {
+            var content = NeedleContent(body: .bytes(ByteBuffer(bytes: [UInt8(1)])))
+            content.ttl = TimeToLive(minutes: 1)
+            let record = try Record.encode(
+                (key, cookie), content, checksum: content.body.checksum, version: target.version,
+                volumeTTL: .none, now: written, at: end, into: &buffer)
+            written = record.time
+            try buffered(key, size: record.size, RecordSummary(fingerprint: 1, stamp: written))
+        }
+        // Other replicas date the file by its row, so the delete must be later than that.
+        let time = max(time, row.summary.stamp + 1, written + 1)
+        Record.encodeDelete(
+            key: key, cookie: cookie, version: target.version, now: time, into: &buffer)
+        try buffered(key, size: 0, .tombstone(at: time))
+    }
+
+    /// Records a file as lost, because the source's base cannot supply it.
+    mutating func giveUp(_ key: NeedleKey, _ entry: IndexEntry, cookie: UInt32?) throws(NeedleError)
+    {
+        var summary = entry.summary ?? .init(fingerprint: KeyState.unknownFingerprint, stamp: 0)
+        summary.stamp = max(summary.stamp, Self.placeholderTime)
+        if damagedFiles.count < Volume.listedDamagedFiles {
+            damagedFiles[key] = .init(cookie: cookie, offset: end, found: Recovery.DamagedFile.lost)
+        }
+        let size = Record.encodeLost(
+            key: key, cookie: cookie ?? Record.replayedCookie, fingerprint: summary.fingerprint,
+            version: target.version, now: summary.stamp, into: &buffer)
+        try buffered(key, size: size, summary)
+        lostFiles += 1
+    }
+
+    /// Indexes the record that was just encoded into the buffer; size 0 means a delete.
+    private mutating func buffered(_ key: NeedleKey, size: UInt32, _ summary: RecordSummary)
+        throws(NeedleError)
+    {
+        let record = ScannedRecord(
+            offset: end, header: RecordHeader(buffer: key, size: size),
+            length: target.length(size: size), appendedAt: summary.stamp, isMarkedEmpty: false)
+        end = record.end
+        try builder.apply(record, isDelete: size == 0, summary: summary)
+        if buffer.readableBytes >= CompactionCopier.piece { try flush() }
+    }
+
+    /// Ends a rebase with a record that has no effect.
+    ///
+    /// Replicas on one base share their records, and an index or a backup tells data files apart
+    /// by the last append time. The record is no garbage, since every rebase writes it again.
+    mutating func terminate(at time: UInt64) throws(NeedleError) {
+        try flush()
+        let garbage = builder.counts.deletedBytes
+        end = try builder.appendTerminator(at: end, time: time)
+        (bufferStart, builder.counts.deletedBytes) = (end, garbage)
     }
 
     /// Notes that the record which is copied next is damaged.
@@ -141,6 +236,7 @@ struct CompactionCopier {
         guard try source.lostFingerprint(in: frame) != nil else { return false }
         let (key, size) = (frame.header.id, frame.header.size)
         let length = source.length(size: size)
+        expired?.remove(key)
         try noteDamage(key, IndexEntry(offset: offset, size: size), Recovery.DamagedFile.lost)
         try append(key, size, from: offset, length: length, time: frame.appendedAt, isDelete: false)
         return true
@@ -163,6 +259,7 @@ struct CompactionCopier {
     /// paused.
     mutating func copyAppended(_ record: ScannedRecord) throws(NeedleError) {
         let isDelete = record.header.size == 0 && !record.isMarkedEmpty
+        expired?.remove(record.header.id)
         // Skip the delete of a needle that was not copied.
         if isDelete, try builder.entry(record.header.id) == nil { return }
         try append(
@@ -181,7 +278,7 @@ struct CompactionCopier {
                 // If the record is truncated, its missing part stays zero.
                 let there = try source.file.length()
                 let whole = min(length, there - min(offset, there))
-                try target.file.copy(from: source.file, at: offset, to: place, length: whole)
+                try target.file.copy(from: source, at: offset, to: place, length: whole)
             }
             bufferStart = place + length
         } else {
@@ -190,7 +287,9 @@ struct CompactionCopier {
             // The last record of a data file may lack its padding.
             let missing = Int(length) - (buffer.readableBytes - before)
             if missing > 0 { buffer.writeRepeatingByte(0, count: missing) }
-            if size == 0, !isDelete { markEmpty(recordAt: before) }
+            if size == 0, !isDelete {
+                Record.markEmpty(in: &buffer, at: before, version: target.version)
+            }
         }
         end = place + length
         let header = RecordHeader(buffer: key, size: size)
@@ -200,15 +299,6 @@ struct CompactionCopier {
                 isMarkedEmpty: size == 0 && !isDelete),
             isDelete: isDelete, summary: summaries(key))
         if buffer.readableBytes >= CompactionCopier.piece { try flush() }
-    }
-
-    /// Adds a seal to an empty file written by SeaweedFS, to distinguish it from a delete.
-    private mutating func markEmpty(recordAt index: Int) {
-        let start = buffer.readerIndex + index
-        let length = RecordHeader.length + Record.footerLength(target.version)
-        guard let covered = buffer.getSlice(at: start, length: length) else { return }
-        let crc = CRC32C.checksum(covered.readableBytesSpan)
-        buffer.setInteger(Record.seal(crc: crc, isDelete: false, room: 4), at: start + length)
     }
 
     /// Writes the buffered records.

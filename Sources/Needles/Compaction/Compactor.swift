@@ -5,7 +5,7 @@ internal import Synchronization
 
 /// Compacts one volume while it serves requests.
 ///
-/// ``prepare(for:)`` copies the live needles to a new data file and index. ``commit(for:)`` copies
+/// ``prepare(_:for:)`` copies the live needles to a new data file and index. ``commit(_:for:)`` copies
 /// the records appended meanwhile, and pauses writes briefly to switch files. The volume's
 /// `isCompacting` flag admits one compaction at a time.
 struct Compactor: ~Copyable, Sendable {
@@ -18,7 +18,10 @@ struct Compactor: ~Copyable, Sendable {
     let prepared = Mutex(CompactionProgress?.none)
 
     /// Copies the live needles, and keeps the result in ``prepared``.
-    func prepare(for volume: Volume) throws(NeedleError) {
+    @discardableResult
+    func prepare(_ rebase: RebaseRequest? = nil, for volume: Volume) throws(NeedleError)
+        -> CompactionProgress
+    {
         try volume.state.withLock { state throws(NeedleError) in
             guard !state.isClosed else { throw .closed(volume.id) }
             guard !state.isCompacting else {
@@ -26,29 +29,45 @@ struct Compactor: ~Copyable, Sendable {
             }
             state.isCompacting = true
         }
+        var rebase = rebase
+        if rebase == nil, let base = volume.base {
+            rebase = RebaseRequest(to: base)
+            rebase?.isCompaction = true
+        }
+        var copied: CompactionProgress?
         do throws(NeedleError) {
             volume.environment.space.makeRoom(for: volume.compactedBytes)
             try volume.exclusively { () throws(NeedleError) in try volume.prepareForChange() }
             // On a full disk, do not spend the last bytes on an index that will be replaced.
             let isFull = volume.environment.space.reason != nil
             if !isFull { try volume.checkpoint() }
-            let progress: CompactionProgress
-            do throws(NeedleError) {
-                progress = try copyLiveNeedles(withUnindexed: isFull, for: volume)
-            } catch .index(_, let reason) {
-                try volume.repairIndex(reason)
-                progress = try copyLiveNeedles(withUnindexed: isFull, for: volume)
+            let progress = try volume.repairingIndex { () throws(NeedleError) in
+                if let rebase { return try Rebaser.copy(volume, rebase) }
+                return try copyLiveNeedles(withUnindexed: isFull, for: volume)
             }
+            copied = progress
+            // Fences wait for the commit of a rebase, so little work may be left for it.
+            if rebase?.isCompaction == false { try approach(progress, for: volume) }
             prepared.withLock { $0 = progress }
+            return progress
         } catch {
-            abandon(nil, for: volume)
+            abandon(copied, for: volume)
             throw error
         }
     }
 
     /// Switches to the prepared copy, and returns how long writes were paused, in nanoseconds.
-    func commit(for volume: Volume) throws(NeedleError) -> UInt64 {
-        guard let progress = prepared.withLock({ $0.take() }) else {
+    ///
+    /// A rebase is committed only by a caller that names it, since that one has checked the epoch.
+    func commit(_ rebase: CompactionProgress? = nil, for volume: Volume) throws(NeedleError)
+        -> UInt64
+    {
+        let taken = prepared.withLock { prepared in
+            let isMeant =
+                rebase == nil ? prepared?.rebase?.isCompaction != false : prepared === rebase
+            return isMeant ? prepared.take() : nil
+        }
+        guard let progress = taken else {
             throw .invalid("volume \(volume.id) has no compaction to commit")
         }
         do throws(NeedleError) {
@@ -66,8 +85,10 @@ struct Compactor: ~Copyable, Sendable {
         }
     }
 
-    func discard(for volume: Volume) {
-        if let progress = prepared.withLock({ $0.take() }) { abandon(progress, for: volume) }
+    /// Discards the prepared copy, or only the given one.
+    func discard(_ only: CompactionProgress? = nil, for volume: Volume) {
+        let progress = prepared.withLock { only == nil || $0 === only ? $0.take() : nil }
+        if let progress { abandon(progress, for: volume) }
     }
 
     private func abandon(_ progress: CompactionProgress?, for volume: Volume) {
@@ -92,10 +113,10 @@ struct Compactor: ~Copyable, Sendable {
         superBlock.extraLength = 0
         let number = volume.takeGenerationNumber()
         let live = volume.state.withLock { $0.end - min($0.counts.deletedBytes, $0.end) }
-        let (file, block) = try createTargetFile(superBlock, live, for: volume)
-        let target = DataFile(volume: volume.id, file: file, superBlock: block)
+        let file = try Self.createTargetFile(superBlock, live, for: volume)
+        let target = DataFile(volume: volume.id, file: file, superBlock: superBlock)
         let index = try NeedleIndex(volume: volume.id, path: volume.paths.index(number))
-        var copier = makeCopier(from: source.data, to: target, index: index, for: volume)
+        var copier = Self.makeCopier(from: source.data, to: target, index: index, for: volume)
         let now = volume.environment.now() / 1_000_000_000
         do throws(NeedleError) {
             let entries = try source.index.statistics().entries
@@ -118,13 +139,7 @@ struct Compactor: ~Copyable, Sendable {
                 try copier.copyLive(key, entry, now: now)
             }
             try copier.finishLive(now: now)
-            try disk { () throws(DiskError) in
-                for ending in ["", "-lock"] {
-                    try FileOwner.copy(
-                        from: source.index.path + ending, to: index.path + ending)
-                }
-                try file.sync()
-            }
+            try Self.settle(target, index, like: source)
         } catch {
             index.close()
             volume.paths.removeIndex(number)
@@ -135,11 +150,25 @@ struct Compactor: ~Copyable, Sendable {
             copier: copier, copied: from)
     }
 
-    private func makeCopier(
-        from source: DataFile, to target: DataFile, index: NeedleIndex, for volume: Volume
+    /// Syncs the copy, and gives its index the owner and mode of the source's.
+    static func settle(_ data: DataFile, _ index: NeedleIndex, like source: Volume.Generation)
+        throws(NeedleError)
+    {
+        try disk { () throws(DiskError) in
+            for ending in ["", "-lock"] {
+                try FileOwner.copy(from: source.index.path + ending, to: index.path + ending)
+            }
+            try data.file.sync()
+        }
+    }
+
+    /// Returns a copier that reads `view`, if given, instead of `source`.
+    static func makeCopier(
+        from source: DataFile, through view: DataFile? = nil, to target: DataFile,
+        index: NeedleIndex, for volume: Volume
     ) -> CompactionCopier {
         var copier = CompactionCopier(
-            source: source, target: target, index: index, pacer: volume.makePacer(),
+            source: view ?? source, target: target, index: index, pacer: volume.makePacer(),
             summaries: { key in
                 guard volume.state.withLock({ $0.tally != nil }) else { return nil }
                 return (try? volume.summarizedEntry(key))?.summary
@@ -151,10 +180,10 @@ struct Compactor: ~Copyable, Sendable {
         return copier
     }
 
-    private func createTargetFile(
+    static func createTargetFile(
         _ superBlock: SuperBlock, _ bytes: UInt64, for volume: Volume
-    ) throws(NeedleError) -> (any DiskFile, SuperBlock) {
-        let file = try disk { () throws(DiskError) in
+    ) throws(NeedleError) -> any DiskFile {
+        try disk { () throws(DiskError) in
             let space = try volume.environment.disk.space(at: volume.paths.directory)
             guard space.available > bytes else {
                 throw DiskError(
@@ -167,7 +196,6 @@ struct Compactor: ~Copyable, Sendable {
             try unsafe file.write(superBlock.bytes.span.bytes, at: 0)
             return file
         }
-        return (file, superBlock)
     }
 
     /// Copies the records appended since the last round.
@@ -187,9 +215,8 @@ struct Compactor: ~Copyable, Sendable {
         progress.copied = end
     }
 
-    private func catchUpAndSwitch(_ progress: CompactionProgress, for volume: Volume)
-        throws(NeedleError) -> UInt64
-    {
+    /// Catches up and syncs while writes continue, so that the switch pauses them only briefly.
+    private func approach(_ progress: CompactionProgress, for volume: Volume) throws(NeedleError) {
         let target = progress.target
         for _ in 0..<Self.catchUpRounds {
             let end = volume.state.withLock { $0.end }
@@ -208,6 +235,12 @@ struct Compactor: ~Copyable, Sendable {
             try target.data.file.truncate(to: copied)
             try target.data.file.sync()
         }
+    }
+
+    private func catchUpAndSwitch(_ progress: CompactionProgress, for volume: Volume)
+        throws(NeedleError) -> UInt64
+    {
+        try approach(progress, for: volume)
         return try volume.exclusively { () throws(NeedleError) in
             let began = ContinuousClock.now
             try volume.compactor.switchOver(progress, for: volume)
@@ -226,6 +259,7 @@ struct Compactor: ~Copyable, Sendable {
         if volume.committer.isClosed { throw .closed(volume.id) }
         let end = volume.state.withLock { $0.end }
         try catchUp(progress, to: end, for: volume)
+        try progress.finishRebase(of: volume)
         try disk { () throws(DiskError) in try target.data.file.sync() }
         var counts = progress.copier.builder.counts
         counts.maxKey = max(counts.maxKey, volume.state.withLock { $0.counts.maxKey })
@@ -243,7 +277,12 @@ struct Compactor: ~Copyable, Sendable {
         progress.copier.builder.counts = counts
         var mark = try progress.copier.builder.checkpoint(at: progress.copier.end)
         mark.isComplete = true
-        let damaged = try progress.copier.stillDamaged()
+        var damaged = try progress.copier.stillDamaged()
+        if progress.rebase?.isCompaction == true {
+            // The base was not read, so its known damage remains.
+            let known = volume.state.withLock { $0.damagedFiles }
+            damaged.merge(known.filter { $1.offset < target.data.baseSize }) { own, _ in own }
+        }
         try progress.copier.builder.flush(mark, damaged: damaged)
         let tally = progress.copier.builder.digest.map(DigestTally.init(complete:))
         try disk { () throws(DiskError) in

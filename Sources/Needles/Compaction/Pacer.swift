@@ -101,7 +101,7 @@ public struct Pacer: Sendable {
     }
 
     /// Charges `bytes` and sleeps for the resulting pause, or until `isOver` returns true.
-    mutating func pay(_ bytes: Int, unless isOver: () -> Bool = { false }) {
+    package mutating func pay(_ bytes: Int, unless isOver: () -> Bool = { false }) {
         var left = pause(after: bytes)
         while left > .zero, !isOver() {
             let part = min(left, Pacer.longestSleep)

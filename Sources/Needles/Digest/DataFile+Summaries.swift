@@ -24,6 +24,9 @@ extension DataFile {
     /// fingerprint even if its data is damaged. A record without a seal is read in full, because
     /// its stored data checksum may be in SeaweedFS's legacy form.
     func summarize(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Reading {
+        if let row = baseRow(key, entry) {
+            return Reading(summary: row.summary, bytes: UInt64(BaseRow.length))
+        }
         if entry.size > UInt32(Volume.largeBodyBytes),
             Record.padding(size: entry.size, version: version) >= 4,
             let frame = try sealedFrame(of: key, entry), !frame.isEnvelope,

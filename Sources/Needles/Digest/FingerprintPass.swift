@@ -96,7 +96,8 @@ private struct FingerprintPass {
         let data = generation.data
         guard !entry.isDeleted else {
             // The tombstone was not found, so date the delete just after the write.
-            let written = try data.frame(at: entry.offset)?.appendedAt ?? 0
+            var written = data.baseRow(key, entry)?.summary.stamp ?? 0
+            if !data.isInBase(entry) { written = try data.frame(at: entry.offset)?.appendedAt ?? 0 }
             entry.summary = .tombstone(
                 at: (1..<Counts.latestTime).contains(written) ? written + 1 : 0)
             return entry
@@ -117,7 +118,7 @@ private struct FingerprintPass {
         guard data.version == 3,
             let end = volume.state.withLock({ $0.generation === generation ? $0.end : nil })
         else { return }
-        var scanner = RecordScanner(data, from: data.superBlock.firstRecord, to: end)
+        var scanner = RecordScanner(data, from: data.firstLocalRecord, to: end)
         var found: [NeedleKey: IndexEntry] = [:]
         while scanner.position < end {
             let start = scanner.position

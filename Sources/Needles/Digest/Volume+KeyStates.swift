@@ -100,7 +100,7 @@ extension Volume {
     }
 
     /// Discards the digest because a fingerprint is missing, and returns the error to throw.
-    private func resetDigest() -> NeedleError {
+    func resetDigest() -> NeedleError {
         let wasReady = state.withLock { state in
             defer { state.resetTally() }
             return state.tally?.complete != nil

@@ -10,6 +10,8 @@ extension DataFile {
     ///   - length: the length of the file.
     ///   - index: the checkpoint of an index that did not match this file, if there is one.
     func checkSuperBlock(length: UInt64, index: Checkpoint? = nil) throws(NeedleError) {
+        // The header of a thin replica has a checksum.
+        guard thin == nil else { return }
         if let index, index.lastRecord > 0, index.watermark <= length + 8 {
             var other = superBlock
             other.version = version == 3 ? 2 : 3

@@ -17,6 +17,10 @@ final class DataFile: Sendable {
     let volume: VolumeID
     let file: any DiskFile
     let superBlock: SuperBlock
+    /// The same as `file` in a thin replica, and `nil` in a full one.
+    let thin: ThinFile?
+    /// The number of bytes that are stored elsewhere; 0 in a full replica.
+    let baseSize: UInt64
     /// The preallocated zeros after the last record.
     let preallocation = Preallocation()
     /// Notices writes by other programs.
@@ -31,6 +35,8 @@ final class DataFile: Sendable {
         self.volume = volume
         self.file = file
         self.superBlock = superBlock
+        thin = file as? ThinFile
+        baseSize = thin?.base.encoding.baseSize ?? 0
         watch = WriteWatch(file)
         // Every read would otherwise check the access time, and rewrite it after each append. Only
         // the file's owner may turn that off, so a failure is ignored.
@@ -39,10 +45,12 @@ final class DataFile: Sendable {
         }
     }
 
-    /// Reads the superblock of an open file.
+    /// Reads the superblock of an open file, which must not be thin.
     convenience init(volume: VolumeID, opening file: any DiskFile) throws(NeedleError) {
-        let bytes = try readBuffer(file, at: 0, count: SuperBlock.length)
-        let superBlock = try SuperBlock(Array(bytes.readableBytesView), volume: volume)
+        let start = try readBuffer(file, at: 0, count: ThinHeader.signatureLength)
+        let bytes = Array(start.readableBytesView)
+        guard !ThinHeader.begins(bytes) else { throw DataFile.thinRefusal(volume) }
+        let superBlock = try SuperBlock(bytes, volume: volume)
         self.init(volume: volume, file: file, superBlock: superBlock)
     }
 
@@ -76,6 +84,7 @@ final class DataFile: Sendable {
         _ id: NeedleKey, _ entry: IndexEntry, inMemory: Bool = false, for owner: Volume? = nil
     ) throws(NeedleError) -> StoredNeedle {
         if entry.size > UInt32(Volume.largeBodyBytes), version > 1, !inMemory,
+            !isInBase(entry) || entry.size > DataFile.wholeBaseRecordBytes,
             let needle = try readLarge(id, entry, mayBlock: true, for: owner)
         {
             return needle
@@ -104,11 +113,8 @@ final class DataFile: Sendable {
     /// The cookie is unknown if the header is corrupt, or if a SeaweedFS compaction replaced it
     /// with a constant. A write with any cookie may then replace the needle.
     func cookie(_ id: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> UInt32? {
-        guard let header = try header(at: entry.offset), header.id == id,
-            ![0, Record.emptyFileSize].contains(header.size)
-                || header.cookie != Record.replayedCookie
-        else { return nil }
-        return header.cookie
+        guard let header = try header(id, entry), header.id == id else { return nil }
+        return header.knownCookie
     }
 
     func isZero(from start: UInt64, to end: UInt64) throws(NeedleError) -> Bool {

@@ -189,13 +189,16 @@ extension StoredNeedle {
     }
 
     /// Returns whether the needle has expired at `now` (Unix seconds).
+    func isExpired(at now: UInt64) -> Bool { now > lastSecond ?? .max }
+
+    /// The last Unix second in which the needle is served, or `nil` if it does not expire.
     ///
     /// The TTL counts from the append time, unless `expiresFromLastModified` is set. Rounding to
     /// seconds never makes a needle expire early. The format specifies that a needle without a
     /// last-modified time never expires.
-    func isExpired(at now: UInt64) -> Bool {
-        guard !ttl.isNone, let lastModified else { return false }
-        if expiresFromLastModified { return now > lastModified + Record.storingDelay + ttl.seconds }
-        return now > appendedAtNanoseconds / 1_000_000_000 + ttl.seconds
+    var lastSecond: UInt64? {
+        guard !ttl.isNone, let lastModified else { return nil }
+        if expiresFromLastModified { return lastModified + Record.storingDelay + ttl.seconds }
+        return appendedAtNanoseconds / 1_000_000_000 + ttl.seconds
     }
 }

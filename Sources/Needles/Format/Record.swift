@@ -22,6 +22,12 @@ struct RecordHeader: Equatable {
         self.size = size
     }
 
+    /// The cookie, unless a SeaweedFS compaction has replaced it with a constant.
+    var knownCookie: UInt32? {
+        cookie == Record.replayedCookie && (size == 0 || size == Record.emptyFileSize)
+            ? nil : cookie
+    }
+
     var isZero: Bool { cookie == 0 && id == 0 && size == 0 }
     /// Whether the header is nonzero and its size, which is signed on disk, is not negative.
     var isPlausible: Bool { size <= UInt32(Int32.max) && !isZero }
@@ -108,6 +114,15 @@ enum Record {
         word = (word ^ word >> 16) &* 0x9e37_79b1
         word = (word ^ word >> 15) &* 0x85eb_ca77
         return word ^ word >> 16
+    }
+
+    /// Adds a seal to an empty file written by SeaweedFS, to distinguish it from a delete.
+    static func markEmpty(in buffer: inout ByteBuffer, at index: Int, version: UInt8) {
+        let start = buffer.readerIndex + index
+        let length = RecordHeader.length + footerLength(version)
+        guard let covered = buffer.getSlice(at: start, length: length) else { return }
+        let crc = CRC32C.checksum(covered.readableBytesSpan)
+        buffer.setInteger(seal(crc: crc, isDelete: false, room: 4), at: start + length)
     }
 
     /// The smallest unit that a disk writes atomically.

@@ -133,7 +133,7 @@ extension DataFile {
         try disk { () throws(DiskError) in
             try file.write(head.readableBytesSpan, at: offset)
             if there > 0 {
-                try file.copy(from: source.file, at: entry.offset, to: start, length: there)
+                try file.copy(from: source, at: entry.offset, to: start, length: there)
             } else {
                 try unsafe file.write(filler.span.bytes, at: start)
             }

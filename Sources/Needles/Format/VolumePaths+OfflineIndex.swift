@@ -15,8 +15,8 @@ extension VolumePaths {
         let (found, stale) = (beside.indexGenerations(), indexGenerations())
         guard !found.isEmpty else { return }
         let file = try Needles.disk { () throws(DiskError) in try disk.open(self.data, .read) }
-        let length = try Needles.disk { () throws(DiskError) in try file.length() }
-        let data = try DataFile(volume: name.id, opening: file)
+        let data = try DataFile.open(file, of: name, bases: nil)
+        let length = try Needles.disk { () throws(DiskError) in try data.file.length() }
         func current(_ path: String) -> (NeedleIndex, Checkpoint)? {
             guard let index = try? NeedleIndex(volume: name.id, path: path, readOnly: true),
                 let mark = try? index.checkpoint(), mark.revision == data.superBlock.revision

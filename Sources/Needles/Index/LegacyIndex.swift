@@ -28,7 +28,8 @@ struct LegacyIndex {
     init?(
         opening path: String, on disk: any Disk, data: DataFile, declared: Int?
     ) throws(NeedleError) {
-        guard disk.exists(path) else { return nil }
+        // SeaweedFS cannot open a thin replica, so an `.idx` beside one belongs to another file.
+        guard data.thin == nil, disk.exists(path) else { return nil }
         do {
             file = try disk.open(path, .read)
             let length = try file.length()

@@ -15,6 +15,8 @@ extension Volume {
             let files = state.preparation?.staleFiles ?? []
             return (state.restrictions.isFaulted, !files.isEmpty, state.generation)
         }
+        // SeaweedFS cannot open a thin replica, so no `.idx` is missing.
+        guard generation.data.thin == nil else { return true }
         guard !isFaulty, ContinuousClock.now < deadline else { return isThere }
         let width = offsetWidth
         try VolumeInfoFile.correct(paths, on: environment.disk, width: width)

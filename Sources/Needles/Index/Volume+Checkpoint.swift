@@ -133,7 +133,7 @@ extension Volume {
     /// A checkpoint stores this for the last record, so that startup can detect a replaced data
     /// file.
     static func fingerprint(_ data: DataFile, record offset: UInt64) throws(NeedleError) -> UInt32 {
-        guard offset > 0 else { return 0 }
+        guard offset > 0, offset >= data.baseSize else { return 0 }
         let head = try readBuffer(data.file, at: offset, count: RecordHeader.length)
         guard let header = RecordHeader(head, at: 0), header.isPlausible || header.size == 0 else {
             return 0

@@ -22,6 +22,7 @@ extension Volume {
         guard current === damaged else { return }
         environment.logger.error(
             "volume \(id): \(reason); rebuilding the index from the data file")
+        try current.data.thin?.repairTable(paths: paths, on: environment.disk)
         let number = takeGenerationNumber()
         let index = try NeedleIndex(volume: id, path: paths.index(number))
         var recovery = Recovery(
@@ -29,7 +30,7 @@ extension Volume {
         var builder = IndexBuilder(index: index, data: current.data, from: nil)
         let hints = try recovery.legacyHints(current.data)
         var walk = try recovery.walk(
-            current.data, .wholeFile, from: current.data.superBlock.firstRecord, to: end,
+            current.data, .wholeFile, from: current.data.firstLocalRecord, to: end,
             hints: hints, into: &builder)
         let tail = end - min(walk.end, end)
         _ = try recovery.salvage(current.index, &walk, into: &builder)

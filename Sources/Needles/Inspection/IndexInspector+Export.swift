@@ -24,6 +24,7 @@ extension IndexInspector {
     ///
     /// - Returns: The number of entries written.
     public func export(to path: String, _ width: OffsetWidth) throws(NeedleError) -> Int {
+        guard data.thin == nil else { throw DataFile.thinRefusal(data.volume) }
         let temporary = path + ".tmp"
         let file = try disk { () throws(DiskError) in
             try PosixDisk().remove(temporary)

@@ -63,9 +63,13 @@ extension IndexInspector {
     /// The record header of each item, read in file order.
     private func headers(of batch: [Item]) throws(NeedleError) -> [RecordHeader?] {
         var headers = [RecordHeader?](repeating: nil, count: batch.count)
-        let places = batch.indices.compactMap { index in
-            batch[index].entry.map { (offset: $0.offset, index: index) }
-        }.sorted { $0.offset < $1.offset }
+        var places: [(offset: UInt64, index: Int)] = []
+        for (index, item) in batch.enumerated() {
+            guard let entry = item.entry else { continue }
+            headers[index] = data.baseRow(item.key, entry)?.header
+            if !data.isInBase(entry) { places.append((entry.offset, index)) }
+        }
+        places.sort { $0.offset < $1.offset }
         var buffer = ByteBuffer()
         var first = 0
         while first < places.count {

@@ -12,8 +12,12 @@ extension IndexInspector {
             return true
         }
         result.entries = entries
+        try data.thin?.table.forEach { row in
+            result.records += 1
+            compare(row.record, &result)
+        }
         var scanner = LiveScanner(
-            RecordScanner(data, from: data.superBlock.firstRecord, to: length), checkpoint: mark,
+            RecordScanner(data, from: data.firstLocalRecord, to: length), checkpoint: mark,
             waitsForWriter: true)
         while true {
             switch try scanner.next() {

@@ -116,11 +116,12 @@ public struct IndexInspector {
                     + "directory and the collection")
         }
         self.paths = paths
-        data = try DataFile(volume: id, opening: file)
+        let data = try DataFile.open(file, of: paths.name, bases: nil)
+        self.data = data
         (index, mark) = try IndexInspector.newestIndex(of: data, paths, generations)
         // Read the length after the checkpoint. Otherwise a running server could move the watermark
         // beyond the length that was read.
-        length = try disk { () throws(DiskError) in try file.length() }
+        length = try disk { () throws(DiskError) in try data.file.length() }
         let fingerprint = try Volume.fingerprint(data, record: mark.lastRecord)
         mismatch =
             mark.watermark <= length + 8 && mark.fingerprint == fingerprint
@@ -198,7 +199,7 @@ public struct IndexInspector {
         return Location(
             offset: entry.offset, size: entry.size, isDeleted: entry.isDeleted,
             isAboveWatermark: found.isAboveWatermark,
-            cookie: try data.header(at: entry.offset)?.cookie ?? 0)
+            cookie: try data.header(key, entry)?.cookie ?? 0)
     }
 
     static func wrongChecksum(_ key: NeedleKey) -> String {

@@ -1,4 +1,5 @@
 public import Bytes
+internal import Model
 internal import Platform
 
 /// The data of a large needle, as a range of an open data file.
@@ -27,6 +28,9 @@ public struct FileBody: Sendable {
     public var source: (descriptor: CInt, owner: AnyObject)? {
         body.file.systemDescriptor.map { ($0, body.file) }
     }
+
+    /// Whether the body lies in the base of a thin replica, so that reads wait for other servers.
+    package var isInBase: Bool { offset < (body.file as? ThinFile)?.base.encoding.baseSize ?? 0 }
 
     /// Returns whether a part of the body is known to be in the page cache.
     public func isCached(at start: UInt64, count: Int) -> Bool {

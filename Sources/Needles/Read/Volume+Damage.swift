@@ -208,8 +208,8 @@ extension Volume.State {
             guard damagedFiles.count < Volume.listedDamagedFiles,
                 let entry = try? builder.entry(key), entry.offset == offset, !entry.isDeleted
             else { continue }
-            let isSmall = entry.size <= Self.reverifiedBytes
-            switch isSmall ? try? builder.data.verify(key, entry) : nil {
+            let isCheap = entry.size <= Self.reverifiedBytes && !builder.data.isInBase(entry)
+            switch isCheap ? try? builder.data.verify(key, entry) : nil {
             case .intact?: break
             case .damaged(let file)?: damagedFiles[key] = file
             case nil:

@@ -61,6 +61,9 @@ extension Volume {
         guard let (generation, entry) = try locateRepairing(key), !entry.isDeleted,
             entry.size > 4, generation.data.version > 1
         else { return false }
+        if let row = generation.data.baseRow(key, entry) {
+            return row.isChunkManifest && row.header.cookie == cookie
+        }
         let head = try readBuffer(
             generation.data.file, at: entry.offset, count: RecordHeader.length + 4)
         guard let header = RecordHeader(head, at: 0), header.id == key, header.cookie == cookie,

@@ -55,7 +55,7 @@ extension Volume {
         buffer.moveReaderIndex(forwardBy: headroom)
         let isRead = try? readAppendingCached(
             &buffer, generation.data.file, at: entry.offset, count: count)
-        isOnItsWay = isRead == false
+        isOnItsWay = isRead == false && !generation.data.isInBase(entry)
         guard isRead == true, let header = RecordHeader(buffer, at: headroom), header.id == key,
             header.cookie == cookie, header.size == entry.size,
             let ranges = NeedleRanges(buffer, size: Int(entry.size))

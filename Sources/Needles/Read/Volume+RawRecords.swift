@@ -15,7 +15,7 @@ extension Volume {
         guard let (generation, entry) = try locateRepairing(key), !entry.isDeleted else {
             return nil
         }
-        guard let header = try generation.data.header(at: entry.offset), header.id == key else {
+        guard let header = try generation.data.header(key, entry), header.id == key else {
             throw .damaged(
                 id, offset: entry.offset, expected: "needle \(hex(key))", found: "another header")
         }

@@ -123,6 +123,7 @@ extension Recovery {
         _ data: DataFile, _ stretch: ScanExtent, from start: UInt64, to length: UInt64,
         hints: LegacyHints, into builder: inout IndexBuilder
     ) throws(NeedleError) -> Walk {
+        if case .wholeFile = stretch { try builder.applyBase() }
         let isOwn = if case .tail(true) = stretch { true } else { false }
         var scanner = RecordScanner(data, from: start, to: length, rejectsBrokenSeals: isOwn)
         // If the last record lacks only padding, `walk.end` exceeds the file length, which keeps

@@ -19,6 +19,8 @@ struct Recovery {
     private var generations: [UInt64]
     /// Whether the volume is known to have no index file, which saves a directory listing.
     var hasNoIndex = false
+    /// Supplies the base of a thin replica, which is refused without it.
+    var bases: BaseProvider?
     /// An intact index that no longer matches the data file, kept to salvage its entries in a
     /// rebuild.
     ///
@@ -44,8 +46,9 @@ struct Recovery {
         let isWritable: Bool
         let file: any DiskFile
         (file, isWritable) = try openData()
-        let data = try DataFile(volume: volume, opening: file)
-        let length = try diskCall { () throws(DiskError) in try file.length() }
+        let data = try DataFile.open(file, of: paths.name, bases: bases)
+        guard data.thin == nil || bases != nil else { throw DataFile.thinRefusal(volume) }
+        let length = try diskCall { () throws(DiskError) in try data.file.length() }
         let info = VolumeInfoFile(reading: paths.info, on: disk)
         offsetWidth = info?.offsetWidth
         // A failed listing must throw rather than look like a volume without indexes.
@@ -141,7 +144,7 @@ struct Recovery {
             }
             let fingerprint = try Volume.fingerprint(data, record: mark.lastRecord)
             guard mark.revision == data.superBlock.revision, mark.watermark <= length + 8,
-                mark.fingerprint == fingerprint
+                mark.watermark >= data.baseSize, mark.fingerprint == fingerprint
             else {
                 report.notes.append("index generation \(number) belongs to a different data file")
                 if outdated == nil, mark.revision == data.superBlock.revision {
@@ -254,6 +257,7 @@ struct Recovery {
         let legacy = try LegacyIndex(
             opening: paths.foundLegacyIndex(disk), on: disk, data: data, declared: info?.bytesOffset
         )
+        try data.thin?.repairTable(paths: paths, on: disk)
         for old in generations where old != outdated?.number { paths.removeIndex(old) }
         var index = try NeedleIndex(volume: volume, path: paths.index(number))
         var builder = IndexBuilder(index: index, data: data, from: nil)
@@ -273,7 +277,7 @@ struct Recovery {
             }
             builder = IndexBuilder(index: index, data: data, from: nil)
             walk = try self.walk(
-                data, .wholeFile, from: data.superBlock.firstRecord, to: length,
+                data, .wholeFile, from: data.firstLocalRecord, to: length,
                 hints: try legacyHints(data), into: &builder)
             if let legacy { try addLegacy(legacy, &walk, into: &builder) }
             report.notes.append("index built from the data file")

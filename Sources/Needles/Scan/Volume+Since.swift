@@ -16,9 +16,10 @@ extension Volume {
     ) throws(NeedleError) -> UInt64? {
         let data = generation.data
         guard data.version == 3, time > 0 else { return nil }
+        let first = data.firstRecord(after: time)
         var places = Sample(limit: Volume.sampledRecords)
         try generation.index.forEach { (_, entry) throws(NeedleError) in
-            if let entry, entry.offset >= data.superBlock.firstRecord { places.add(entry) }
+            if let entry, entry.offset >= first { places.add(entry) }
         }
         let found = places.sorted
         var reader = HeaderReader(data: data, length: end)
@@ -30,7 +31,7 @@ extension Volume {
             let appended = try reader.appendTime(at: place.offset, size: place.size) ?? .max
             if appended <= time { low = middle + 1 } else { high = middle }
         }
-        let start = low > 0 ? found[low - 1].offset : data.superBlock.firstRecord
+        let start = low > 0 ? found[low - 1].offset : first
         var cursor = RecordCursor(data, from: start, to: end, of: self)
         for _ in 0..<Volume.maximumScannedRecords {
             guard case .record(let record) = try cursor.next() else { return nil }
@@ -76,7 +77,7 @@ extension Volume {
         if let start = try self.end(ofRecordAppendedAt: since, in: generation, upTo: end) {
             return start
         }
-        var cursor = RecordCursor(data, to: end, of: self)
+        var cursor = RecordCursor(data, from: data.firstRecord(after: since), to: end, of: self)
         var start: UInt64?
         // If no record was appended exactly at `since`, the range must cover the first newer
         // record. It also covers any damaged bytes just before that record, because they may hide

@@ -50,11 +50,14 @@ public struct VolumeTail: Sendable {
         if place == nil, snapshot.revision == 0 {
             known = try volume.end(ofRecordAppendedAt: since, in: generation, upTo: end)
         }
-        var cursor = RecordCursor(data, from: known, to: end, of: volume)
+        var cursor = RecordCursor(
+            data, from: known ?? data.firstRecord(after: since), to: end, of: volume)
         let records = try cursor.batch { (step) throws(NeedleError) -> Range<UInt64>? in
             switch step {
             case .record(let record):
-                guard record.appendedAt > since else { return nil }
+                guard record.appendedAt > since, try !isOverridden(record, in: data) else {
+                    return nil
+                }
                 newest = max(newest, record.appendedAt)
                 return record.offset..<record.end
             case .damage(let damage):
@@ -68,6 +71,18 @@ public struct VolumeTail: Sendable {
         place = (snapshot.revision, cursor.position)
         if cursor.isAtEnd { since = newest }
         return Batch(data: snapshot, records: records, isLast: cursor.isAtEnd)
+    }
+
+    /// Returns whether a record of a base was replaced by a file in the tail.
+    ///
+    /// The base has the times of another server, so the replacement may look older and be skipped.
+    private func isOverridden(_ record: ScannedRecord, in data: DataFile) throws(NeedleError)
+        -> Bool
+    {
+        guard record.offset < data.baseSize,
+            let (generation, entry) = try volume.locateRepairing(record.header.id)
+        else { return false }
+        return generation.data === data && !data.isInBase(entry)
     }
 
     /// Returns whether `damage` may hide a change after `since`, which the caller would then miss.

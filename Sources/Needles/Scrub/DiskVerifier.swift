@@ -22,6 +22,12 @@ struct DiskVerifier {
     ) {
         (self.volume, self.data, self.pacer) = (volume, data, pacer)
         isOver = { isStopped() || volume.committer.isClosed }
+        if let thin = data.thin {
+            file = UncachedFile(
+                thin.local, end: thin.localOffset(end), pacer: pacer, isOver: isOver)
+            view = DataFile(thin.table.header, local: file, base: thin.base)
+            return
+        }
         file = UncachedFile(data.file, end: end, pacer: pacer, isOver: isOver)
         view = DataFile(volume: volume.id, file: file, superBlock: data.superBlock)
     }
@@ -115,16 +121,32 @@ struct DiskVerifier {
     /// Writes the superblock again if it is not the one that the volume was opened with.
     func repairSuperBlock() throws(NeedleError) {
         file.forget()
-        let found = try readBuffer(file, at: 0, count: SuperBlock.length)
-        guard Array(found.readableBytesView) != data.superBlock.bytes else { return }
+        let expected = data.thin?.table.header.bytes ?? ByteBuffer(bytes: data.superBlock.bytes)
+        guard try readBuffer(file, at: 0, count: expected.readableBytes) != expected else { return }
         guard isWritable else {
             return report("its superblock is damaged, and cannot be written; move the volume")
         }
         try disk { () throws(DiskError) in
-            try unsafe data.file.write(data.superBlock.bytes.span.bytes, at: 0)
+            try (data.thin?.local ?? data.file).write(expected.readableBytesSpan, at: 0)
         }
         try volume.sync(data)
         report("its superblock was damaged, and was restored from memory")
+    }
+
+    /// Writes the table of a thin replica again if it is damaged, which reads the whole base.
+    func repairTable() throws(NeedleError) {
+        guard let thin = data.thin else { return }
+        guard isWritable else { return try (view.thin ?? thin).table.verify() }
+        var pacer = volume.makePacer()
+        let wasDamaged = try thin.repairTable(
+            paths: volume.paths, on: volume.environment.disk, through: view.thin
+        ) { (bytes) throws(NeedleError) in
+            pacer.pay(Int(bytes), unless: isOver)
+            if isOver() { throw .closed(volume.id) }
+        }
+        guard wasDamaged else { return }
+        try volume.sync(data)
+        report("its table was damaged, and was restored from the erasure-coded data")
     }
 
     /// Appends a new tombstone for each deleted file that has no intact one, so that an index
@@ -136,7 +158,7 @@ struct DiskVerifier {
             let end = volume.state.withLock({ $0.generation.data === data ? $0.end : nil })
         else { return }
         let whole = DiskVerifier(volume, data, end: end, pacer: pacer, isStopped: isOver)
-        var cursor = RecordCursor(whole.view, from: first, to: end, of: volume)
+        var cursor = RecordCursor(whole.view, from: max(first, data.baseSize), to: end, of: volume)
         var missing = deleted
         while !missing.isEmpty, let step = try cursor.next() {
             guard case .record(let record) = step, record.header.size == 0, !record.isMarkedEmpty,

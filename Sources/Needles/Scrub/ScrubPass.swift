@@ -5,7 +5,7 @@ internal import Synchronization
 ///
 /// A range is *suspect* unless it is an intact record that is consistent with the index. A walk
 /// over the index finds the files in suspect ranges, and each is verified individually. Records
-/// appended during the pass are not scanned.
+/// appended during the pass are not scanned, nor is the base of a thin replica.
 struct ScrubPass {
     /// Where a pass can be resumed.
     struct Progress: Equatable {
@@ -51,7 +51,7 @@ struct ScrubPass {
         let (data, end) = volume.state.withLock { ($0.generation.data, $0.end) }
         self.end = end
         verifier = DiskVerifier(volume, data, end: end, pacer: pacer, isStopped: isStopped)
-        let (revision, first) = (data.superBlock.revision, data.superBlock.firstRecord)
+        let (revision, first) = (data.superBlock.revision, data.firstLocalRecord)
         if let saved, saved.revision == revision, saved.position >= first, saved.position <= end,
             saved.position % 8 == 0
         {
@@ -170,7 +170,7 @@ struct ScrubPass {
                 if entry.isDeleted {
                     if entry.offset < pass.progress.gapEnd { deleted[key] = entry.offset }
                 } else if entry.offset < pass.end {
-                    files += 1
+                    if !pass.verifier.data.isInBase(entry) { files += 1 }
                 } else if entry.offset >= written, try !pass.verifier.verify(key, entry) {
                     pass.damagedFiles += 1
                 }
@@ -180,8 +180,9 @@ struct ScrubPass {
             deleted = [:]
         }
         try verifier.repairTombstones(of: deleted)
+        try verifier.repairTable()
         guard let verifiedFiles, verifiedFiles < files else { return }
-        (suspects, damagedFiles) = ([0..<end], 0)
+        (suspects, damagedFiles) = ([verifier.data.baseSize..<end], 0)
         try verifySuspects()
     }
 

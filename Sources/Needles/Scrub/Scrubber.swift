@@ -146,8 +146,8 @@ package final class Scrubber: Sendable {
         var (bytes, rate) = (UInt64(0), Scrubber.leastRate)
         for (volume, scrub) in states where state.retries[volume.id] == nil {
             let age = now - min(scrub.uncheckedSince ?? now, now)
-            let size = volume.state.withLock { $0.end }
-            bytes += size - min(scrub.progress?.position ?? 0, size)
+            let (base, size) = volume.state.withLock { ($0.generation.data.baseSize, $0.end) }
+            bytes += size - min(max(scrub.progress?.position ?? 0, base), size)
             let left = period * 4 / 5 - min(age, period * 4 / 5)
             rate = max(rate, bytes / max(left, period / 10, 1))
             if now >= dueTime(of: scrub) { state.queue.append(volume) }

@@ -1,5 +1,5 @@
 internal import Glibc
-internal import Platform
+package import Platform
 internal import Synchronization
 
 /// A read-only view of a file that bypasses the page cache, if `O_DIRECT` is supported.
@@ -7,7 +7,7 @@ internal import Synchronization
 /// The view has a fixed length. If the file is shorter, the missing bytes read as zeros. An
 /// unreadable sector reads as filler bytes. In both cases, the affected records fail verification
 /// like any other damaged record.
-final class UncachedFile: DiskFile {
+package final class UncachedFile: DiskFile {
     /// The size of one disk read.
     private static let blockBytes: UInt64 = 256 << 10
     /// The number of recently read blocks kept in memory.
@@ -34,8 +34,9 @@ final class UncachedFile: DiskFile {
     /// Creates a view of the first `end` bytes of `source`.
     ///
     /// `pacer` limits the rate of disk reads. Disk reads fail once `isOver` returns true.
-    init(_ source: any DiskFile, end: UInt64, pacer: Pacer, isOver: @escaping @Sendable () -> Bool)
-    {
+    package init(
+        _ source: any DiskFile, end: UInt64, pacer: Pacer, isOver: @escaping @Sendable () -> Bool
+    ) {
         (self.source, self.end, self.isOver) = (source, end, isOver)
         state = Mutex(State(pacer: pacer))
         // Reopen by descriptor, because a compaction may have replaced the file at the path.
@@ -45,14 +46,14 @@ final class UncachedFile: DiskFile {
 
     deinit { if descriptor >= 0 { close(descriptor) } }
 
-    var path: String { source.path }
+    package var path: String { source.path }
 
-    func length() -> UInt64 { end }
+    package func length() -> UInt64 { end }
 
     /// Drops the cached blocks, so that the next read goes to the disk.
     func forget() { state.withLock { $0.blocks = [] } }
 
-    func read(
+    package func read(
         into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64
     ) throws(DiskError) -> Int {
         let total = Int(min(UInt64(buffer.count), end - min(offset, end)))
@@ -136,17 +137,19 @@ final class UncachedFile: DiskFile {
         return try unsafe source.read(into: buffer, at: offset)
     }
 
-    func readCached(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) -> Int? { nil }
+    package func readCached(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) -> Int? {
+        nil
+    }
 
     private var refusal: DiskError { DiskError(call: "write", path: path, code: EBADF) }
 
-    func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) { throw refusal }
-    func sync() throws(DiskError) { throw refusal }
-    func truncate(to length: UInt64) throws(DiskError) { throw refusal }
-    func reserve(at offset: UInt64, length: UInt64) throws(DiskError) { throw refusal }
-    func startWriteback(at offset: UInt64, length: UInt64) {}
+    package func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) { throw refusal }
+    package func sync() throws(DiskError) { throw refusal }
+    package func truncate(to length: UInt64) throws(DiskError) { throw refusal }
+    package func reserve(at offset: UInt64, length: UInt64) throws(DiskError) { throw refusal }
+    package func startWriteback(at offset: UInt64, length: UInt64) {}
 
-    func copy(
+    package func copy(
         from source: any DiskFile, at sourceOffset: UInt64, to offset: UInt64, length: UInt64
     ) throws(DiskError) { throw refusal }
 }

@@ -81,7 +81,9 @@ extension Volume {
                     "volume \(id): \(name) is damaged: at offset \(entry.offset) expected a needle, "
                         + "found \(damage.found)")
             }
-            let header = try reader.header(at: entry.offset)
+            let header =
+                try generation.data.isInBase(entry)
+                ? generation.data.header(key, entry) : reader.header(at: entry.offset)
             guard header?.id != key || header?.size != entry.size else { return }
             let found =
                 header.map { "needle \(hex($0.id)) of size \($0.size)" } ?? "the end of the file"

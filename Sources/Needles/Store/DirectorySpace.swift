@@ -314,7 +314,10 @@ extension Volume {
             let files = state.counts.files - min(state.counts.deletes, state.counts.files)
             let perFile =
                 Volume.indexBytesPerFile + (state.tally == nil ? 0 : Volume.fingerprintBytesPerFile)
-            return state.end - min(state.counts.deletedBytes, state.end) + files * perFile
+            let records =
+                state.generation.data.thin?.localOffset(state.end)
+                ?? state.end - min(state.counts.deletedBytes, state.end)
+            return records + files * perFile
         }
     }
 }

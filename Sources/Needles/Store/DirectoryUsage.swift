@@ -6,6 +6,10 @@ final class DirectoryUsage: Sendable {
     struct Totals: Equatable {
         /// The number of volumes, in any state.
         var taken = 0
+        /// The number of thin replicas, which take no slot.
+        var thin = 0
+        /// The number of slots that shards take.
+        var shardSlots = 0
         /// The number of failed and unmounted volumes.
         var unusable = 0
         /// The number of volumes that can still grow.
@@ -21,6 +25,7 @@ final class DirectoryUsage: Sendable {
     private struct Share: Equatable {
         let directory: Int
         var isUnusable = false
+        var isThin = false
         var claimed: UInt64 = 0
         var compactedBytes: UInt64 = 0
         var isCompacting = false
@@ -30,7 +35,10 @@ final class DirectoryUsage: Sendable {
             var size = fullSize
             switch slot {
             case .open(let volume):
-                if !volume.isReadOnly { size = volume.state.withLock { $0.end } }
+                isThin = volume.base != nil
+                if !volume.isReadOnly, !isThin {
+                    size = volume.state.withLock { $0.end }
+                }
                 compactedBytes = volume.compactedBytes
                 isCompacting = volume.state.withLock { $0.isCompacting }
             case .opening: size = 0
@@ -57,6 +65,7 @@ final class DirectoryUsage: Sendable {
         private mutating func count(_ share: Share, of id: VolumeID, isAdded: Bool) {
             let (number, step) = (share.directory, isAdded ? 1 : -1)
             totals[number].taken += step
+            if share.isThin { totals[number].thin += step }
             if share.isUnusable { totals[number].unusable += step }
             if share.claimed > 0 { totals[number].growing += step }
             if isAdded {
@@ -84,6 +93,10 @@ final class DirectoryUsage: Sendable {
                 fullSize: max(1, configuration.volumeSizeLimit),
                 totals: configuration.directories.map { _ in Totals() },
                 compactedBytes: configuration.directories.map { _ in SortedList() }))
+    }
+
+    func setShardSlots(_ count: Int, inDirectory number: Int) {
+        state.withLock { $0.totals[number].shardSlots = count }
     }
 
     /// Returns the current totals by directory, without accessing a disk.

@@ -11,7 +11,7 @@ extension VolumeStore {
         /// The number of directories on the same file system.
         var sharers = 1
 
-        var taken: Int { totals.taken }
+        var taken: Int { totals.taken - totals.thin + totals.shardSlots }
 
         /// The sort key for placement: the directory with the lowest value gets the next volume.
         ///
@@ -36,7 +36,7 @@ extension VolumeStore {
     /// The volume limit of each directory, minus its failed and unmounted volumes.
     public var maxVolumesByDirectory: [Int] {
         let capacities = capacities()
-        let count = capacities.reduce(0) { $0 + $1.taken }
+        let count = capacities.reduce(0) { $0 + $1.totals.taken }
         let most = configuration.refusalOfNewVolume(at: count) == nil ? Int.max : 0
         return capacities.map { max(0, $0.taken + min($0.free, most) - $0.totals.unusable) }
     }
@@ -114,7 +114,9 @@ extension VolumeStore {
     /// Chooses a directory of `diskType` with room for a new volume of `bytes`.
     ///
     /// It prefers disks that are not slow, and then the fewest growing volumes per usable byte.
-    func chooseDirectory(_ diskType: String, _ bytes: UInt64) throws(NeedleError) -> Int {
+    func chooseDirectory(_ diskType: String, _ bytes: UInt64, needsSlot: Bool = true)
+        throws(NeedleError) -> Int
+    {
         let wanted = diskType == "hdd" ? "" : diskType
         var best: (number: Int, load: (Int, Double, Double, Int))?
         var problems: [String] = []
@@ -129,7 +131,7 @@ extension VolumeStore {
                 problems.append("\(directory.path): \(problem)")
             } else if closedDirectories.contains(directoryIDs[number]) {
                 problems.append("\(directory.path): is being drained")
-            } else if capacity.free <= 0 {
+            } else if needsSlot, capacity.free <= 0 {
                 problems.append(
                     "\(directory.path): holds \(capacity.taken) volumes, its \(names.maxVolumes)")
             } else if reading.usable < bytes {

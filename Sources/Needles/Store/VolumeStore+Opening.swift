@@ -245,6 +245,7 @@ extension Volume {
         var recovery = Recovery(
             paths: paths, disk: environment.disk, logger: environment.logger, indexes: indexes)
         recovery.hasNoIndex = hasNoIndex
+        recovery.bases = environment.bases
         var state = try recovery.open()
         // If all records are damaged, an index rebuild finds no last write time. Use the current
         // time, or the volume would never expire.

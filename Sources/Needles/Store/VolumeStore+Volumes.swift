@@ -78,7 +78,8 @@ extension VolumeStore {
 
     /// Reserves the id of a new volume, and chooses a directory with room for `bytes`.
     func take(
-        _ id: VolumeID, collection: String, diskType: String, bytes: UInt64 = 0
+        _ id: VolumeID, collection: String, diskType: String, bytes: UInt64 = 0,
+        needsSlot: Bool = true
     ) throws(NeedleError) -> (directory: Int, VolumeName) {
         guard VolumeName.isValid(collection: collection) else {
             throw .invalid("invalid collection name \"\(collection)\"")
@@ -87,7 +88,7 @@ extension VolumeStore {
         if let unserved = unservedVolume(id) {
             throw .invalid("volume \(id) already exists: \(unserved.reason)")
         }
-        let number = try chooseDirectory(diskType, bytes)
+        let number = try chooseDirectory(diskType, bytes, needsSlot: needsSlot)
         let count = try table.state.withLock { state throws(NeedleError) -> Int in
             guard !state.isClosed else { throw .closed(id) }
             guard state.slots[id] == nil else { throw .exists(id) }

@@ -1,7 +1,7 @@
 public import Log
 public import Metrics
 public import Model
-internal import Platform
+package import Platform
 internal import Synchronization
 
 /// The volumes of one server, in all its directories.
@@ -106,6 +106,10 @@ public final class VolumeStore: Sendable {
     let table: Table
     /// The thread pools, indexed by directory.
     let workers: [DirectoryWorkers]
+    /// The threads for reads that may wait for a base.
+    ///
+    /// On the threads of a directory, two servers could wait for each other.
+    package let baseReaders: WorkerPool
     private let syncs = SharedDurations()
     let bypass: CacheBypass?
     /// The thread that saves the ``Inventory``.
@@ -168,6 +172,10 @@ public final class VolumeStore: Sendable {
         directoryIDs = found.map { (try? $0.get().id) ?? "" }
         usableDirectories = usable.map(\.path)
         bypass = CacheBypass(bytesPerSecond: configuration.cachedBytesPerSecond)
+        baseReaders =
+            configuration.bases == nil
+            ? WorkerPool(name: "base", count: 0)
+            : WorkerPool(name: "base", upTo: 64, waitingLimit: 4096)
         opener = WorkerPool(name: "open", count: VolumeStore.openers)
         recorder = WorkerPool(name: "inventory", count: 1)
         for (directory, failure) in zip(configuration.directories, space.failures) {
@@ -258,6 +266,7 @@ public final class VolumeStore: Sendable {
             space: space.gates[directory], monitor: own.monitor,
             writesOnCaller: own.monitor == nil || workers.count == 1, offsets: offsets,
             changes: table.state.withLock { $0.slots.changes },
+            bases: configuration.bases, baseReaders: baseReaders,
             onChange: { [table] in table.changed() },
             now: { WallClock.nanoseconds })
     }

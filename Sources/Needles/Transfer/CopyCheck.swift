@@ -73,16 +73,17 @@ struct CopyCheck {
     /// `origin.keepsIndex` is set.
     init?(
         _ file: any DiskFile, rows: any DiskFile, paths: VolumePaths, origin: CopyOrigin,
-        now: UInt64
+        now: UInt64, bases: BaseProvider? = nil, on target: any Disk = PosixDisk()
     ) throws(NeedleError) {
         let id = paths.name.id
-        let data = try DataFile(volume: id, opening: file)
+        let data = try DataFile.open(file, of: paths.name, bases: bases)
         guard origin.version == 0 || origin.version == data.version else {
             throw .damaged(
                 id, offset: 0, expected: "format version \(origin.version)",
                 found: "\(data.version): copy the volume from another replica")
         }
-        let length = try disk { () throws(DiskError) in try file.length() }
+        let length = try disk { () throws(DiskError) in try data.file.length() }
+        try data.thin?.repairTable(paths: paths, on: target)
         guard let rows = try LegacyIndex(received: rows, data: data, length: length) else {
             return nil
         }
@@ -140,7 +141,7 @@ struct CopyCheck {
             if !row.isDelete {
                 try restore(key, IndexEntry(offset: row.offset, size: UInt32(row.size)))
             } else if let live = try builder.entry(key) {
-                let cookie = try data.header(at: live.offset)?.cookie ?? Record.replayedCookie
+                let cookie = try data.header(key, live)?.cookie ?? Record.replayedCookie
                 try appended(
                     data.appendDelete(of: key, cookie: cookie, at: end, time: time), isDelete: true)
             }

@@ -47,7 +47,7 @@ struct CopyScan {
         self.data = data
         self.rows = rows
         self.length = length
-        end = data.superBlock.firstRecord
+        end = data.firstLocalRecord
         isExact = indexed != nil
         var furthest: UInt64 = 0
         if indexed == nil {
@@ -68,6 +68,7 @@ struct CopyScan {
 
     /// Scans the whole file and adds its records to `builder`.
     mutating func run(into builder: inout IndexBuilder) throws(NeedleError) {
+        try builder.applyBase()
         var scanner = RecordScanner(data, from: end, to: length)
         while true {
             let start = scanner.position

@@ -35,7 +35,7 @@ package final class DisplacedRecords: Sendable {
                     saved.file = file
                     // The last record of a data file may be truncated.
                     let there = try min(length, source.file.length() - entry.offset)
-                    try file.copy(from: source.file, at: entry.offset, to: start, length: there)
+                    try file.copy(from: source, at: entry.offset, to: start, length: there)
                     saved.end = start + length
                 }
                 count += 1

@@ -107,7 +107,7 @@ public final class IncomingVolume: Sendable {
                 }
                 checked.check = try CopyCheck(
                     file, rows: index, paths: paths, origin: origin,
-                    now: store.environment(directory).now())
+                    now: store.environment(directory).now(), bases: store.configuration.bases)
                 checked.isDone = true
             }
             return Set((checked.check?.damaged ?? [:]).keys)
@@ -255,6 +255,13 @@ extension VolumeStore {
     public func receive(
         _ id: VolumeID, collection: String, diskType: String, length: UInt64
     ) throws(NeedleError) -> IncomingVolume {
+        try receive(id, collection: collection, diskType: diskType, length: length, isThin: false)
+    }
+
+    /// Starts to receive a replica, which needs no free slot if it is thin.
+    package func receive(
+        _ id: VolumeID, collection: String, diskType: String, length: UInt64, isThin: Bool
+    ) throws(NeedleError) -> IncomingVolume {
         guard length >= UInt64(SuperBlock.length) else {
             throw .invalid("volume \(id): \(length) bytes is not a valid data file size")
         }
@@ -271,7 +278,7 @@ extension VolumeStore {
                 over: older, collection: collection, diskType: diskType, length: length)
         }
         let (directory, name) = try take(
-            id, collection: collection, diskType: diskType, bytes: length)
+            id, collection: collection, diskType: diskType, bytes: length, needsSlot: !isThin)
         _ = table.state.withLock { $0.incoming.insert(id) }
         do throws(NeedleError) {
             return try IncomingVolume(self, directory: directory, name, length: length)

@@ -71,6 +71,17 @@ extension Volume {
         }
     }
 
+    /// Returns whether a file is live and intact; a base is taken to be intact, and is not read.
+    ///
+    /// Blocks.
+    package func hasIntactFile(_ key: NeedleKey) throws(NeedleError) -> Bool {
+        if let record = try unverifiedRecord(key), let row = record.data.baseRow(key, record.entry)
+        {
+            return !row.isDamaged && !row.isExpired(at: wallSeconds)
+        }
+        return try storedRecord(key).intact != nil
+    }
+
     /// Returns whether a file appended at `stamp` is intact and will not expire within `seconds`.
     ///
     /// Blocks.
@@ -78,8 +89,10 @@ extension Volume {
         -> Bool
     {
         let then = wallSeconds + seconds
-        guard !isPastVolumeTTL(stamp: stamp, at: then), let record = try unverifiedRecord(key),
-            case .intact(let needle) = try verdict(key, record.entry, in: record.data)
+        guard !isPastVolumeTTL(stamp: stamp, at: then), let record = try unverifiedRecord(key)
+        else { return false }
+        if let row = record.data.baseRow(key, record.entry) { return !row.isExpired(at: then) }
+        guard case .intact(let needle) = try verdict(key, record.entry, in: record.data)
         else { return false }
         return !needle.isExpired(at: then)
     }
@@ -95,6 +108,9 @@ extension Volume {
     /// Blocks.
     package func isUnexpired(_ key: NeedleKey) throws(NeedleError) -> Bool {
         guard let record = try unverifiedRecord(key) else { return false }
+        if let row = record.data.baseRow(key, record.entry) {
+            return !row.isExpired(at: wallSeconds)
+        }
         // Only a file with a TTL needs to be read.
         guard (try? record.data.frame(at: record.entry.offset))?.fields?.ttl.isNone == false,
             let needle = try? record.data.read(key, record.entry)

@@ -17,9 +17,9 @@ public struct DataSnapshot: Sendable {
     public let length: UInt64
 
     /// Wraps an immutable file other than a data file.
-    init(_ file: any DiskFile, length: UInt64) {
+    init(_ file: any DiskFile, length: UInt64, revision: UInt16 = 0) {
         self.file = file
-        revision = 0
+        self.revision = revision
         self.length = length
     }
 
@@ -27,6 +27,30 @@ public struct DataSnapshot: Sendable {
         file = data.file
         revision = data.superBlock.revision
         self.length = length
+    }
+
+    /// The same state of the replica's own file, which lacks the base if the replica is thin.
+    package var local: DataSnapshot {
+        guard let thin = file as? ThinFile else { return self }
+        return DataSnapshot(thin.local, length: thin.localOffset(length), revision: revision)
+    }
+
+    /// Fills `buffer`, with zeros beyond ``length``.
+    ///
+    /// Blocks.
+    package func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64)
+        throws(NeedleError)
+    {
+        let wanted = min(buffer.count, Int(length - min(offset, length)))
+        let count = try disk { () throws(DiskError) in
+            try unsafe file.read(into: .init(rebasing: buffer[..<wanted]), at: offset)
+        }
+        // The last record of a data file may lack its padding.
+        guard count == wanted || offset + UInt64(count) + 8 >= length else {
+            throw .io("\(file.path): expected \(wanted) bytes at \(offset), found \(count)")
+        }
+        unsafe UnsafeMutableRawBufferPointer(rebasing: buffer[count...])
+            .initializeMemory(as: UInt8.self, repeating: 0)
     }
 
     /// Reads exactly `count` bytes, or throws if the file is too short.

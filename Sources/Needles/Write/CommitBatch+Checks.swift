@@ -5,7 +5,7 @@ internal import Model
 extension CommitBatch {
     /// The size of the largest record that is read to check for an identical write or an expired
     /// TTL.
-    private static let comparedBytes: UInt32 = 256 << 10
+    static let comparedBytes: UInt32 = 256 << 10
 
     /// Returns the newest entry of a key, including changes in this batch, and its cookie if known.
     ///
@@ -26,6 +26,7 @@ extension CommitBatch {
             // and the change still succeeds.
             entry.summary = (try? volume.summarizedEntry(key))?.summary
         }
+        if data.isInBase(entry) { return (entry, data.baseRow(key, entry)?.header.knownCookie) }
         return (entry, try data.cookie(key, entry))
     }
 

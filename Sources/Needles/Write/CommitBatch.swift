@@ -110,12 +110,14 @@ struct CommitBatch: ~Copyable {
         if let readOnly { throw .readOnly(volume.id, reason: readOnly.reason) }
         if write.key == 0, write.cookie == 0 { throw .invalid(Volume.zeroIDRefusal) }
         let old = try existing(write.key, forWriting: true)
-        if let old, !isCookie(write.cookie, of: write.key, old) {
-            throw .cookieMismatch(volume.id, write.key, write.cookie)
-        }
-        if let condition = write.condition { try check(condition, write.key, old?.entry) }
-        if let old {
-            if !old.entry.isDeleted, staged[write.key] == nil,
+        if let old, data.isInBase(old.entry) {
+            guard try admit(write, over: old.entry) else { return }
+        } else {
+            if let old, !isCookie(write.cookie, of: write.key, old) {
+                throw .cookieMismatch(volume.id, write.key, write.cookie)
+            }
+            if let condition = write.condition { try check(condition, write.key, old?.entry) }
+            if let old, !old.entry.isDeleted, staged[write.key] == nil,
                 let receipt = try unchanged(write, old.entry)
             {
                 // The existing record may not have been synced yet.
@@ -197,6 +199,11 @@ struct CommitBatch: ~Copyable {
     private mutating func stage(_ delete: Operation.Delete) throws(NeedleError) {
         guard let old = try existing(delete.key), !old.entry.isDeleted else {
             throw .notFound(volume.id, delete.key)
+        }
+        if data.isInBase(old.entry) {
+            guard let size = try admit(delete, over: old.entry) else { return }
+            try appendDelete(delete.key, cookie: delete.cookie, of: old.entry)
+            return pending.append(.delete(delete, size))
         }
         if !isCookie(delete.cookie, of: delete.key, old) {
             throw .cookieMismatch(volume.id, delete.key, delete.cookie)

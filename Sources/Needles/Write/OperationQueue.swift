@@ -78,11 +78,13 @@ enum Operation: Sendable {
         /// Whether the write should bypass the page cache; see ``CacheBypass``.
         let isUncached: Bool
         let condition: NeedleCondition?
+        let baseRecord: BaseRecord?
         let completion: @Sendable (Result<WriteReceipt, NeedleError>) -> Void
 
         init(
             key: NeedleKey, cookie: UInt32, content: NeedleContent, checksum: UInt32,
             forceSync: Bool, isUncached: Bool = false, condition: NeedleCondition?,
+            baseRecord: BaseRecord? = nil,
             completion: @escaping @Sendable (Result<WriteReceipt, NeedleError>) -> Void
         ) {
             self.key = key
@@ -96,6 +98,7 @@ enum Operation: Sendable {
             self.forceSync = forceSync
             self.isUncached = isUncached
             self.condition = condition
+            self.baseRecord = baseRecord
             self.completion = completion
         }
     }
@@ -104,6 +107,7 @@ enum Operation: Sendable {
         let key: NeedleKey
         let cookie: UInt32
         let condition: NeedleCondition?
+        var baseRecord: BaseRecord?
         let completion: @Sendable (Result<UInt32, NeedleError>) -> Void
     }
 

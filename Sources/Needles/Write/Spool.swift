@@ -39,6 +39,8 @@ public final class Spool: Sendable {
         }
     }
 
+    package func append(bytes: [UInt8]) throws(NeedleError) { try append(ByteBuffer(bytes: bytes)) }
+
     /// The number of bytes appended.
     public var length: UInt64 { progress.withLock { $0.length } }
 

@@ -58,7 +58,7 @@ extension Volume {
             let path = paths.torn(at: end)
             try disk { () throws(DiskError) in
                 let copy = try environment.disk.open(path, .createOrTruncate)
-                try copy.copy(from: data.file, at: end, to: 0, length: length - end)
+                try copy.copy(from: data, at: end, to: 0, length: length - end)
                 try copy.sync()
                 try environment.disk.syncDirectory(paths.directory)
             }

@@ -79,7 +79,7 @@ struct Reconciler {
                 keys.subtract(try await recompressed(shared.map(\.key), at: peer))
             }
             for key in keys.sorted()
-            where try await access.run({ try $0.storedRecord(key).intact != nil }) {
+            where try await access.run({ try $0.hasIntactFile(key) }) {
                 count += 1
             }
             count += try await uniqueDeletes(among: rows, peers)

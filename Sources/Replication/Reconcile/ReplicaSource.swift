@@ -22,6 +22,14 @@ struct ReplicaSource {
         case .records(let keys, let offset):
             try check(keys.count, atMost: PeerRead.keyLimit, "keys")
             reply.pieces = try pieces(of: keys, from: offset)
+        case .table(let encoding, let offset):
+            let table = try volume.table(of: encoding)
+            let start = min(offset, table.length)
+            var piece = PeerReadReply.Piece(key: 0, condition: .present)
+            piece.length = table.length
+            piece.bytes = try table.read(
+                at: start, count: min(PeerRead.byteLimit, Int(table.length - start)))
+            reply.pieces = [piece]
         case .changing:
             throw .invalid("volume \(volume.id): only its server knows the changes under way")
         }

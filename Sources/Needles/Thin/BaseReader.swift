@@ -1,0 +1,123 @@
+internal import Bytes
+internal import Model
+internal import Platform
+internal import Synchronization
+
+/// Reads a ``BaseSource``, and decides what its failures mean.
+final class BaseReader: Sendable {
+    /// Which pages read as filler bytes, so that their records fail like any damaged record.
+    ///
+    /// Every other failure becomes ``NeedleError/baseUnreachable(_:)``.
+    enum Tolerance {
+        case nothing
+        case damaged
+        case damagedOrUnreachable
+    }
+
+    /// The largest read of the source.
+    static let piece = 4 << 20
+    /// The number of loaded ranges that are kept, because a scan goes back within a record.
+    private static let keptRanges = 3
+    private static let filler: UInt8 = 0xa5
+
+    let volume: VolumeID
+    let encoding: Encoding
+    private let tolerance: Tolerance
+    private let readsAhead: Bool
+    private let origin: (any BaseSource)?
+    private let loaded = Mutex<[(start: UInt64, bytes: [UInt8])]>([])
+
+    /// Creates a reader; `source` is `nil` outside a server.
+    init(
+        _ encoding: Encoding, of volume: VolumeID, tolerating tolerance: Tolerance = .damaged,
+        readsAhead: Bool = false, source: (any BaseSource)?
+    ) {
+        (self.encoding, self.volume, self.tolerance) = (encoding, volume, tolerance)
+        self.readsAhead = readsAhead
+        origin = source
+    }
+
+    /// Returns another reader of the same base, which tolerates no failure.
+    func strict(readsAhead: Bool) -> BaseReader {
+        BaseReader(
+            encoding, of: volume, tolerating: .nothing, readsAhead: readsAhead, source: origin)
+    }
+
+    /// Checks the whole base against its redundancy.
+    func verify(isCancelled: () -> Bool) throws(NeedleError) {
+        do throws(BaseError) {
+            try source().verify(isCancelled: isCancelled)
+        } catch {
+            throw NeedleError(failure(error))
+        }
+    }
+
+    /// Fills `buffer` from a range within the base.
+    func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(DiskError) {
+        var done = 0
+        while done < buffer.count {
+            let position = offset + UInt64(done)
+            let rest = unsafe UnsafeMutableRawBufferPointer(
+                rebasing: buffer[done..<min(buffer.count, done + Self.piece)])
+            let known = loaded.withLock { ranges in
+                ranges.last { $0.start <= position && position - $0.start < $0.bytes.count }
+            }
+            if let (start, bytes) = known {
+                let part = bytes[Int(position - start)...].prefix(rest.count)
+                unsafe part.withUnsafeBytes { unsafe rest.copyMemory(from: $0) }
+                done += part.count
+            } else if readsAhead {
+                try load(position..<encoding.baseSize)
+            } else {
+                try unsafe fetch(into: rest, at: position)
+                done += rest.count
+            }
+        }
+    }
+
+    /// Keeps the first ``piece`` bytes of a range in memory for the next reads.
+    func load(_ range: Range<UInt64>) throws(DiskError) {
+        var bytes = [UInt8](repeating: 0, count: min(range.count, Self.piece))
+        try unsafe bytes.withUnsafeMutableBufferPointer { (buffer) throws(DiskError) in
+            try unsafe fetch(into: UnsafeMutableRawBufferPointer(buffer), at: range.lowerBound)
+        }
+        loaded.withLock { [bytes] in
+            $0 = $0.suffix(Self.keptRanges - 1) + [(range.lowerBound, bytes)]
+        }
+    }
+
+    private func fetch(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64)
+        throws(DiskError)
+    {
+        do throws(BaseError) {
+            return try unsafe source().read(into: buffer, at: offset)
+        } catch {
+            switch (error, tolerance) {
+            case (.damaged, .damaged), (_, .damagedOrUnreachable): break
+            default: throw failure(error)
+            }
+        }
+        // The range is halved until single pages fail, so that no intact page is given up.
+        let page = UInt64(encoding.pageSize)
+        let (first, last) = (offset / page, (offset + UInt64(buffer.count) - 1) / page)
+        guard first < last else {
+            unsafe buffer.initializeMemory(as: UInt8.self, repeating: Self.filler)
+            return
+        }
+        let half = Int((first + last + 1) / 2 * page - offset)
+        try unsafe fetch(into: .init(rebasing: buffer[..<half]), at: offset)
+        try unsafe fetch(into: .init(rebasing: buffer[half...]), at: offset + UInt64(half))
+    }
+
+    private func source() throws(BaseError) -> any BaseSource {
+        guard let origin else { throw .unreachable("only a volume server can read it") }
+        return origin
+    }
+
+    private func failure(_ error: BaseError) -> DiskError {
+        let state = if case .damaged = error { "is damaged" } else { "is unavailable" }
+        return DiskError(
+            call: "volume \(volume): its erasure-coded data \(state): \(error)", path: "",
+            code: CInt(NeedleError.baseMarker))
+    }
+}

@@ -1,0 +1,90 @@
+internal import Model
+internal import Platform
+
+/// A record of a base that was read for a change, because commit threads never read a base.
+final class BaseRecord: Sendable {
+    let data: DataFile
+    let row: BaseRow
+    let needle: StoredNeedle
+
+    fileprivate init(_ key: NeedleKey, _ entry: IndexEntry, in data: DataFile) throws(NeedleError) {
+        self.data = data
+        needle = try data.read(key, entry)
+        row = BaseRow(needle, entry, data.summary(of: needle))
+    }
+}
+
+extension CommitBatch {
+    /// Checks a write against the key's record in the base; returns `false` if it was postponed.
+    func admit(_ write: Operation.Write, over entry: IndexEntry) throws(NeedleError) -> Bool {
+        let change = Change(
+            key: write.key, cookie: write.cookie, condition: write.condition, old: write.baseRecord)
+        if try check(change, over: entry, isDelete: false) != nil { return true }
+        postpone(.write(write), write.key, entry) {
+            .write(
+                Operation.Write(
+                    key: write.key, cookie: write.cookie, content: write.content,
+                    checksum: write.checksum, forceSync: write.forceSync,
+                    condition: write.condition, baseRecord: $0, completion: write.completion))
+        }
+        return false
+    }
+
+    /// Checks a delete of a file in the base; returns its size, or `nil` if it was postponed.
+    func admit(_ delete: Operation.Delete, over entry: IndexEntry) throws(NeedleError) -> UInt32? {
+        let change = Change(
+            key: delete.key, cookie: delete.cookie, condition: delete.condition,
+            old: delete.baseRecord)
+        if let row = try check(change, over: entry, isDelete: true) {
+            return row.isEmpty ? 0 : entry.size
+        }
+        postpone(.delete(delete), delete.key, entry) {
+            var again = delete
+            again.baseRecord = $0
+            return .delete(again)
+        }
+        return nil
+    }
+
+    private struct Change {
+        let key: NeedleKey
+        let cookie: UInt32
+        let condition: NeedleCondition?
+        let old: BaseRecord?
+    }
+
+    /// Returns the file's row if the change may go ahead, or `nil` if that depends on the record.
+    private func check(_ change: Change, over entry: IndexEntry, isDelete: Bool)
+        throws(NeedleError) -> BaseRow?
+    {
+        let key = change.key
+        let old = change.old?.data === data ? change.old : nil
+        guard let row = old?.row ?? data.baseRow(key, entry) else { return nil }
+        if let cookie = row.header.knownCookie, cookie != change.cookie {
+            throw .cookieMismatch(volume.id, key, change.cookie)
+        }
+        // The size limit is that of a full replica, so that all members answer alike.
+        let isExpired = entry.size <= Self.comparedBytes && row.isExpired(at: volume.wallSeconds)
+        if isExpired, isDelete { throw .notFound(volume.id, key) }
+        guard let condition = change.condition else { return row }
+        let exists = !entry.isDeleted && !isExpired
+        if exists, old == nil { return nil }
+        guard condition(exists ? old?.needle : nil) else { throw .conditionFailed(volume.id, key) }
+        return row
+    }
+
+    /// Reads the record on another thread, and then queues the operation that `again` returns.
+    private func postpone(
+        _ operation: Operation, _ key: NeedleKey, _ entry: IndexEntry,
+        _ again: @escaping @Sendable (BaseRecord) -> Operation
+    ) {
+        volume.baseReaders.schedule { [volume, data] refusal in
+            guard refusal == nil else { return operation.fail(.overloaded(volume.id)) }
+            do throws(NeedleError) {
+                volume.enqueue(again(try BaseRecord(key, entry, in: data)))
+            } catch {
+                operation.fail(error)
+            }
+        }
+    }
+}

@@ -1,0 +1,72 @@
+internal import Bytes
+internal import Model
+
+/// What a thin replica knows about one file of its base without reading it.
+struct BaseRow: Equatable {
+    static let length = 48
+    private static let manifestFlag: UInt64 = 1 << 63, emptyFlag: UInt64 = 1 << 62
+
+    var header: RecordHeader
+    var offset: UInt64
+    var summary = RecordSummary(fingerprint: KeyState.unknownFingerprint, stamp: 0)
+    /// The last Unix second in which the file is served, or 0 if it does not expire.
+    var expiry: UInt64 = 0
+    var isChunkManifest = false
+    var isEmpty = false
+
+    /// Creates the row of a record that was damaged before it was encoded.
+    ///
+    /// Such a row matches no file. It makes a rebase override the record, which would otherwise
+    /// be a file of the plain data file.
+    init(damaged header: RecordHeader, at offset: UInt64) {
+        (self.header, self.offset) = (header, offset)
+    }
+
+    init(_ needle: StoredNeedle, _ entry: IndexEntry, _ summary: RecordSummary) {
+        self.init(damaged: RecordHeader(buffer: needle.id, size: entry.size), at: entry.offset)
+        header.cookie = needle.cookie
+        self.summary = summary
+        expiry = needle.lastSecond ?? 0
+        (isChunkManifest, isEmpty) = (needle.isChunkManifest, needle.recordSize == 0)
+    }
+
+    /// Decodes the row at `index`; returns `nil` if it cannot belong to a base of `baseSize`.
+    init?(_ buffer: ByteBuffer, at index: Int, baseSize: UInt64) {
+        guard let header = RecordHeader(buffer, at: index), header.isPlausible,
+            let offset = buffer.getInteger(at: index + 16, as: UInt64.self),
+            let fingerprint = buffer.getInteger(at: index + 24, as: UInt64.self),
+            let stamp = buffer.getInteger(at: index + 32, as: UInt64.self),
+            let word = buffer.getInteger(at: index + 40, as: UInt64.self)
+        else { return nil }
+        self.init(damaged: header, at: offset)
+        guard offset > 0, offset % 8 == 0, offset < baseSize, recordLength <= baseSize - offset,
+            stamp <= Counts.latestTime
+        else { return nil }
+        summary = RecordSummary(fingerprint: fingerprint, stamp: stamp)
+        expiry = word & (Self.emptyFlag - 1)
+        (isChunkManifest, isEmpty) = (word & Self.manifestFlag != 0, word & Self.emptyFlag != 0)
+    }
+
+    func write(to buffer: inout ByteBuffer) {
+        buffer.writeInteger(header.cookie)
+        buffer.writeInteger(key)
+        buffer.writeInteger(header.size)
+        buffer.writeInteger(offset)
+        buffer.writeInteger(summary.fingerprint)
+        buffer.writeInteger(summary.stamp)
+        buffer.writeInteger(
+            expiry | (isChunkManifest ? Self.manifestFlag : 0) | (isEmpty ? Self.emptyFlag : 0))
+    }
+
+    var key: NeedleKey { header.id }
+    var isDamaged: Bool { summary.fingerprint == KeyState.unknownFingerprint }
+    var recordLength: UInt64 { Record.length(size: header.size, version: 3) }
+
+    var record: ScannedRecord {
+        ScannedRecord(
+            offset: offset, header: header, length: recordLength, appendedAt: summary.stamp,
+            isMarkedEmpty: header.size == 0)
+    }
+
+    func isExpired(at second: UInt64) -> Bool { expiry > 0 && second > expiry }
+}

@@ -1,0 +1,278 @@
+internal import Bytes
+internal import Model
+internal import Platform
+internal import Synchronization
+
+/// The decisions on which the safety of a rebase rests; simulations plant bugs in them.
+struct RebaseRules: Sendable {
+    /// Returns whether a row of a new base can stand for the replica's entry of that key.
+    ///
+    /// An identical record from after the encoding began keeps its own append time. Otherwise an
+    /// older tombstone could win a merge, and a renewed TTL could be lost.
+    var keepsRow: @Sendable (BaseRow, IndexEntry?, Encoding) -> Bool = { row, entry, encoding in
+        guard let entry, !entry.isDeleted, let own = entry.summary, !row.isDamaged else {
+            return false
+        }
+        return own.fingerprint == row.summary.fingerprint
+            && (own.stamp < encoding.startedAt || own.stamp <= row.summary.stamp)
+    }
+    /// Compares the digests before and after.
+    var isUnchanged: @Sendable (Digest, Digest) -> Bool = { $0 == $1 }
+}
+
+/// The copying phase of a compaction whose source or target is thin.
+///
+/// A live file that the target's table has points into the base, and other live files are copied.
+/// Every other key of the table gets a tombstone.
+struct Rebaser {
+    private enum Step {
+        /// Copies a live file; the row is the one that it overrides.
+        case copy(KeyedEntry, BaseRow?)
+        /// Deletes a file of the base; the entry is the replica's own deleted one.
+        case delete(BaseRow, IndexEntry?)
+    }
+
+    /// The number of entries that are listed, and sorted by their place in the base, at a time.
+    private static let batchSize = 16_384
+    /// The largest unused range of the base that is read to join two reads.
+    private static let bridgedBytes: UInt64 = 256 << 10
+
+    private let volume: Volume
+    private let request: RebaseRequest
+    private let source: Volume.Generation
+    /// Records from this offset on are left to the catch-up rounds.
+    private let end: UInt64
+    /// The source's data file, with a reader that never gives up a part of the base.
+    private let view: DataFile
+    private var superBlock: SuperBlock
+    private var target: (table: BaseTable, base: BaseReader)?
+
+    /// Copies the volume as `request` specifies.
+    static func copy(_ volume: Volume, _ request: RebaseRequest) throws(NeedleError)
+        -> CompactionProgress
+    {
+        try volume.prepareFingerprints()
+        return try Rebaser(volume, request).copy()
+    }
+
+    private init(_ volume: Volume, _ request: RebaseRequest) throws(NeedleError) {
+        (self.volume, self.request) = (volume, request)
+        let data = volume.state.withLock { $0.generation.data }
+        superBlock = data.superBlock
+        superBlock.revision &+= 1
+        superBlock.extraLength = 0
+        target = try Self.target(of: request, superBlock, volume, data)
+        (source, end) = volume.state.withLock { ($0.generation, $0.end) }
+        view =
+            data.thin.map {
+                DataFile($0.table.header, local: $0.local, base: $0.base.strict(readsAhead: false))
+            } ?? data
+    }
+
+    private static func target(
+        of request: RebaseRequest, _ superBlock: SuperBlock, _ volume: Volume, _ data: DataFile
+    ) throws(NeedleError) -> (table: BaseTable, base: BaseReader)? {
+        guard let encoding = request.target else { return nil }
+        let (paths, environment) = (volume.paths, volume.environment)
+        var pacer = volume.makePacer()
+        func pace(_ bytes: UInt64) throws(NeedleError) {
+            try request.checkCancellation(of: volume)
+            try volume.pace(&pacer, bytes)
+        }
+        if let thin = data.thin, thin.base.encoding == encoding {
+            try thin.repairTable(paths: paths, on: environment.disk, pace: pace)
+            return (thin.table, thin.base)
+        }
+        let base = BaseReader(
+            encoding, of: volume.id, source: environment.bases?(paths.name, encoding))
+        if let table = request.table?.table, table.header.encoding == encoding {
+            return (table, base)
+        }
+        try base.verify { request.isCancelled() || volume.committer.isClosed }
+        return (
+            try TableScan.run(base, superBlock, paths: paths, on: environment.disk, pace: pace),
+            base
+        )
+    }
+
+    private var keepsBase: Bool { source.data.thin?.base.encoding == request.target }
+
+    private func copy() throws(NeedleError) -> CompactionProgress {
+        let data = try createFile()
+        let number = volume.takeGenerationNumber()
+        let index = try NeedleIndex(volume: volume.id, path: volume.paths.index(number))
+        let progress = CompactionProgress(
+            source: source, target: Volume.Generation(number: number, data: data, index: index),
+            copier: Compactor.makeCopier(
+                from: source.data, through: view, to: data, index: index, for: volume),
+            copied: end)
+        progress.rebase = request
+        progress.copier.expired = ExpiredFiles()
+        do throws(NeedleError) {
+            try copyRecords(progress)
+            try Compactor.settle(data, index, like: source)
+        } catch {
+            index.close()
+            volume.paths.removeIndex(number)
+            throw error
+        }
+        return progress
+    }
+
+    private func createFile() throws(NeedleError) -> DataFile {
+        var bytes = (target?.table.header.tailStart ?? 0) + Volume.recordOverhead
+        try forEachStep { step in
+            guard case .copy(let file, _) = step else { return bytes += 3 * view.length(size: 0) }
+            bytes += view.length(size: file.entry.size)
+        }
+        volume.environment.space.makeRoom(for: bytes)
+        let file = try Compactor.createTargetFile(superBlock, bytes, for: volume)
+        guard let (table, base) = target else {
+            return DataFile(volume: volume.id, file: file, superBlock: superBlock)
+        }
+        var header = table.header
+        header.superBlock = superBlock
+        let head = header.bytes
+        try disk { () throws(DiskError) in try file.write(head.readableBytesSpan, at: 0) }
+        try table.copy(to: file)
+        return DataFile(header, local: file, base: base)
+    }
+
+    private func copyRecords(_ progress: CompactionProgress) throws(NeedleError) {
+        let now = volume.wallSeconds
+        var inBase: [KeyedEntry] = []
+        var damagedBytes: UInt64 = 0
+        try progress.copier.builder.applyBase()
+        try forEachStep { (step) throws(NeedleError) in
+            try request.checkCancellation(of: volume)
+            switch step {
+            case .delete(let row, let entry):
+                let time = entry?.summary?.stamp ?? 0
+                try progress.copier.delete(row, at: time, isLastVersion: isSame(row, as: entry))
+            case .copy(let file, let row):
+                if let row, row.isDamaged { damagedBytes += row.recordLength }
+                guard view.isInBase(file.entry) else {
+                    return try progress.copier.copyLive(file.key, file.entry, now: now)
+                }
+                inBase.append(file)
+                if inBase.count == Self.batchSize { try copyFromBase(&inBase, progress, now: now) }
+            }
+        }
+        try copyFromBase(&inBase, progress, now: now)
+        try progress.copier.flush()
+        // Another encoding would hold a damaged file twice again, so that is no garbage to vacuum.
+        let garbage = progress.copier.builder.counts.deletedBytes
+        progress.copier.builder.counts.deletedBytes -= min(damagedBytes, garbage)
+    }
+
+    /// Returns whether a row is known to be the version of a file that was deleted.
+    private func isSame(_ row: BaseRow, as deleted: IndexEntry?) -> Bool {
+        guard let deleted, !row.isDamaged, deleted.size == row.header.size else { return false }
+        return (try? view.summarize(row.key, deleted))?.summary.fingerprint
+            == row.summary.fingerprint
+    }
+
+    /// Copies and removes `files`, reading the base in order and in large pieces.
+    private func copyFromBase(
+        _ files: inout [KeyedEntry], _ progress: CompactionProgress, now: UInt64
+    ) throws(NeedleError) {
+        files.sort { $0.entry.offset < $1.entry.offset }
+        var loadedEnd: UInt64 = 0
+        for (position, (key, entry)) in files.enumerated() {
+            try request.checkCancellation(of: volume)
+            if entry.offset >= loadedEnd {
+                loadedEnd = endOfRun(files[position...])
+                // A failure may concern only a neighbour; each record's own read decides.
+                try? view.thin?.base.load(entry.offset..<loadedEnd)
+            }
+            do throws(NeedleError) {
+                try progress.copier.copyLive(key, entry, now: now)
+            } catch {
+                guard error.isBaseUnreachable else { throw error }
+                let row = view.baseRow(key, entry)
+                if row?.isExpired(at: now) == true {
+                    try progress.copier.drop(key, entry)
+                    continue
+                }
+                guard request.acceptsLoss else { throw error }
+                try progress.copier.giveUp(key, entry, cookie: row?.header.cookie)
+            }
+        }
+        files = []
+    }
+
+    /// Returns the end of the first records that one read can fetch.
+    private func endOfRun(_ files: ArraySlice<KeyedEntry>) -> UInt64 {
+        let start = files[files.startIndex].entry.offset
+        var end = start
+        for (_, entry) in files {
+            let next = entry.offset + view.length(size: entry.size)
+            let fits = entry.offset <= end + Self.bridgedBytes && next - start <= BaseReader.piece
+            guard fits || end == start else { break }
+            end = next
+        }
+        return min(end, view.baseSize)
+    }
+
+    /// Joins the replica's entries with the target's rows, in key order.
+    private func forEachStep(_ body: (Step) throws(NeedleError) -> Void) throws(NeedleError) {
+        var (page, next) = (ArraySlice<KeyedEntry>(), NeedleKey?.some(0))
+        /// Handles the entries below `key`, or all, and returns the entry of `key`.
+        func advance(to key: NeedleKey?) throws(NeedleError) -> IndexEntry? {
+            while true {
+                if page.isEmpty, let first = next {
+                    try request.checkCancellation(of: volume)
+                    let keys = first...NeedleKey.max
+                    page = try volume.summarizedPage(keys, limit: Self.batchSize).entries[...]
+                    let last = page.count < Self.batchSize ? .max : page[page.count - 1].key
+                    next = last == .max ? nil : last + 1
+                }
+                guard let file = page.first, file.key <= key ?? .max else { return nil }
+                page.removeFirst()
+                guard file.entry.summary != nil else { throw volume.resetDigest() }
+                if file.key == key { return file.entry }
+                if !file.entry.isDeleted, file.entry.offset < end { try body(.copy(file, nil)) }
+            }
+        }
+        if let (table, base) = target {
+            let (keepsBase, keepsRow) = (keepsBase, volume.environment.rebaseRules.keepsRow)
+            try table.forEach { (row) throws(NeedleError) in
+                let entry = try advance(to: row.key)
+                // In the same base, a copy in the tail stays: it may have healed a lost record.
+                let isKept =
+                    keepsBase
+                    ? entry?.offset == row.offset && entry?.isDeleted == false
+                    : keepsRow(row, entry, base.encoding)
+                guard !isKept, entry?.offset ?? 0 < end else { return }
+                guard let entry, !entry.isDeleted else { return try body(.delete(row, entry)) }
+                try body(.copy((row.key, entry), row))
+            }
+        }
+        _ = try advance(to: nil)
+    }
+}
+
+/// The files that a rebase has dropped, and that the volume's digest still includes.
+struct ExpiredFiles {
+    /// The number of files that are tracked; if another one changes meanwhile, the rebase fails.
+    private static let limit = 1 << 18
+
+    private var terms: [NeedleKey: UInt64] = [:]
+    private var total = Digest()
+
+    mutating func add(_ key: NeedleKey, _ entry: IndexEntry) {
+        let term = KeyState(key, entry)?.digestTerm ?? 0
+        total = Digest(sum: total.sum &+ term, files: total.files + 1)
+        if terms.count < Self.limit { terms[key] = term }
+    }
+
+    /// Notes that a key was written or deleted.
+    mutating func remove(_ key: NeedleKey) {
+        guard let term = terms.removeValue(forKey: key) else { return }
+        total = Digest(sum: total.sum &- term, files: total.files - 1)
+    }
+
+    func added(to digest: Digest) -> Digest {
+        Digest(sum: digest.sum &+ total.sum, files: digest.files + total.files)
+    }
+}

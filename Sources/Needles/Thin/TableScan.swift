@@ -1,0 +1,178 @@
+internal import Bytes
+internal import LMDB
+internal import Model
+internal import Platform
+internal import Synchronization
+
+/// Makes the table of a base by reading all its records.
+///
+/// No index takes part, so a row can only describe what the base really holds. A temporary
+/// database sorts the rows, which keeps the memory bounded.
+struct TableScan {
+    /// Numbers the temporary directories, because a scrub and a rebase may scan at the same time.
+    private static let scans = Atomic(0)
+
+    private var header: ThinHeader
+    private let data: DataFile
+    private let sorter: NeedleIndex
+    /// The changes that `sorter` lacks, in file order; a delete has no row.
+    private var pending: [(key: NeedleKey, row: BaseRow?)] = []
+
+    /// Returns the table in a nameless file.
+    ///
+    /// Blocks. `pace` gets the length of each record, and throws to cancel the scan.
+    static func run(
+        _ base: BaseReader, _ superBlock: SuperBlock, paths: VolumePaths, on target: any Disk,
+        pace: (UInt64) throws(NeedleError) -> Void
+    ) throws(NeedleError) -> BaseTable {
+        let number = scans.add(1, ordering: .relaxed).newValue
+        let folder =
+            "\(paths.indexDirectory)/\(paths.name).table-\(number)\(VolumePaths.incomingSuffix)"
+        let file = try disk { () throws(DiskError) in
+            try PosixDisk().remove(folder)
+            return try target.openNameless(in: paths.directory)
+        }
+        try VolumeStore.makeDirectories(folder)
+        defer { try? PosixDisk().remove(folder) }
+        let header = ThinHeader(superBlock, volume: base.volume, encoding: base.encoding)
+        var scan = TableScan(
+            header, DataFile(header, local: file, base: base.strict(readsAhead: true)),
+            try NeedleIndex(volume: base.volume, path: folder + "/rows"))
+        defer { scan.sorter.close() }
+        var cursor = RecordCursor(scan.data, to: base.encoding.baseSize)
+        while case let start = cursor.position, let step = try cursor.next() {
+            try scan.add(step)
+            try pace(cursor.position - start)
+        }
+        try scan.write(to: file)
+        return BaseTable(scan.header, in: file)
+    }
+
+    private init(_ header: ThinHeader, _ data: DataFile, _ sorter: NeedleIndex) {
+        (self.header, self.data, self.sorter) = (header, data, sorter)
+    }
+
+    private mutating func add(_ step: RecordCursor.Step) throws(NeedleError) {
+        switch step {
+        case .record(let record):
+            let isSound = record.seal != .broken && record.appendedAt < Counts.latestTime
+            if isSound { header.lastAppend = max(header.lastAppend, record.appendedAt) }
+            if record.header.size > 0 || record.isMarkedEmpty {
+                let row = isSound ? try row(of: record) : nil
+                pending.append(
+                    (record.header.id, row ?? BaseRow(damaged: record.header, at: record.offset)))
+            } else if isSound {
+                pending.append((record.header.id, nil))
+            }
+        case .damage(let damage):
+            guard let found = try damage.header(in: data), found.size > 0 else { return }
+            pending.append((found.id, BaseRow(damaged: found, at: damage.range.lowerBound)))
+        }
+        if pending.count >= NeedleIndex.buildBatch { try flush() }
+    }
+
+    private func row(of record: ScannedRecord) throws(NeedleError) -> BaseRow? {
+        let entry = IndexEntry(offset: record.offset, size: record.header.size)
+        // The scan has verified the data. Only a record that SeaweedFS may have written is read
+        // again, because its stored checksum may have the legacy form.
+        if record.seal == .own, entry.size > Record.emptyFileSize,
+            Record.padding(size: entry.size, version: data.version) >= 4,
+            let frame = try data.frame(at: entry.offset),
+            let needle = StoredNeedle(withoutData: frame), let summary = try data.summary(of: frame)
+        {
+            return BaseRow(needle, entry, summary)
+        }
+        guard case .intact(let needle) = try data.verify(record.header.id, entry) else {
+            return nil
+        }
+        return BaseRow(needle, entry, data.summary(of: needle))
+    }
+
+    private mutating func flush() throws(NeedleError) {
+        let (sorter, changes) = (sorter, pending)
+        try sorter.attempt { () throws(LMDBError) in
+            try sorter.environment.write { transaction throws(LMDBError) in
+                var bytes = ByteBuffer()
+                for (key, row) in changes {
+                    guard let row else {
+                        try transaction.delete(key, in: sorter.entries)
+                        continue
+                    }
+                    bytes.clear()
+                    row.write(to: &bytes)
+                    try transaction.put(bytes.readableBytesSpan, for: key, in: sorter.entries)
+                }
+            }
+        }
+        pending = []
+    }
+
+    private mutating func write(to file: any DiskFile) throws(NeedleError) {
+        try flush()
+        var (next, offset) = (NeedleKey?.some(0), header.pages.lowerBound)
+        while let first = next {
+            var page: ByteBuffer
+            (page, next) = try rows(from: first)
+            guard page.readableBytes > 0 else { break }
+            let crc = BaseTable.checksum(page.readableBytesSpan, page: header.pageCount, of: header)
+            header.tableChecksum = CRC32C.checksum(
+                page.readableBytesSpan, continuing: header.tableChecksum)
+            header.rowCount += UInt64(page.readableBytes / BaseRow.length)
+            page.writeInteger(crc)
+            try disk { () throws(DiskError) in try file.write(page.readableBytesSpan, at: offset) }
+            offset += UInt64(page.readableBytes)
+        }
+    }
+
+    /// Returns the rows of one page, and the first key of the next page.
+    private func rows(from first: NeedleKey) throws(NeedleError) -> (ByteBuffer, NeedleKey?) {
+        try sorter.attempt { () throws(LMDBError) in
+            try sorter.environment.read { transaction throws(LMDBError) in
+                var (page, next) = (ByteBuffer(), NeedleKey?.none)
+                try transaction.forEach(in: sorter.entries, from: first) {
+                    (key, value) throws(LMDBError) in
+                    guard page.readableBytes < BaseTable.rowsPerPage * BaseRow.length else {
+                        next = key
+                        return .stop
+                    }
+                    page.writeBytes(value)
+                    return .next
+                }
+                return (page, next)
+            }
+        }
+    }
+}
+
+extension RecordCursor.Damage {
+    /// Returns the header of the record at which the damage begins, if it can be reconstructed.
+    func header(in data: DataFile) throws(NeedleError) -> RecordHeader? {
+        var scanner = RecordScanner(
+            data, from: range.lowerBound, to: min(range.upperBound, data.baseSize))
+        return try scanner.identify()?.header
+    }
+}
+
+extension ThinFile {
+    /// Verifies the table, through `view` if given, and rewrites a damaged one from the base.
+    ///
+    /// Intact pages get the bytes that they had, so a crash or a concurrent read does no harm.
+    /// - Returns: Whether the table was damaged.
+    @discardableResult
+    func repairTable(
+        paths: VolumePaths, on target: any Disk, through view: ThinFile? = nil,
+        pace: (UInt64) throws(NeedleError) -> Void = { _ in }
+    ) throws(NeedleError) -> Bool {
+        do throws(NeedleError) {
+            try (view ?? self).table.verify()
+            return false
+        } catch {
+            try pace(0)
+            let fresh = try TableScan.run(
+                base, table.header.superBlock, paths: paths, on: target, pace: pace)
+            guard fresh.header == table.header else { throw error }
+            try fresh.copy(to: local)
+            return true
+        }
+    }
+}

@@ -1,0 +1,172 @@
+internal import Bytes
+package import Model
+internal import Platform
+
+/// Writes the data file of a new full replica from records that no other replica has.
+///
+/// Every call blocks.
+package struct DataFileWriter {
+    private var data: DataFile
+    private let now: UInt64
+    private var end = UInt64(SuperBlock.length)
+    /// A key without a record, as long as the keys arrive in order, and the largest key.
+    private var keys: (unused: NeedleKey, largest: NeedleKey) = (0, 0)
+    private var endsDamaged = false
+    /// The number of files that were recorded as lost; an unreadable range counts as one.
+    package private(set) var lostFiles: UInt64 = 0
+
+    /// Lets `fill` write into the empty `file`.
+    static func write(
+        _ file: any DiskFile, volume: VolumeID, now: UInt64,
+        _ fill: (inout DataFileWriter) throws -> Void
+    ) throws {
+        var writer = DataFileWriter(file, volume: volume, now: now)
+        try fill(&writer)
+        if writer.endsDamaged {
+            // Recovery would take a damaged last record for a torn write.
+            let keys = writer.keys
+            let key = keys.unused == 0 || keys.largest == .max ? keys.unused : keys.largest + 1
+            writer.end = try writer.data.appendDelete(
+                of: key, cookie: Record.replayedCookie, at: writer.end, time: now
+            ).end
+        }
+        try writer.write(ByteBuffer(bytes: writer.data.superBlock.bytes), at: 0)
+        try file.truncate(to: writer.end)
+    }
+
+    private init(_ file: any DiskFile, volume: VolumeID, now: UInt64) {
+        let block = SuperBlock(replication: .single, ttl: .none)
+        data = DataFile(volume: volume, file: file, superBlock: block)
+        self.now = now
+    }
+
+    /// Takes the settings from the superblock of the original data file, if that is known.
+    package mutating func begin(superBlock: [UInt8]?, replication: ReplicaPlacement? = nil)
+        throws(NeedleError)
+    {
+        var block = data.superBlock
+        if let superBlock { block = try SuperBlock(superBlock, volume: data.volume) }
+        block.replication = replication ?? block.replication
+        // The records move, as they do in a compaction.
+        (block.revision, block.extraLength) = (block.revision &+ 1, 0)
+        data = DataFile(volume: data.volume, file: data.file, superBlock: block)
+    }
+
+    /// Appends the record of a live file; `read` returns the bytes at an offset within it.
+    ///
+    /// - Returns: `false` if the record is damaged, in which case nothing was appended.
+    package mutating func append(
+        _ key: NeedleKey, size: UInt32, read: (UInt64, Int) throws -> [UInt8]
+    ) throws -> Bool {
+        guard size <= Record.largestSize else { return false }
+        let length = data.length(size: size)
+        for done in stride(from: 0, to: length, by: DataFile.verifyPiece) {
+            let count = min(DataFile.verifyPiece, Int(length - done))
+            var piece = ByteBuffer(bytes: try read(done, count))
+            // The last record of a data file may lack its padding.
+            piece.writeRepeatingByte(0, count: max(0, count - piece.readableBytes))
+            if size == 0 { Record.markEmpty(in: &piece, at: 0, version: data.version) }
+            try write(piece, at: end + done)
+        }
+        var scanner = RecordScanner(data, from: end, to: end + length)
+        guard case .record = try scanner.next(),
+            case .intact = try data.verify(key, IndexEntry(offset: end, size: size))
+        else { return false }
+        appended(key, length: length, isDamaged: false)
+        return true
+    }
+
+    /// Records a file as lost, so that reading it is an error.
+    package mutating func appendLost(_ key: NeedleKey) throws(NeedleError) {
+        var record = ByteBuffer()
+        _ = Record.encodeLost(
+            key: key, cookie: Record.replayedCookie, fingerprint: KeyState.unknownFingerprint,
+            version: data.version, now: now, into: &record)
+        try write(record, at: end)
+        appended(key, length: UInt64(record.readableBytes), isDamaged: true)
+        lostFiles += 1
+    }
+
+    /// Writes the settings and all records of a base.
+    ///
+    /// Without `acceptsLoss`, this throws if any part of the base cannot be read.
+    package mutating func extract(
+        _ source: any BaseSource, _ encoding: Encoding, acceptsLoss: Bool,
+        isCancelled: () -> Bool = { false }
+    ) throws(NeedleError) {
+        let id = data.volume
+        guard encoding.isBase else { throw .invalid("volume \(id): its encoding is incomplete") }
+        let reader = BaseReader(
+            encoding, of: id, tolerating: acceptsLoss ? .damagedOrUnreachable : .nothing,
+            readsAhead: true, source: source)
+        var first = [UInt8](repeating: 0, count: SuperBlock.length)
+        try disk { () throws(DiskError) in
+            try unsafe first.withUnsafeMutableBufferPointer { (bytes) throws(DiskError) in
+                try unsafe reader.read(into: UnsafeMutableRawBufferPointer(bytes), at: 0)
+            }
+        }
+        try begin(superBlock: first[0] == SuperBlock.currentVersion ? first : nil)
+        let header = ThinHeader(data.superBlock, volume: id, encoding: encoding)
+        let base = DataFile(header, local: data.file, base: reader)
+        var cursor = RecordCursor(base, to: encoding.baseSize)
+        while let step = try cursor.next() {
+            if isCancelled() { throw .invalid("volume \(id): the extraction was stopped") }
+            switch step {
+            case .record(let record):
+                try disk { [data, end] () throws(DiskError) in
+                    try data.file.copy(
+                        from: base, at: record.offset, to: end, length: record.length)
+                }
+                let isFile = record.header.size > 0 || record.isMarkedEmpty
+                appended(isFile ? record.header.id : nil, length: record.length, isDamaged: false)
+            case .damage(let damage):
+                guard acceptsLoss else { throw damage.error(in: id) }
+                guard let header = try damage.header(in: base) else {
+                    lostFiles += 1
+                    continue
+                }
+                try appendLost(header.id)
+            }
+        }
+    }
+
+    private mutating func appended(_ key: NeedleKey?, length: UInt64, isDamaged: Bool) {
+        end += length
+        endsDamaged = isDamaged
+        if key == keys.unused { keys.unused += 1 }
+        keys.largest = max(keys.largest, key ?? 0)
+    }
+
+    private func write(_ bytes: ByteBuffer, at offset: UInt64) throws(NeedleError) {
+        try disk { () throws(DiskError) in try data.file.write(bytes.readableBytesSpan, at: offset)
+        }
+    }
+}
+
+extension Volume {
+    /// Durably creates and opens a sealed replica with the records that `fill` writes.
+    static func build(
+        paths: VolumePaths, environment: VolumeEnvironment, diskID: UInt32, diskType: String,
+        _ fill: (inout DataFileWriter) throws -> Void
+    ) throws -> Volume {
+        let disk = environment.disk
+        guard !disk.exists(paths.data) else { throw NeedleError.exists(paths.name.id) }
+        try paths.removeFiles(disk)
+        do {
+            let file = try disk.open(paths.incoming, .createOrTruncate)
+            try DataFileWriter.write(file, volume: paths.name.id, now: environment.now(), fill)
+            try file.sync()
+            try disk.replaceFile(paths.info, in: paths.directory, with: VolumeInfoFile.initial)
+            try VolumeHold.mark(paths, on: disk)
+            try disk.rename(paths.incoming, to: paths.data)
+            try paths.syncDirectories(disk)
+            return try open(
+                paths: paths, environment: environment, diskID: diskID, diskType: diskType
+            ).0
+        } catch {
+            try? disk.remove(paths.incoming)
+            try? paths.removeFiles(disk)
+            throw error
+        }
+    }
+}
