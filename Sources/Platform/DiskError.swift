@@ -33,6 +33,8 @@ public struct DiskError: Error, Sendable, Equatable, CustomStringConvertible {
     public var isExists: Bool { code == EEXIST }
     /// Whether permission was denied or the file system is read-only.
     public var isPermission: Bool { code == EACCES || code == EPERM || code == EROFS }
+    /// Whether a block is unreadable; file systems with their own checksums do not all say `EIO`.
+    package var isMediaError: Bool { [EIO, EBADMSG, ENODATA, EILSEQ, EUCLEAN].contains(code) }
 
     /// A message such as `pwrite /data/3.dat: No space left on device (errno 28)`.
     public var description: String {

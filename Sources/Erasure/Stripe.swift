@@ -1,0 +1,70 @@
+internal import Model
+
+/// The same pages of all shards, collected until the wanted shards can be computed.
+struct Stripe {
+    private let ratio: ShardRatio
+    private let pages: Range<Int>
+    /// One bit for each wanted shard.
+    private let wanted: UInt32
+    /// For each page, one bit for each shard that has it intact.
+    private var holders: [UInt32]
+    private var answers = 0
+    /// The pages in their stored form, by shard number.
+    private(set) var pieces: [[UInt8]]
+
+    init(_ ratio: ShardRatio, pages: Range<Int>, wanted: [Int]) {
+        self.ratio = ratio
+        self.pages = pages
+        self.wanted = wanted.reduce(0) { $0 | 1 << UInt32($1) }
+        holders = Array(repeating: 0, count: pages.count)
+        pieces = Array(repeating: [], count: ratio.total)
+    }
+
+    /// Whether every copy of every shard has been read.
+    var hasAllAnswers: Bool { answers == ratio.total }
+
+    /// The page that needs the most further shards, or `nil` if none needs any.
+    var weakestPage: (page: Int, intact: Int)? {
+        var weakest = (page: 0, intact: ratio.data)
+        for (page, mask) in zip(pages, holders)
+        where wanted & ~mask != 0 && mask.nonzeroBitCount < weakest.intact {
+            weakest = (page, mask.nonzeroBitCount)
+        }
+        return weakest.intact < ratio.data ? weakest : nil
+    }
+
+    mutating func add(_ runs: [PageRun?], of shards: [Int]) {
+        for case (let run?, let shard) in zip(runs, shards) {
+            pieces[shard] = run.bytes
+            if !run.hasUnreadCopy { answers += 1 }
+            let bit = UInt32(1) << shard
+            var rest = run.intact
+            while rest != 0 {
+                holders[rest.trailingZeroBitCount] |= bit
+                rest &= rest - 1
+            }
+        }
+    }
+
+    /// Computes the wanted pages that are not intact, and returns their number.
+    mutating func compute(stride: Int) -> Int {
+        var (start, computed) = (0, 0)
+        while start < holders.count {
+            let mask = holders[start]
+            let end = holders[start...].firstIndex { $0 != mask } ?? holders.count
+            let missing = numbers(in: wanted & ~mask)
+            if !missing.isEmpty {
+                ShardCodec.shared(ratio).compute(
+                    missing, from: Array(numbers(in: mask).prefix(ratio.data)), in: &pieces,
+                    range: start * stride..<end * stride)
+            }
+            computed += missing.count * (end - start)
+            start = end
+        }
+        return computed
+    }
+
+    private func numbers(in mask: UInt32) -> [Int] {
+        (0..<ratio.total).filter { mask >> $0 & 1 == 1 }
+    }
+}
