@@ -1,0 +1,116 @@
+internal import Erasure
+internal import Model
+internal import Needles
+internal import ReplicaControl
+internal import Synchronization
+
+/// Reads a base from its shards, and decides how hard to try before a read fails.
+struct ShardBase: BaseSource {
+    enum Origin {
+        /// The holders that the leader names when it is asked.
+        case leader(KnownLocations, ShardAccess)
+        /// The holders that a request from the leader lists.
+        case listed([ShardLocation], ShardAccess)
+        case files(FilePages)
+    }
+
+    typealias Work<R> = (inout ShardReader) throws(ShardReadError) -> R
+
+    let format: ShardFormat
+    let origin: Origin
+    /// The rate limit of ``verify(isCancelled:)``.
+    var maintenance: MaintenanceBudget?
+    /// Is called with the end of each range before it is read.
+    var willRead: (@Sendable (UInt64) -> Void)?
+
+    func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(BaseError) {
+        let size = format.encoding.baseSize
+        guard offset <= size, UInt64(buffer.count) <= size - offset else {
+            throw .unreachable("\(buffer.count) bytes at \(offset) are not in a base of \(size)")
+        }
+        willRead?(offset + UInt64(buffer.count))
+        try withReader { (reader) throws(ShardReadError) in
+            try unsafe reader.read(into: buffer, at: offset)
+        }
+    }
+
+    func verify(isCancelled: () -> Bool) throws(BaseError) {
+        var pacer = Pacer(maintenance)
+        var next = 0
+        while let pages = format.run(from: next) {
+            guard !isCancelled() else { throw .unreachable("the check of the parity was stopped") }
+            try withReader { (reader) throws(ShardReadError) in try reader.checkParity(of: pages) }
+            pacer.pay(pages.count * format.stride * format.encoding.ratio.data, unless: isCancelled)
+            next = pages.upperBound
+        }
+    }
+
+    /// Runs `work` with short deadlines, and if that fails with fresh locations and long deadlines.
+    func withReader<R>(_ work: Work<R>) throws(BaseError) -> R {
+        switch origin {
+        case .files(let files):
+            var reader = ShardReader(format, from: files)
+            do { return try work(&reader) } catch { throw failure(error, "only files were read") }
+        case .listed(let locations, let access):
+            if let result = try? attempt(work, at: locations, access) { return result }
+            return try attempt(work, at: locations, access, isPatient: true)
+        case .leader(let known, let access):
+            let old = known.all
+            if let result = try? attempt(work, at: old, access) { return result }
+            var lookupError: StepError?
+            do throws(StepError) { try known.refresh(access.store.environment) } catch {
+                lookupError = error
+            }
+            let fresh = known.all
+            if fresh != old, let result = try? attempt(work, at: fresh, access) { return result }
+            do throws(BaseError) {
+                return try attempt(work, at: fresh, access, isPatient: true)
+            } catch {
+                // Damage is not certain while rebuilt shards may lie in unknown places.
+                guard let lookupError else { throw error }
+                throw .unreachable("\(error); the leader did not list the shards: \(lookupError)")
+            }
+        }
+    }
+
+    private func attempt<R>(
+        _ work: Work<R>, at locations: [ShardLocation], _ access: ShardAccess,
+        isPatient: Bool = false
+    ) throws(BaseError) -> R {
+        let pages = HolderPages(format, at: locations, access, isPatient: isPatient)
+        var reader = ShardReader(format, from: pages)
+        defer {
+            if !pages.failedShards.isEmpty {
+                if case .leader(let known, _) = origin { known.noteFailure() }
+                let bytes = UInt64(reader.reconstructedBytes)
+                access.counters.withLock { $0.reconstructedBytes += bytes }
+            }
+        }
+        do { return try work(&reader) } catch { throw failure(error, pages.diagnosis) }
+    }
+
+    private func failure(_ error: ShardReadError, _ diagnosis: String) -> BaseError {
+        let shards = "the \(format.encoding.ratio) shards of volume \(format.volume)"
+        return switch error {
+        case .unavailable(let page, let intact):
+            .unreachable("only \(intact) of \(shards) supplied page \(page); \(diagnosis)")
+        case .damaged(let page, let intact):
+            .damaged("page \(page) is intact in only \(intact) of \(shards); \(diagnosis)")
+        case .wrongParity(let shard, let pages):
+            .damaged(
+                "\(format.id(of: shard)) disagrees with the data shards in pages "
+                    + "\(pages.lowerBound) to \(pages.upperBound - 1)")
+        }
+    }
+}
+
+/// The base of an encoding whose format this release does not know.
+struct UnreadableBase: BaseSource {
+    let reason: String
+
+    func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(BaseError) {
+        throw .unreachable(reason)
+    }
+
+    func verify(isCancelled: () -> Bool) throws(BaseError) { throw .unreachable(reason) }
+}

@@ -1,0 +1,57 @@
+internal import Erasure
+internal import Model
+internal import Needles
+internal import Platform
+internal import ReplicaControl
+
+/// What a server knows about one shard file.
+struct ShardCopy: Sendable {
+    let name: ShardName
+    let directory: ShardDirectory
+    /// Tells this file from an earlier or later one at the same path.
+    let identity: UInt64
+    var token: UInt64
+    /// The header, or `nil` if it is damaged.
+    var header: ShardHeader?
+    var size: UInt64 = 0
+    var isDamaged = false
+    /// The Unix second from which the scrub age is measured.
+    var checkedAt: UInt64
+    var isScrubOverdue = false
+
+    init(_ name: ShardName, in directory: ShardDirectory, token: UInt64, checkedAt: UInt64) {
+        self.name = name
+        self.directory = directory
+        identity = token
+        self.token = token
+        self.checkedAt = checkedAt
+    }
+
+    var id: ShardID { name.id }
+    var path: String { "\(directory.path)/\(name.fileName)" }
+
+    var status: ShardStatus {
+        var status = ShardStatus(id)
+        status.collection = name.collection
+        status.diskID = UInt32(directory.number)
+        status.ratio = header?.encoding.ratio
+        status.size = size
+        status.checksum = header?.checksum ?? 0
+        status.isDamaged = isDamaged
+        status.token = token
+        status.isScrubOverdue = isScrubOverdue
+        return status
+    }
+
+    /// Begins a check that reads the disk instead of the page cache.
+    func makeCheck() throws(DiskError) -> ShardCheck {
+        let file = try directory.disk.open(path, .read)
+        let uncached = UncachedFile(file, end: try file.length(), pacer: Pacer(nil)) { false }
+        return try ShardCheck(ShardFile(uncached), as: id)
+    }
+
+    /// Takes over what a check has found so far.
+    mutating func apply(_ check: ShardCheck) {
+        (header, size, isDamaged) = (check.header, check.fileSize, check.isIntact == false)
+    }
+}

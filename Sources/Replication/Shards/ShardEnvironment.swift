@@ -1,0 +1,78 @@
+package import Model
+package import Needles
+package import Platform
+package import ReplicaControl
+
+/// The services that a ``ShardHost`` needs from its server or from the simulator.
+///
+/// The methods that use a disk or the network block; the others must not.
+package protocol ShardEnvironment: Sendable {
+    /// Returns the open replica of a volume, unless it has been reopened.
+    func volume(_ id: VolumeID, openedAs: OpenID) throws(StepError) -> Volume
+    /// Builds a full, joining replica, and returns the number of files that it could not restore.
+    func buildReplica(
+        _ extraction: ShardExtraction, from base: any BaseSource, isCancelled: () -> Bool
+    ) throws(StepError) -> UInt64
+    func room(in directory: Int) -> ShardRoom
+    func isStalled(_ directory: Int) -> Bool
+    /// Waits for a read from a local disk; returns `nil` after the deadline of ``fetch(_:isPatient:)``.
+    func readDisk<R: Sendable>(
+        of directory: Int, isPatient: Bool, _ work: @escaping @Sendable () -> R
+    ) -> R?
+
+    /// Returns whether an address is this server's own.
+    func isLocal(_ server: PeerAddress) -> Bool
+    /// Calls ``ShardHost/read(_:)`` on other servers in parallel, and returns the results in order.
+    ///
+    /// A late answer counts as unreachable. The deadline is short unless `isPatient` is set,
+    /// because other shards can stand in.
+    func fetch(_ fetches: [ShardFetch], isPatient: Bool) -> [Result<[UInt8], StepError>]
+    /// Asks the leader where the shards of an encoding are.
+    func locate(_ encoding: EncodingID, of volume: VolumeID) throws(StepError) -> [ShardLocation]
+    /// Opens a stream to ``ShardHost/receive(_:)`` on another server.
+    func send(_ upload: ShardUpload, to server: PeerAddress) throws(StepError) -> any ShardSink
+    /// Requests a heartbeat, because ``ShardHost/shards`` has changed.
+    func statusChanged()
+
+    /// Monotonic time.
+    var now: Duration { get }
+    /// Unix nanoseconds; may step in either direction.
+    var wallClock: UInt64 { get }
+    func random() -> UInt64
+}
+
+extension ShardEnvironment {
+    /// Reads on the calling thread, which suits disks that cannot hang.
+    package func readDisk<R: Sendable>(
+        of directory: Int, isPatient: Bool, _ work: @escaping @Sendable () -> R
+    ) -> R? { work() }
+}
+
+/// A data directory in which a server keeps shards.
+package struct ShardDirectory: Sendable {
+    /// The position among the server's directories.
+    package let number: Int
+    package let path: String
+    package let diskType: String
+    package let disk: any Disk
+
+    package init(number: Int, path: String, diskType: String, disk: any Disk) {
+        self.number = number
+        self.path = path
+        self.diskType = diskType
+        self.disk = disk
+    }
+}
+
+/// Describes whether a directory can take new shards.
+package struct ShardRoom: Sendable {
+    /// The free bytes above the minimum free space.
+    package var usableBytes: UInt64
+    /// Why the directory takes no writes, or `nil` if it does.
+    package var refusal: String?
+
+    package init(usableBytes: UInt64, refusal: String? = nil, isDraining: Bool = false) {
+        self.usableBytes = usableBytes
+        self.refusal = refusal ?? (isDraining ? "is being drained" : nil)
+    }
+}

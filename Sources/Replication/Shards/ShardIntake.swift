@@ -1,0 +1,65 @@
+internal import Erasure
+internal import Model
+internal import ReplicaControl
+internal import Synchronization
+
+/// Chooses the directories of incoming shards, and limits their number.
+final class ShardIntake: Sendable {
+    /// The number of shards that a server receives at once.
+    static let limit = 128
+
+    private struct Claim {
+        let id: ShardID
+        let directory: Int
+        let bytes: UInt64
+    }
+
+    private let store: ShardStore
+    /// The shards that are being received, by ``ShardCopy/identity``.
+    private let claims = Mutex<[UInt64: Claim]>([:])
+
+    init(_ store: ShardStore) { self.store = store }
+
+    /// Claims room for a shard until ``release(_:)``.
+    ///
+    /// The directory with the fewest shards of the encoding is chosen, and then the emptiest.
+    func claim(
+        for upload: ShardUpload, _ format: ShardFormat, among directories: [ShardDirectory]
+    ) throws(StepError) -> ShardCopy {
+        let name = ShardName(format.id(of: upload.number), collection: upload.volume.collection)
+        let types = ["", "hdd"].contains(upload.diskType) ? ["", "hdd"] : [upload.diskType]
+        let rooms = directories.filter { types.contains($0.diskType) }
+            .map { ($0, store.environment.room(in: $0.number)) }
+        let siblings = format.encoding.checksums.indices.filter { $0 != upload.number }
+            .compactMap { store.copies(of: format.id(of: $0)).first?.directory.number }
+        let (token, now) = (store.environment.random(), store.wallSeconds)
+        return try claims.withLock { (claims) throws(StepError) in
+            guard claims.count < Self.limit else {
+                throw StepError(.failed, "the server is receiving \(Self.limit) shards; try again")
+            }
+            var choices: [(directory: ShardDirectory, shards: Int, free: UInt64)] = []
+            var problems = rooms.isEmpty ? ["no directory of disk type \"\(upload.diskType)\""] : []
+            for (directory, room) in rooms {
+                let own = claims.values.filter { $0.directory == directory.number }
+                let free = own.reduce(room.usableBytes) { $0 - min($0, $1.bytes) }
+                guard room.refusal == nil, free >= format.fileSize else {
+                    let reason = room.refusal ?? "\(free) of \(format.fileSize) bytes are free"
+                    problems.append("\(directory.path): \(reason)")
+                    continue
+                }
+                let stored = siblings.count { $0 == directory.number }
+                let incoming = own.count { $0.id.encoding == name.id.encoding }
+                choices.append((directory, stored + incoming, free))
+            }
+            let best = choices.min { ($0.shards, $1.free) < ($1.shards, $0.free) }
+            guard let directory = best?.directory else {
+                throw StepError(
+                    .failed, "no room for \(name.id): \(problems.joined(separator: "; "))")
+            }
+            claims[token] = Claim(id: name.id, directory: directory.number, bytes: format.fileSize)
+            return ShardCopy(name, in: directory, token: token, checkedAt: now)
+        }
+    }
+
+    func release(_ copy: ShardCopy) { claims.withLock { $0[copy.identity] = nil } }
+}

@@ -1,0 +1,96 @@
+internal import Erasure
+internal import Model
+internal import ReplicaControl
+internal import Synchronization
+
+/// The last known locations of the shards of one encoding.
+final class KnownLocations: Sendable {
+    /// How long a complete answer is used, unless a read fails.
+    private static let lifetime = Duration.seconds(300)
+
+    private struct State {
+        var locations: [ShardLocation] = []
+        /// When to ask the leader again; `nil` if it has never answered.
+        var expiry: Duration?
+        /// The earliest time at which a failure is a reason to ask again.
+        var retry: Duration?
+        /// The pause before `retry`, which doubles while the leader's answer stays the same.
+        var pause = Duration.seconds(1)
+    }
+
+    private let format: ShardFormat
+    private let state = Mutex(State())
+
+    init(_ format: ShardFormat) { self.format = format }
+
+    var all: [ShardLocation] { state.withLock { $0.locations } }
+
+    func isDue(at now: Duration) -> Bool { state.withLock { now >= $0.expiry ?? now } }
+
+    /// Brings the next refresh forward, because a shard did not answer.
+    func noteFailure() { state.withLock { $0.expiry = $0.retry } }
+
+    /// Asks the leader, and keeps the old locations of the shards that it does not list.
+    ///
+    /// A new leader, or one that is cut off from a server, knows less than the last one did.
+    func refresh(_ environment: any ShardEnvironment) throws(StepError) {
+        let found = try environment.locate(format.encoding.id, of: format.volume)
+        let (numbers, now) = (Set(found.map(\.number)), environment.now)
+        state.withLock { state in
+            let merged = found + state.locations.filter { !numbers.contains($0.number) }
+            state.pause =
+                merged == state.locations ? min(state.pause * 2, .seconds(16)) : .seconds(1)
+            state.locations = merged
+            state.retry = now + state.pause
+            let isComplete = Set(merged.map(\.number)).count >= format.encoding.ratio.total
+            state.expiry = isComplete ? now + Self.lifetime : state.retry
+        }
+    }
+}
+
+/// Keeps the locations of all bases in use up to date, so that reads go on without the masters.
+final class ShardLocator: Sendable {
+    /// The number of encodings that one ``refresh(_:unless:)`` looks at.
+    private static let visitLimit = 128
+
+    private struct Entry {
+        weak var locations: KnownLocations?
+    }
+
+    private struct State {
+        /// The encodings, each by the id of its first shard.
+        var entries: [ShardID: Entry] = [:]
+        /// The rest of the current round, with the next encoding last.
+        var unvisited: [ShardID] = []
+    }
+
+    private let state = Mutex(State())
+
+    /// Returns the locations of an encoding, which are refreshed for as long as they are retained.
+    func locations(of format: ShardFormat) -> KnownLocations {
+        state.withLock { state in
+            let key = format.id(of: 0)
+            if let known = state.entries[key]?.locations { return known }
+            let locations = KnownLocations(format)
+            state.entries[key] = Entry(locations: locations)
+            return locations
+        }
+    }
+
+    /// Visits the next encodings, and asks the leader about those that are due.
+    func refresh(_ environment: any ShardEnvironment, unless isStopped: () -> Bool) {
+        let count = state.withLock { state in
+            if state.unvisited.isEmpty { state.unvisited = state.entries.keys.sorted() }
+            return min(state.unvisited.count, Self.visitLimit)
+        }
+        for _ in 0..<count where !isStopped() {
+            let next = state.withLock { state -> KnownLocations? in
+                guard let key = state.unvisited.popLast() else { return nil }
+                if state.entries[key]?.locations == nil { state.entries[key] = nil }
+                return state.entries[key]?.locations
+            }
+            guard let next, next.isDue(at: environment.now) else { continue }
+            guard (try? next.refresh(environment)) != nil else { return }
+        }
+    }
+}
