@@ -12,6 +12,7 @@ struct EncodingPlanner<Map: ClusterMap> {
 
     private var map: Map { planner.map }
     private var row: VolumeRow { self.set.row }
+    private var note: VolumeSchedulingState? { planner.scheduler.notes[self.set.id] }
     private var shardPlanner: ShardPlanner<Map> { ShardPlanner(planner: planner, set: self.set) }
 
     /// Whether all members are serving, and the protocol keeps them equal.
@@ -171,7 +172,9 @@ struct EncodingPlanner<Map: ClusterMap> {
         }
         var change = MemberChange(drop: drop, replication: replication)
         change.transition = .toPlain
-        change.retire = row.encodings.listed.map(\.encoding.id).filter { !set.isUsedByOutsider($0) }
+        change.retire = row.encodings.listed.map(\.encoding.id).filter {
+            !set.isUsedByOutsider($0, note)
+        }
         // Those that stay heal from those that go, which must then know which files they lack.
         var steps = try rebase(isLossy ? set.members : staying)
         steps += [.verify(without: drop), .reconfigure(change)]
@@ -216,7 +219,7 @@ struct EncodingPlanner<Map: ClusterMap> {
         }
         var change = MemberChange()
         change.retire = row.encodings.listed.map(\.encoding.id).filter { id in
-            !set.members.contains { $0.base?.id == id } && !set.isUsedByOutsider(id)
+            !set.members.contains { $0.base?.id == id } && !set.isUsedByOutsider(id, note)
         }
         guard !change.retire.isEmpty, set.bases.allSatisfy(\.isComplete) else { return nil }
         let steps: [Step] =

@@ -69,8 +69,10 @@ extension ReplicaSet {
     }
 
     /// Returns whether a non-member that may have changes of its own reads from an encoding.
-    func isUsedByOutsider(_ encoding: EncodingID) -> Bool {
-        ReplicaEvidence(self).unproven.contains { $0.base?.id == encoding }
+    func isUsedByOutsider(_ encoding: EncodingID, _ note: VolumeSchedulingState?) -> Bool {
+        ReplicaEvidence(self).unproven.contains {
+            $0.base?.id == encoding && note?.uniqueFiles(in: $0.directory, of: self) != 0
+        }
     }
 
     /// Returns whether a replica's base cannot be read, and no rebuild will change that.

@@ -156,8 +156,10 @@ struct Reconfiguration: Sendable {
                     job.verifiedEncodings.contains($0.id) && !change.retire.contains($0.id)
                 } ?? true
         }
+        let now = try job.currentReplicas()
+        let note = try job.environment.withState { scheduler, _, _ in scheduler.notes[id] }
         guard areUnchanged, members.count == verified.count,
-            !change.retire.contains(where: try job.currentReplicas().isUsedByOutsider)
+            !change.retire.contains(where: { now.isUsedByOutsider($0, note) })
         else {
             throw StepError(.stale, "the replicas of volume \(id) changed after they were verified")
         }
