@@ -212,6 +212,7 @@ def commands(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     cluster.run("volume encode", volume, says="4+2")
     cluster.run("volume decode -dryRun", volume, says="would be decoded to replication 001")
     cluster.run("volume replication -yes 000", volume, code=1, says="weed volume decode")
+    cluster.run("volume replication -collection=cold 001", says="skipping erasure-coded volumes")
     cluster.run("volume forget", volume, code=1)
     cluster.run("volume delete -yes -unlistedShards", volume, code=1, says="no connected server has an unlisted shard")
     cluster.run("status", says="4+2")
@@ -456,7 +457,8 @@ def disasters(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     cluster.wait("the remedy", lambda: cluster.run("status", code=1, says="decode -force"))
     for command in ("volume verify", "volume repair", "volume decode", "backup -dir=other", "export -o=files.tar"):
         cluster.run(command, volume, code=1)
-    cluster.run("volume decode -force", volume)
+    cluster.run("volume decode -force", volume, says="files given up")
+    cluster.run("volume verify", volume, code=1, says="damaged")
     with files.excusing("reads"):
         files.read_all()
     cluster.run("restore -dir=backup -missing -overwrite")

@@ -19,6 +19,8 @@ package struct ListedJob: Sendable, Decodable {
     var queued: Bool?
     /// The shards that failed a verification.
     package var damagedShards: [PlacedShard]?
+    /// The number of files that a forced job has given up.
+    package var lostFiles: UInt64?
 
     /// The current step, with its progress if the step reports any.
     package var progress: String? {

@@ -152,9 +152,12 @@ extension VolumeAdmin {
                     } catch {
                         throw CommandFailure("not \(kind)d: \(error.text)")
                     }
-                    return Coding.adding(
-                        job?.remark, to: Coding.describe(try await cluster.client.requireVolume(id))
-                    )
+                    var text = Coding.describe(try await cluster.client.requireVolume(id))
+                    if let lost = job?.lostFiles, lost > 0 {
+                        text +=
+                            "; \(Quantity.count(lost, "file")) given up, which `weed volume verify \(id)` lists"
+                    }
+                    return Coding.adding(job?.remark, to: text)
                 }
             }
             if ids.isEmpty, admin.format == .text {

@@ -10,7 +10,7 @@ extension VolumeAdmin.Replication {
     ) async throws(CommandFailure) -> String {
         let before = try await cluster.client.requireVolume(id)
         // This check comes first, because the steps below give up replicas.
-        guard before.ratio == nil else {
+        guard before.ratio == nil || replication.copies > 1 else {
             throw CommandFailure("not changed: \(encodedRefusal(id))")
         }
         if let absence = before.absence,
@@ -25,7 +25,8 @@ extension VolumeAdmin.Replication {
             }
             try await cluster.accept(id)
         }
-        let isLowering = before.members.count > replication.copies
+        // Only the leader can tell which thin replicas may go, because that depends on the shards.
+        let isLowering = before.members.count > replication.copies && before.ratio == nil
         var isChosen = isLowering && !before.isInSync
         if isChosen { try await removeSurplus(of: id, for: replication, isConfirmed, cluster) }
         while true {
@@ -47,7 +48,7 @@ extension VolumeAdmin.Replication {
     }
 
     static func encodedRefusal(_ id: VolumeID) -> String {
-        "it is erasure-coded, so its replication follows from its shards; run `weed volume decode \(id)` first"
+        "an erasure-coded volume needs at least two replicas; run `weed volume decode \(id)` first"
     }
 
     /// Chooses and removes the surplus replicas.

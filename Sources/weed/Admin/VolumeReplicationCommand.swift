@@ -67,9 +67,9 @@ extension VolumeAdmin {
                     let (old, added) = (
                         volume.info.replication, wanted.copies - volume.replicas.count
                     )
-                    guard old != wanted || added != 0 || volume.encoded != nil else { continue }
+                    guard old != wanted || added != 0 else { continue }
                     preview.add(volume: volume.id) {
-                        guard volume.encoded == nil else {
+                        guard volume.encoded == nil || wanted.copies > 1 else {
                             throw CommandFailure(Replication.encodedRefusal(volume.id))
                         }
                         if let absence = volume.absence,
@@ -100,15 +100,23 @@ extension VolumeAdmin {
         private func volumes(_ ids: [VolumeID], _ cluster: AdminSession)
             async throws(CommandFailure) -> [ListedVolume]
         {
-            let volumes =
-                ids.isEmpty
-                ? try await cluster.inventory(collection: collection, isExhaustive: true)
-                    .volumes
-                : try await cluster.volumes(named: ids, includingLost: true)
+            guard ids.isEmpty else {
+                return try await cluster.volumes(named: ids, includingLost: true)
+            }
+            let volumes = try await cluster.inventory(collection: collection, isExhaustive: true)
+                .all
             guard !volumes.isEmpty else {
                 throw CommandFailure("collection \(collection ?? "") has no volumes")
             }
-            return volumes
+            // The leader chose an encoded volume's setting to match its shards.
+            func hasShards(_ volume: ListedVolume) -> Bool {
+                volume.encoded != nil || volume.unconverted != nil
+            }
+            let skipped: [VolumeID] = volumes.filter(hasShards).map(\.id)
+            if !skipped.isEmpty {
+                Terminal.error("weed: skipping erasure-coded volumes: \(skipped.ranges)")
+            }
+            return volumes.filter { !hasShards($0) }
         }
 
         func run() throws {
