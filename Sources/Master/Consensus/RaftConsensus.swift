@@ -100,7 +100,10 @@ extension ConsensusStatus {
         waiting = leadership.waiting
         stopped = leadership.stopped
         advertise = leadership.advertise
-        catalogBlockers = leadership.upgradeBlockers
+        let blockers = leadership.upgradeBlockers
+        // A catalog that is on is enabled again after a recovery, which needs no newer format.
+        catalogBlockers = leadership.formatLevel == 0 ? blockers : []
+        erasureBlocker = blockers.isEmpty ? nil : blockers.joined(separator: "; ")
         supportsCatalog = isLeading && catalogBlockers.isEmpty
     }
 }

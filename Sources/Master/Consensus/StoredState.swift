@@ -24,6 +24,7 @@ public struct StoredState: Sendable {
         guard catalog.isEnabled else { return "off" }
         return "on: \(catalog.volumeCount) volumes, \(catalog.replicaCount) replicas, "
             + "\(catalog.directories.count) directories"
+            + (state.usesErasureCoding ? "; erasure coding was used" : "")
     }
 
     /// The encoded Raft commands that restore the active drains after a forced recovery.

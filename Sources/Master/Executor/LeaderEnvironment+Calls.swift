@@ -23,6 +23,14 @@ extension LeaderEnvironment {
         }
         let outcome: Outcome
         switch call {
+        case .shards(let operation):
+            do throws(StepError) {
+                var result = CallResult()
+                result.shards = try await peer.perform(operation, progress: progress)
+                return result
+            } catch {
+                throw Task.isCancelled ? LeaderEnvironment.stopped : error
+            }
         case .create(_, _, let timeout): outcome = await withTimeout(timeout, send)
         case .commitCompaction(let id):
             outcome = await commitCompaction(of: id, on: server.key, send)

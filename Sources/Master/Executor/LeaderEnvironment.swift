@@ -2,6 +2,7 @@ import Allocation
 import Cluster
 import Log
 import Model
+import Platform
 import ReplicaControl
 import Synchronization
 
@@ -69,7 +70,21 @@ final class LeaderEnvironment: ClusterEnvironment {
             return outcome
         }
         if let outcome { return outcome }
+        if change.usesErasureCoding { try requireReadable(change) }
         return try await commits.commit(change) { [self] in await propose($0) }
+    }
+
+    /// Throws unless every master can decode the change, because one that cannot would stop.
+    private func requireReadable(_ change: CatalogChange) throws(StepError) {
+        if let blocker = consensus.raftStatus.erasureBlocker {
+            throw StepError(.refused, "the catalog cannot store encodings yet: \(blocker)")
+        }
+        guard (try? MasterCommand(decoding: MasterCommand.changeCatalog([change]).encoded)) != nil
+        else { throw StepError(.failed, "the encoding has impossible sizes") }
+    }
+
+    func newEncoding(_ ratio: ShardRatio) -> Encoding {
+        Encoding(id: .random(in: 1...(.max)), ratio: ratio, startedAt: WallClock.nanoseconds)
     }
 
     private func propose(_ changes: [CatalogChange]) async -> Result<[CatalogOutcome], StepError> {

@@ -96,7 +96,7 @@ extension MasterCore {
     /// delete the collection.
     ///
     /// Jobs delete only volumes that are in the catalog. The returned servers have data that is
-    /// not: erasure-coded shards, or volumes whose ids the leader rejected as implausibly large.
+    /// not: SeaweedFS's shards, or volumes whose ids the leader rejected as implausibly large.
     private func contents(ofCollection name: String) -> (
         ids: [VolumeID], servers: [(url: String, peer: any VolumeServerPeer)]
     ) {
@@ -110,11 +110,16 @@ extension MasterCore {
                 ids.insert(row.id)
             }
         }
+        ids.formUnion(
+            topology.shardIndex.volumeIDs.filter { id in
+                topology.shardIndex[id].allSatisfy { $0.status.collection.isExactly(name) }
+                    && topology.catalog[id]?.collection.isExactly(name) != false
+            })
         let odd = Set(
             open.filter { $0 > topology.acceptedVolumeID }
                 .flatMap { topology.replicaServers[$0] ?? ServerList() })
         let servers = topology.sortedServers.filter {
-            odd.contains($0.key) || $0.shards.collections.contains(where: name.isExactly)
+            odd.contains($0.key) || $0.seaweedFSShards.collections.contains(where: name.isExactly)
         }
         return (ids.sorted(), servers.map { ($0.url, $0.peer) })
     }

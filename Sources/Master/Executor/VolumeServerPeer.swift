@@ -14,6 +14,10 @@ protocol VolumeServerPeer: Sendable {
         _ call: ServerOperation, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(PeerError) -> CallResult
 
+    /// Performs an operation on shards, whose errors are more specific than those of `call`.
+    func perform(_ operation: ShardOperation, progress: @escaping @Sendable (UInt64) -> Void)
+        async throws(StepError) -> ShardReply
+
     /// Executes directives concurrently, and passes each result with its directive's index to `receive`.
     func direct(
         _ directives: [Directive], timeout: Duration,

@@ -54,6 +54,8 @@ extension ClusterView.LeaderHealth {
         json.field("volumesUnavailable", health.count(.lost, .onlyStale))
         json.field("volumesDiverged", health.count(.diverged))
         json.field("volumesInCompatibilityMode", health.count(.compatibility))
+        json.field("volumesEncoded", view.topology.encodedVolumes.count)
+        json.field("volumesLackingShards", count(.shardsLost) + count(.shardsMissing))
         json.field("catalog", view.topology.catalog.isEnabled)
     }
 }
@@ -67,6 +69,7 @@ extension ClusterSummary {
                 json.object {
                     $0.field("copies", count.copies)
                     $0.field("volumes", count.volumes)
+                    if let ratio = count.ratio { $0.field("ratio", ratio) }
                 }
             }
         }
@@ -116,6 +119,7 @@ extension ServerNode {
             $0.field("dataCenter", dataCenter)
             $0.field("rack", rack)
             $0.field("volumes", volumes.count)
+            $0.field("shards", shards.count + seaweedFSShards.count)
             $0.field("maxVolumes", slots.max)
             $0.field("diskBytes", diskSpace.values.reduce(UInt64(0)) { $0.saturatingAdd($1.total) })
             $0.field("freeBytes", diskSpace.values.reduce(UInt64(0)) { $0.saturatingAdd($1.free) })

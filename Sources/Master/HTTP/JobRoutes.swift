@@ -70,6 +70,8 @@ extension MasterHandler {
     ) async throws(Refusal) -> Reply {
         let (pretty, path) = (parameters.isPretty, parameters["directory"])
         switch route {
+        case .job where try parameters.flag("dryRun"):
+            return .object("plan", try core.previewJob(parameters), pretty: pretty)
         case .job: return .object("job", try core.submitJob(parameters), 202, pretty: pretty)
         case .jobStop: return .object("job", try core.stopJob(parameters), pretty: pretty)
         case .jobs: return .list("jobs", try core.jobs(parameters), pretty: pretty)
@@ -112,6 +114,26 @@ extension Parameters {
         return self["node"]
     }
 
+    func flag(_ name: String) throws(Refusal) -> Bool {
+        guard ["", "false", "true"].contains(self[name]) else {
+            throw Refusal(400, "\(name) must be true or false")
+        }
+        return self[name] == "true"
+    }
+
+    fileprivate func ratio() throws(Refusal) -> ShardRatio? {
+        // A plus sign that the client did not escape arrives as a space.
+        let text = String(self["shards"].map { $0 == " " ? "+" : $0 })
+        guard !text.isEmpty else { return nil }
+        guard let ratio = ShardRatio(parsing: text) else {
+            throw Refusal(
+                400,
+                "shards must be the numbers of data and parity shards, such as 10+4, and at most "
+                    + "\(ShardRatio.totalLimit) together, not \"\(text.prefix(64))\"")
+        }
+        return ratio
+    }
+
     /// Parses an optional integer parameter.
     func number<Value: FixedWidthInteger>(_ name: String, as _: Value.Type) throws(Refusal)
         -> Value?
@@ -150,12 +172,13 @@ extension LeaderView {
         case "merge": return .merge(including: try server(parameters, "node"))
         case "accept": return .accept(try server(parameters, "node"))
         case "remove":
-            guard ["", "false", "true"].contains(parameters["force"]) else {
-                throw Refusal(400, "force must be true or false")
-            }
-            let rule: RemovalRule = parameters["force"] == "true" ? .force : .proof
+            let rule: RemovalRule = try parameters.flag("force") ? .force : .proof
             return .remove(try server(named: try parameters.node()).key, rule, isTool: false)
         case "discard": return .discard(try server(named: try parameters.node()).key)
+        case "encode": return .encode(try parameters.ratio(), force: try parameters.flag("force"))
+        case "decode": return .decode(force: try parameters.flag("force"))
+        case "verifyShards": return .verifyShards
+        case "discardShards": return .discardShards
         case "replication":
             guard case let text = parameters["replication"], !text.isEmpty,
                 let replication = try? ReplicaPlacement(parsing: text)
@@ -164,7 +187,8 @@ extension LeaderView {
         default:
             throw Refusal(
                 400,
-                "kind is required: repair, replication, remove, discard, delete, merge, accept or forget"
+                "kind is required: repair, replication, remove, discard, delete, merge, accept, "
+                    + "forget, encode, decode, verifyShards or discardShards"
             )
         }
     }
@@ -197,6 +221,20 @@ extension MasterCore {
     fileprivate func submitJob(_ parameters: Parameters) throws(Refusal) -> Job {
         let id = try parameters.volumeID()
         return try submit(try requireWarmLeader().request(parameters), for: id)
+    }
+
+    fileprivate func previewJob(_ parameters: Parameters) throws(Refusal) -> JobPlan {
+        // An earlier master ignores `dryRun`, and would carry out any kind that it knows.
+        guard ["encode", "decode", "discardShards"].contains(parameters["kind"]) else {
+            throw Refusal(400, "dryRun needs the kind encode, decode or discardShards")
+        }
+        let (id, request) = (try parameters.volumeID(), try requireWarmLeader().request(parameters))
+        guard let executor else { throw .lostLeadership }
+        do throws(Obstacle) {
+            return JobPlan(job: try executor.preview(request, for: id))
+        } catch {
+            throw Refusal(error)
+        }
     }
 
     func stopJob(_ parameters: Parameters) throws(Refusal) -> Job {

@@ -50,6 +50,21 @@ struct MoveReport: JSONFields {
     }
 }
 
+/// The job that a dry run would have started.
+struct JobPlan: JSONFields {
+    let job: Job
+
+    func write(to json: inout JSONWriter) {
+        json.field("volume", job.volume)
+        json.field("kind", job.kind.rawValue)
+        json.field("collection", job.collection)
+        json.field("bytes", job.bytes)
+        json.array("steps") { for step in job.steps { $0.value(step.name) } }
+        json.field("remark", job.remark)
+        job.writeShards(to: &json)
+    }
+}
+
 extension Job: JSONFields {
     func write(to json: inout JSONWriter) {
         json.field("id", id)
@@ -64,6 +79,24 @@ extension Job: JSONFields {
         writeProgress(to: &json)
         if state == .failed, let failure { json.field("cause", CauseName(failure).rawValue) }
         if state == .waiting { json.field("queued", isQueued) }
+        writeShards(to: &json)
+    }
+
+    fileprivate func writeShards(to json: inout JSONWriter) {
+        if let ratio { json.field("ratio", ratio.description) }
+        if let replication { json.field("replication", replication.description) }
+        if lostFiles > 0 { json.field("lostFiles", lostFiles) }
+        for (name, list) in [("shards", shards), ("damagedShards", damagedShards)]
+        where !list.isEmpty {
+            json.array(name) { json in
+                for shard in list {
+                    json.object {
+                        $0.field("number", shard.number)
+                        $0.field("node", shard.server.http)
+                    }
+                }
+            }
+        }
     }
 
     fileprivate func writeProgress(to json: inout JSONWriter) {

@@ -14,6 +14,7 @@ extension LeaderView {
         let asked = try parameters.number("limit", as: Int.self) ?? .max
         let limit = min(max(asked, 1), LeaderView.pageLimit)
         let (node, kinds) = (parameters["node"], try LeaderView.issues(parameters["issue"]))
+        let isEncoded = try parameters.flag("encoded")
         var (scanned, written, next) = (0, 0, VolumeID?.none)
         stream.json.begin(.object)
         stream.json.key("volumes")
@@ -21,23 +22,57 @@ extension LeaderView {
         for id in named.map({ [$0] }) ?? topology.volumeIDs where id >= first {
             scanned += 1
             if scanned.isMultiple(of: LeaderView.pageLimit) { try await stream.listing.pause() }
-            guard let volume = health(of: id),
-                named != nil || volume.set.isLive || !volume.issues.isEmpty,
-                kinds.isEmpty || kinds.contains(where: volume.has),
-                node.isEmpty || volume.set.replicas.contains(where: { url(of: $0) == node })
+            // A backup would take a volume that has only shards for a deleted or lost one.
+            guard
+                isEncoded
+                    ? hasShards(id)
+                    : topology.catalog.contains(id) || !topology.replicas(of: id).isEmpty,
+                let write = entry(id, isNamed: named != nil, isEncoded: isEncoded, kinds, node)
             else { continue }
             guard written < limit else {
                 next = id
                 break
             }
             written += 1
-            stream.json.object { write(volume, to: &$0) }
+            stream.json.object(write)
             try await stream.sendIfFull()
         }
         stream.json.end(.array)
         if let next { stream.json.field("next", next) }
         stream.json.field("isWarmingUp", conditions.isWarmingUp)
         stream.json.end(.object)
+    }
+
+    private func hasShards(_ id: VolumeID) -> Bool {
+        !topology.shardIndex[id].isEmpty || !topology.currentSeaweedFSHolders(of: id).isEmpty
+            || topology.catalog[id]?.encodings.listed.isEmpty == false
+    }
+
+    /// Returns the function that writes a volume's fields, or `nil` if the filters exclude it.
+    private func entry(
+        _ id: VolumeID, isNamed: Bool, isEncoded: Bool, _ kinds: [VolumeIssue.Kind], _ node: String
+    )
+        -> ((inout JSONWriter) -> Void)?
+    {
+        let isHeld =
+            node.isEmpty || topology.seaweedFSHolders(of: id).contains { $0.server.url == node }
+        let volume = health(of: id)
+        if isEncoded, let shards = SeaweedFSVolume(id, in: topology) {
+            let issues = (shards.issue.map { [$0] } ?? []) + (volume?.issues.map(\.kind) ?? [])
+            guard isHeld, kinds.isEmpty || kinds.contains(where: issues.contains) else {
+                return nil
+            }
+            return { json in
+                write(shards.row, issues, to: &json)
+                json.array("replicas") { _ in }
+            }
+        }
+        guard let volume, isNamed || volume.set.isLive || !volume.issues.isEmpty,
+            kinds.isEmpty || kinds.contains(where: volume.has),
+            isHeld || volume.set.replicas.contains(where: { url(of: $0) == node })
+                || volume.set.shards.contains(where: { $0.server.url == node })
+        else { return nil }
+        return { write(volume, to: &$0) }
     }
 
     private static func issues(_ text: String) throws(Refusal) -> [VolumeIssue.Kind] {
@@ -50,8 +85,7 @@ extension LeaderView {
         }
     }
 
-    private func write(_ volume: VolumeHealth, to json: inout JSONWriter) {
-        let row = volume.set.row
+    private func write(_ row: VolumeRow, _ issues: [VolumeIssue.Kind], to json: inout JSONWriter) {
         json.field("volume", row.id)
         json.field("collection", row.collection)
         json.field("replication", row.replication.description)
@@ -60,11 +94,35 @@ extension LeaderView {
         json.field("stage", StageName(row.stage).rawValue)
         json.field("mode", ModeName(row.mode).rawValue)
         json.field("epoch", row.epoch)
-        json.field("healthy", volume.isHealthy)
+        json.field("healthy", !issues.contains { $0.severity.isFault })
         json.array("issues") { json in
-            for kind in VolumeIssue.Kind.allCases where volume.has(kind) {
+            for kind in VolumeIssue.Kind.allCases where issues.contains(kind) {
                 json.value(kind.rawValue)
             }
+        }
+        guard case let holders = topology.currentSeaweedFSHolders(of: row.id), !holders.isEmpty
+        else { return }
+        json.array("seaweedFSShards") { json in
+            for holder in holders {
+                json.object {
+                    $0.field("node", holder.server.url)
+                    $0.array("numbers") { for number in holder.shardNumbers { $0.value(number) } }
+                    $0.field(
+                        "size",
+                        holder.shardSize.saturatingMultiply(UInt64(holder.numbers.nonzeroBitCount)))
+                }
+            }
+        }
+    }
+
+    private func write(_ volume: VolumeHealth, to json: inout JSONWriter) {
+        write(volume.set.row, volume.issues.map(\.kind), to: &json)
+        if let base = volume.set.base { json.field("ratio", base.encoding.ratio.description) }
+        if let plain = volume.set.row.encodings.plainReplication {
+            json.field("decodedReplication", plain.description)
+        }
+        if case let encodings = EncodingReport.all(of: volume.set), !encodings.isEmpty {
+            json.array("encodings") { for encoding in encodings { $0.object(encoding.write) } }
         }
         if let cause = volume.compatibilityCause { json.field("compatibility", cause.rawValue) }
         if let obstacle = volume.obstacle { json.field("obstacle", obstacle) }
@@ -100,6 +158,10 @@ extension LeaderView {
         json.field("witness", observed.isWitness)
         json.field("size", observed.info.size)
         json.field("files", observed.info.files)
+        if let base = observed.status?.base {
+            json.field("base", Encoding.name(of: base.id))
+            json.field("localSize", observed.localSize)
+        }
         if let count = volume.note?.uniqueFiles(in: replica.directory, of: volume.set) {
             json.field("uniqueFiles", count)
         }
@@ -113,6 +175,7 @@ extension StageName {
         case .adopting: self = .adopting
         case .established: self = .established
         case .deleted: self = .deleted
+        case .converting: self = .converting
         }
     }
 }
@@ -139,6 +202,7 @@ extension VolumeHealth {
         if !note.obstacle.isEmpty { return note.obstacle }
         let kinds: [Job.Kind] = [
             .reconfigure, .repair, .rejoin, .placement, .prepare, .heal, .cleanup, .compare,
+            .rebuild, .convert, .rebase, .retire,
         ]
         return kinds.lazy.compactMap { note.errors[$0] }.first
     }

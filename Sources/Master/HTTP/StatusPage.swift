@@ -61,6 +61,9 @@ enum StatusPage {
                 leader, defaultReplication: core.configuration.defaultReplication)
             describe(summary, volumes, on: &page)
             page.summary += lookup(core)
+            if volumes.isEmpty, !leader.seaweedFSVolumes.isEmpty {
+                page.verdict = "All volumes are in SeaweedFS's shards"
+            }
             if leader.health.isWarmingUp { page.verdict = "Checking replication" }
             let disks = DiskRow.rows(leader, disconnected: summary.disconnected, peers)
             page.sections += sections(disks, leader.health.absentServers, address, core.advertised)

@@ -55,10 +55,14 @@ struct Heartbeat: Sendable {
     /// Volumes that appeared or changed, reported in full, including their sizes.
     var changed: [VolumeInfo] = []
     var removed: [VolumeID] = []
-    /// The full list of erasure-coded shards; `nil` in a delta.
-    var shards: [ShardInfo]?
-    var addedShards: [ShardInfo] = []
-    var removedShards: [ShardInfo] = []
+    /// The server's shards; all of them if ``volumes`` is set, otherwise the changes.
+    var shards: [ShardUpdate] = []
+    /// Whether the server supports shards and thin replicas.
+    var storesShards = false
+    /// The full list of shards in SeaweedFS's format; `nil` in a delta.
+    var ecShards: [ShardInfo]?
+    var addedEcShards: [ShardInfo] = []
+    var removedEcShards: [ShardInfo] = []
     /// Whether the server carries out directives.
     var takesDirectives = false
     /// The statuses of the volumes in ``volumes`` and ``changed``.
@@ -109,7 +113,7 @@ extension Heartbeat {
     /// Whether the heartbeat reports only liveness and capacity.
     var isIdle: Bool {
         digest != nil && volumes == nil && added.isEmpty && changed.isEmpty && removed.isEmpty
-            && absences.isEmpty && closed?.isEmpty != false
+            && shards.isEmpty && absences.isEmpty && closed?.isEmpty != false
     }
 }
 
@@ -162,7 +166,9 @@ extension Topology {
     static let serverLimit = 10_000
     /// The maximum number of volumes per server.
     static let serverVolumeLimit = 1 << 17
-    /// The maximum number of replicas in the cluster.
+    /// The maximum number of shards per server.
+    static let serverShardLimit = 1 << 17
+    /// The maximum number of replicas in the cluster, and also of shards.
     static let volumeLimit = Catalog.replicaLimit
     /// The maximum number of data directories, and of disk types, per server.
     static let directoryLimit = 256
@@ -198,6 +204,11 @@ extension Topology {
         for (what, found, limit) in most where found > limit {
             throw .tooMany(what: what, server: server.url, found: found, limit: limit)
         }
+        for update in heartbeat.shards
+        where !update.listed.allSatisfy({ VolumeName.isValid(collection: $0.collection) }) {
+            throw .unprintable(
+                field: "collection of a shard of volume \(update.volume)", server: server.url)
+        }
         for list in heartbeat.lists {
             for volume in list {
                 let bytes = max(volume.collection.utf8.count, volume.diskType.utf8.count)
@@ -216,7 +227,8 @@ extension Topology {
 
     /// Rejects a heartbeat that would exceed the per-server or cluster limit on volumes.
     func checkCounts(_ heartbeat: Heartbeat) throws(HeartbeatRefusal) {
-        try checkShards(heartbeat)
+        try checkSeaweedFSShards(heartbeat)
+        try checkShardCounts(heartbeat)
         let server = heartbeat.server
         let known = serverKey(server.id).flatMap(servers.index(forKey:)).map {
             servers.values[$0].volumes
@@ -243,6 +255,26 @@ extension Topology {
                 what: "volumes including the rest of the cluster", server: server.url,
                 found: wanted,
                 limit: Topology.volumeLimit)
+        }
+    }
+
+    /// Counts every shard of a delta as new; a server that is rejected reconnects with a full list.
+    private func checkShardCounts(_ heartbeat: Heartbeat) throws(HeartbeatRefusal) {
+        guard !heartbeat.shards.isEmpty else { return }
+        let index = serverKey(heartbeat.server.id).flatMap(servers.index(forKey:))
+        let held = index.map { servers.values[$0].shards.count } ?? 0
+        let own = heartbeat.shards.reduce(heartbeat.volumes == nil ? held : 0) {
+            $0 + $1.listed.count
+        }
+        let limits = [
+            ("shards", own, Topology.serverShardLimit),
+            (
+                "shards including the rest of the cluster", shardCount - held + own,
+                Topology.volumeLimit
+            ),
+        ]
+        for (what, found, limit) in limits where found > limit {
+            throw .tooMany(what: what, server: heartbeat.server.url, found: found, limit: limit)
         }
     }
 

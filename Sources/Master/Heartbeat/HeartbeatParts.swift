@@ -31,9 +31,9 @@ extension Heartbeat {
         /// `listed` is the length of the original heartbeat's full volume list, or `nil` for a
         /// delta.
         case first(listed: Int?)
-        /// One batch of added, changed or removed volumes.
+        /// One batch of added, changed or removed volumes or shards.
         case middle
-        /// The final part, with the full volume list, the erasure-coded shards and
+        /// The final part, with the full volume list, SeaweedFS's shards and
         /// ``Heartbeat/absences``.
         ///
         /// The middle parts have already applied the individual volumes.
@@ -41,6 +41,7 @@ extension Heartbeat {
     }
 
     private enum Piece {
+        case shards(ArraySlice<ShardUpdate>)
         case added(ArraySlice<VolumeInfo>)
         case changed(ArraySlice<VolumeInfo>)
         case unlisted(ArraySlice<VolumeID>)
@@ -63,14 +64,16 @@ extension Heartbeat {
     func parts(of most: Int = partLimit, after known: ServerNode?) -> some Sequence<Heartbeat> {
         let index = volumes.map { VolumeListIndex($0) }
         let unlisted = unlistedVolumes(index, known)
-        let isShort = lists.reduce(unlisted.count) { $0 + $1.count } <= most
+        let updates = shardUpdates(after: known?.shards.volumes ?? [])
+        let isShort = lists.reduce(unlisted.count + updates.count) { $0 + $1.count } <= most
         func cut<Item>(_ list: [Item]) -> [ArraySlice<Item>] {
             stride(from: 0, to: list.count, by: most).map { list[$0...].prefix(most) }
         }
         let gone = Set(removed)
         var pieces: [Piece] = []
         if !isShort {
-            pieces = cut(added).map(Piece.added)
+            pieces = cut(updates).map(Piece.shards)
+            pieces += cut(added).map(Piece.added)
             pieces += (cut(changed) + cut(index?.distinct ?? [])).map(Piece.changed)
             pieces += cut(unlisted).map(Piece.unlisted)
         }
@@ -78,15 +81,16 @@ extension Heartbeat {
             var part = self
             part.listIndex = index
             guard !isShort else { return part }
-            (part.added, part.changed, part.removed) = ([], [], [])
+            (part.added, part.changed, part.removed, part.shards) = ([], [], [], [])
             guard number <= pieces.count else {
                 part.part = .last
                 return part
             }
             (part.volumes, part.listIndex, part.absences) = (nil, nil, [:])
-            (part.shards, part.addedShards, part.removedShards) = (nil, [], [])
+            (part.ecShards, part.addedEcShards, part.removedEcShards) = (nil, [], [])
             part.part = number == 0 ? .first(listed: volumes?.count) : .middle
             switch number == 0 ? nil : pieces[number - 1] {
+            case .shards(let list): part.shards = Array(list)
             case .added(let list): part.added = Array(list)
             case .changed(let list): part.changed = Array(list)
             case .unlisted(let ids):

@@ -39,11 +39,15 @@ struct HeartbeatReader {
         // Within one message, an addition overrides a removal of the same volume.
         let added = Set((heartbeat.added + heartbeat.changed).map(\.id))
         heartbeat.removed = message.deletedVolumes.map(\.id).filter { !added.contains($0) }
+        heartbeat.storesShards = message.storesShards
+        heartbeat.shards = ShardUpdate.group(
+            message.shardStatuses, removed: heartbeat.volumes == nil ? message.removedShardIDs : nil
+        )
         if !message.ecShards.isEmpty || message.hasNoEcShards_p {
-            heartbeat.shards = message.ecShards.map { ShardInfo($0) }
+            heartbeat.ecShards = message.ecShards.map { ShardInfo($0) }
         }
-        heartbeat.addedShards = message.newEcShards.map { ShardInfo($0) }
-        heartbeat.removedShards = message.deletedEcShards.map { ShardInfo($0) }
+        heartbeat.addedEcShards = message.newEcShards.map { ShardInfo($0) }
+        heartbeat.removedEcShards = message.deletedEcShards.map { ShardInfo($0) }
         if message.hasState { heartbeat.isInMaintenance = message.state.maintenance }
         if isFull {
             (heartbeat.problems, heartbeat.peerFailures) = (

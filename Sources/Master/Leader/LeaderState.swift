@@ -133,6 +133,7 @@ extension MasterConfiguration {
             vacuumInterval: interval(vacuumIntervalSeconds))
         settings.garbageThreshold = garbageThreshold
         settings.auditInterval = interval(auditIntervalSeconds)
+        (settings.encodeAfter, settings.encodeRatio) = (interval(encodeAfterSeconds), encodeRatio)
         return settings
     }
 }

@@ -68,7 +68,11 @@ final class Listing: Sendable {
     ) async throws {
         let limits = core.configuration.listingLimits
         let (term, size) = core.shared.withLock {
-            ($0.leader?.term, $0.topology.replicaCount + $0.topology.shardLocations.count)
+            (
+                $0.leader?.term,
+                $0.topology.replicaCount + $0.topology.shardCount
+                    + $0.topology.seaweedFSServers.count
+            )
         }
         guard let term else { throw ListingError.lostLeadership }
         let listing = Listing(core, term, isLarge: kind != .narrow && size > limits.smallReplicas)

@@ -9,7 +9,8 @@ extension Advice {
         return HealthIssue(
             .note,
             "The scrub of \(Quantity.count(health.count(.scrubOverdue), "volume")) is overdue",
-            reasons: Advice.reasons(found.map { ($0.volume.set.id, "on \($0.url)") }),
+            reasons: Advice.reasons(
+                found.map { ($0.volume.set.id, $0.url.isEmpty ? "shards" : "on \($0.url)") }),
             remedy: "It catches up by itself after a downtime. Otherwise see the volume server's "
                 + "log, and raise its `-maintenanceMBps` or `-scrubPeriodSeconds`.")
     }

@@ -176,6 +176,10 @@ extension Advice {
     private var absentServers: HealthIssue? {
         let gone = health.absentServers.filter { $0.members == 0 }
         guard let first = gone.first, !health.isWarmingUp else { return nil }
+        // Any of them may have the missing shards.
+        guard health.count(.shardsLost, .shardsMissing) == 0,
+            seaweedFSVolumes.allSatisfy({ $0.issue == nil })
+        else { return nil }
         return HealthIssue(
             .note,
             Advice.count(gone.count, "volume server", "is", "are")

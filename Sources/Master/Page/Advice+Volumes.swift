@@ -7,14 +7,21 @@ import ReplicaControl
 /// The health issues of volumes.
 extension Advice {
     var volumes: [HealthIssue] {
-        [
-            lost, onlyStale, underReplicated, diverged, unsynchronized, misplaced, overReplicated,
-            unwritable, uniqueFiles, uncompared, orphans, stale, marked, scrubOverdue,
-            compatibility,
-        ].compactMap(\.self)
+        let shards = ShardAdvice(advice: self)
+        let unreadable = [lost, onlyStale, shards.lost, shards.seaweedFS(.shardsLost)]
+        let atRisk = [
+            underReplicated, shards.missing, shards.damaged, shards.seaweedFS(.shardsMissing),
+            diverged, unsynchronized,
+        ]
+        let others = [
+            misplaced, shards.misplaced, overReplicated, unwritable, uniqueFiles, uncompared,
+            orphans, shards.unlisted, shards.converting, shards.encoding, stale, marked,
+            scrubOverdue, compatibility, shards.seaweedFS(nil),
+        ]
+        return (unreadable + atRisk + others).compactMap(\.self)
     }
 
-    private func title(_ kind: VolumeIssue.Kind, _ one: String, _ several: String, _ rest: String)
+    func title(_ kind: VolumeIssue.Kind, _ one: String, _ several: String, _ rest: String)
         -> String
     {
         "\(Advice.count(health.count(kind), "volume", one, several)) \(rest)"
@@ -54,11 +61,21 @@ extension Advice {
             ? "Bring back the disks or files of these volumes."
             : "Restart \(stopped.listed(5)) with the same directories: "
                 + command("volume -dir=<directory>") + "."
-        let ids = volumes.prefix(20).map { "\($0.set.id)" }.joined(separator: " ")
+        // Forgetting a volume would abandon the files that its shards can still restore.
+        let hopeless = volumes.filter { commands(.lost, of: $0) == [.forget] }
+        let ids = hopeless.prefix(20).map { "\($0.set.id)" }.joined(separator: " ")
+        var options =
+            ids.isEmpty ? [] : ["If they are lost for good: " + command("volume forget \(ids)")]
+        if let encoded = volumes.first(where: { commands(.lost, of: $0) != [.forget] }),
+            let decode = remedy(.lost, of: encoded)
+        {
+            options.append(
+                "If the replicas of an erasure-coded volume are lost for good, its shards restore it "
+                    + "as it was when encoded, which undoes later deletes and writes: " + decode)
+        }
         return HealthIssue(
             .unreadable, title(.lost, "is", "are", "unavailable"), seconds: seconds(.lost),
-            reasons: lines.limited,
-            remedy: "\(first) If they are lost for good: " + command("volume forget \(ids)"))
+            reasons: lines.limited, remedy: "\(first) " + options.joined(separator: ". "))
     }
 
     private var onlyStale: HealthIssue? {
@@ -254,6 +271,13 @@ extension Advice {
         guard let first = found.first, let merge = remedy(.uniqueFiles, of: first.volume) else {
             return nil
         }
+        let canMerge = commands(.uniqueFiles, of: first.volume).contains {
+            if case .merge = $0 { true } else { false }
+        }
+        let options =
+            canMerge
+            ? "To see them: " + command("volume merge \(about(first))") + ". To keep them: " + merge
+            : "They cannot be merged while the shards that hold them are missing"
         return HealthIssue(
             .attention,
             title(.uniqueFiles, "has", "have", "an unlisted replica with files of its own"),
@@ -262,8 +286,7 @@ extension Advice {
             }.limited,
             remedy:
                 "Lookups leave it out. Its files may be lost writes or deletes, or may have been deleted "
-                + "or overwritten since. To see them: " + command("volume merge \(about(first))")
-                + ". To keep them: " + merge
+                + "or overwritten since. " + options
                 + ". To discard them: " + command("volume delete -yes \(about(first))"))
     }
 

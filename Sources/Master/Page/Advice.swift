@@ -10,6 +10,7 @@ struct Advice {
 
     let view: LeaderView
     let health: Health
+    let seaweedFSVolumes: [SeaweedFSVolume]
     /// `host:port` of this master.
     let master: String
     /// The reasons why the catalog cannot be enabled yet, one message each.
@@ -18,7 +19,7 @@ struct Advice {
     var only: VolumeID?
 
     init(_ leader: ClusterView.LeaderHealth, master: String, _ blockers: [String]) {
-        (view, health) = (leader.view, leader.health)
+        (view, health, seaweedFSVolumes) = (leader.view, leader.health, leader.seaweedFSVolumes)
         (self.master, self.blockers) = (master, blockers)
     }
 

@@ -14,6 +14,8 @@ struct ClusterSummary {
     /// The free disk space of the servers that are up.
     let freeBytes: UInt64
     /// The connected volumes by their configured number of copies, fewest copies first.
+    ///
+    /// Erasure-coded volumes follow, by ratio.
     let copies: [CopyCount]
     /// The usable space for each setting in use, the one with the most volumes first.
     let usable: [UsableSpace]
@@ -33,7 +35,20 @@ struct ClusterSummary {
             bySetting[key, default: 0] += layout.volumeCount
         }
         if bySetting.isEmpty { bySetting[LayoutKey(replication: defaultReplication)] = 0 }
-        copies = byCopies.sorted { $0.key < $1.key }.map { CopyCount(copies: $0, volumes: $1) }
+        var byRatio: [ShardRatio: (members: Int, volumes: Int)] = [:]
+        for id in topology.encodedVolumes.keys {
+            guard let (ratio, members) = topology.encodedVolumes[id],
+                let entry = topology.volumes[id]
+            else { continue }
+            byCopies[topology.layouts[entry.layout].key.replication.copies]? -= 1
+            let sum = byRatio[ratio] ?? (members, 0)
+            byRatio[ratio] = (min(sum.members, members), sum.volumes + 1)
+        }
+        let encoded = byRatio.sorted { $0.key.description < $1.key.description }.map {
+            CopyCount(copies: $1.members, volumes: $1.volumes, ratio: $0.description)
+        }
+        let plain = byCopies.filter { $0.value > 0 }.sorted { $0.key < $1.key }
+        copies = plain.map { CopyCount(copies: $0, volumes: $1) } + encoded
         usable = bySetting.sorted {
             $0.value == $1.value ? $0.key.isBefore($1.key) : $0.value > $1.value
         }

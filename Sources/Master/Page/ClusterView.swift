@@ -42,7 +42,9 @@ struct LeaderView {
 
     /// Returns a volume's health, or `nil` if neither the catalog nor a server knows the volume.
     func health(of id: VolumeID) -> VolumeHealth? {
-        ReplicaSet(id, in: topology).map { VolumeHealth($0, topology, scheduler, conditions) }
+        ReplicaSet(includingShards: id, in: topology).map {
+            VolumeHealth($0, topology, scheduler, conditions)
+        }
     }
 
     /// Returns the address of a replica's server, even if the server is disconnected.
@@ -58,6 +60,12 @@ struct ClusterView {
         let view: LeaderView
         let health: Health
         let drains: [DrainReport]
+        var seaweedFSVolumes: [SeaweedFSVolume] = []
+
+        /// Returns the number of volumes with an issue, including ``seaweedFSVolumes``.
+        func count(_ kind: VolumeIssue.Kind) -> Int {
+            health.count(kind) + seaweedFSVolumes.count { $0.issue == kind }
+        }
     }
 
     let masters: MastersView
@@ -80,7 +88,10 @@ extension MasterCore {
         }
         let health = Health(view.topology, view.scheduler, view.conditions, visit: visit)
         return ClusterView(
-            masters: masters, leader: .init(view: view, health: health, drains: drainReports(view)))
+            masters: masters,
+            leader: .init(
+                view: view, health: health, drains: drainReports(view),
+                seaweedFSVolumes: SeaweedFSVolume.all(in: view.topology)))
     }
 }
 

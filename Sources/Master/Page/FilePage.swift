@@ -28,10 +28,17 @@ enum FilePage {
         let (view, volume) = try VolumePage.find(id.volume, core)
         let findings = try await checks.check(id, in: volume.set, view)
         let members = findings.filter { $0.role == .member }.map(\.status.file)
-        let (headline, isGood) =
+        guard volume.set.row.stage != .converting, !volume.set.hasOnlyShards
+        else {
+            throw PageFailure(
+                503, "Volume \(id.volume) has no replica to check", "See the cluster's status.")
+        }
+        var (headline, isGood) =
             volume.set.row.stage == .deleted
             ? ("The volume of this file was deleted", false)
             : verdict(members, wanted: volume.set.wanted)
+        // The members of an encoded volume read the same shards, and so are no separate copies.
+        if isGood, volume.set.isEncoded { headline = "This erasure-coded file is intact" }
         var page = StatusPage.frame(core, about: "File \(id)", verdict: headline)
         // A refresh would make every replica read the file again.
         (page.isFailure, page.refreshes) = (!isGood, false)

@@ -17,12 +17,14 @@ extension Table<Job> {
                 Column("To") { "\($0.target?.url ?? "")" },
                 Column("State", "state", by: { $0.state.rawValue }) { job in
                     let step = job.step?.name
+                    let hasProgress = ["copy", "writeShards", "rebuildShards", "extract"].contains(
+                        step)
                     let share = Double(job.copied) / Double(max(job.bytes, 1))
                     let words = [job.error, job.remark].filter { !$0.isEmpty }.joined(
                         separator: "; ")
                     return """
                         \(job.state.rawValue)\(step.map { ": \($0)" } ?? "" as String)\
-                        \(step == "copy" ? HTML.bar(share) : "")\
+                        \(hasProgress ? HTML.bar(share) : "")\
                         \(words.isEmpty ? "" : "<small>\(words)</small>" as HTML)
                         """
                 },

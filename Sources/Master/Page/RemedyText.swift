@@ -26,6 +26,11 @@ struct RemedyText {
         case .setReplication(let replication): "volume replication \(replication) \(id)"
         case .forget: "volume forget \(id)"
         case .repair: "volume repair \(id)"
+        case .encode(let ratio, let force):
+            "volume encode\(ratio.map { " -shards=\($0)" } ?? "")\(force ? " -force" : "") \(id)"
+        case .decode(let force): "volume decode\(force ? " -force" : "") \(id)"
+        case .verifyShards: "volume verify \(id)"
+        case .discardShards: "volume delete -yes -unlistedShards \(id)"
         case .create, .move, .join, .delete, .deleteInCollection, .vacuum, .audit: "cluster status"
         }
     }

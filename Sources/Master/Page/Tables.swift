@@ -20,6 +20,7 @@ struct DiskRow {
     var garbage: UInt64 = 0
     var volumes = 0
     var freeSlots = 0
+    var shardBytes: UInt64 = 0
 
     /// Returns the rows of the disconnected servers, followed by those of the connected ones.
     static func rows(
@@ -35,7 +36,8 @@ struct DiskRow {
 
     private static func rows(of server: ServerNode, _ peers: PeerVersions) -> [DiskRow] {
         var garbage: [String: UInt64] = [:]
-        for held in server.volumes.values {
+        // A thin replica's garbage lies in shards, mostly on other servers.
+        for held in server.volumes.values where !held.isThin {
             garbage[LayoutKey.canonical(held.info.diskType), default: 0] &+=
                 held.info.deletedByteCount
         }
@@ -48,6 +50,7 @@ struct DiskRow {
             row.space = server.diskSpace[type] ?? DiskSpace()
             row.garbage = garbage[type] ?? 0
             row.volumes = server.used[type] ?? 0
+            row.shardBytes = server.shardUsage(type).bytes
             return row
         }
     }
@@ -85,7 +88,10 @@ extension Table<DiskRow> {
                 Column("Disk type", "type", by: { $0.type }) { "\($0.type)" },
                 Column("Volumes", "volumes", number: { UInt64($0.volumes) }) { row in
                     guard row.state != nil else { return "" }
-                    let slots = Quantity.count(row.freeSlots, "free slot")
+                    var slots = Quantity.count(row.freeSlots, "free slot")
+                    if row.shardBytes > 0 {
+                        slots += ", \(Quantity.size(row.shardBytes)) of shards"
+                    }
                     return "\(HTML.number(row.volumes))<small>\(slots)</small>"
                 },
                 Column("Used", "full", number: { UInt64($0.space.share * 10_000) }) { row in

@@ -34,7 +34,7 @@ struct UsableSpace {
     private static func mayAddSlots(_ server: ServerNode, _ diskType: String) -> Bool {
         let limits = server.directorySlots.values
             .filter { LayoutKey.canonical($0.diskType) == diskType }.map(\.maxVolumes)
-        let free = (server.maxVolumes[diskType] ?? 0) - (server.used[diskType] ?? 0)
+        let free = (server.maxVolumes[diskType] ?? 0) - server.takenSlots(diskType)
         return free >= 8 && free <= 15 * limits.count && limits.contains { $0.isMultiple(of: 8) }
     }
 

@@ -17,13 +17,14 @@ enum VolumePage {
         guard let view = core.leaderView else {
             throw PageFailure(503, "No leader is available", core.whyNotLeader)
         }
-        if let volume = view.health(of: id) { return (view, volume) }
-        let shards = view.topology.places(of: id).map(\.url)
-        guard shards.isEmpty else {
+        if let shards = SeaweedFSVolume(id, in: view.topology) {
             throw PageFailure(
-                200, "Volume \(id) is erasure-coded",
-                "Its shards are on \(shards.listed()). This master does not check them.")
+                200, "Volume \(id) is erasure-coded in SeaweedFS's format",
+                "\(shards.present) of \(shards.total) shards are on "
+                    + "\(shards.holders.map(\.server.url).listed()). Nothing checks or repairs them "
+                    + "until they are converted; the cluster's status has the command.")
         }
+        if let volume = view.health(of: id) { return (view, volume) }
         guard !view.conditions.isWarmingUp, view.topology.unavailability(of: id) == nil else {
             throw PageFailure(
                 503, "No server has reported volume \(id) yet",
@@ -72,15 +73,23 @@ enum VolumePage {
                 id: "jobs", title: "Jobs", body: Table<Job>.jobs(address).html(jobs, of: jobs.count)
             ),
         ]
+        if let base = set.base { page.facts.append(("Erasure coding", "\(base.encoding.ratio)")) }
+        if case let rows = ShardRow.all(of: set), !rows.isEmpty {
+            let body = Table<ShardRow>.shards(address).html(rows, of: rows.count)
+            page.sections.insert(Page.Section(id: "shards", title: "Shards", body: body), at: 1)
+        }
         return page.html
     }
 
     private static func verdict(_ volume: VolumeHealth, _ isHealthy: Bool) -> String {
         guard volume.set.isLive else {
+            if volume.set.hasOnlyShards { return "has only shards" }
+            if volume.set.row.stage == .converting { return "is being converted" }
             return volume.set.row.stage == .deleted ? "was deleted" : "is being created"
         }
         if volume.has(.expired) { return "has expired" }
         guard isHealthy else { return "needs attention" }
+        if let base = volume.set.base { return "is healthy, with \(base.encoding.ratio) shards" }
         let copies = volume.set.members.count
         return "is healthy, with \(copies == 1 ? "one copy" : "\(copies) copies")"
     }
@@ -110,7 +119,12 @@ enum VolumePage {
                     return "\(row.path)<small>\(row.dataCenter), \(row.rack)</small>"
                 },
                 figure("Files") { HTML.number($0.files) },
-                figure("Size") { Quantity.size($0.size) },
+                Column("Size") { replica in
+                    guard let observed = replica.observed else { return "" }
+                    let size = Quantity.size(observed.info.size)
+                    guard observed.status?.base != nil else { return "\(size)" }
+                    return "\(size)<small>thin: \(Quantity.size(observed.localSize)) here</small>"
+                },
                 figure("Garbage") { Quantity.size($0.deletedByteCount) },
             ])
     }

@@ -54,6 +54,9 @@ extension MasterRPC {
         routes.unary(MasterPb_Seaweed.lookupVolume) {
             try await lookupVolume(request: $0, context: $1)
         }
+        routes.unary(MasterPb_Seaweed.lookupShards) {
+            try await lookupShards(request: $0, context: $1)
+        }
         routes.unary(MasterPb_Seaweed.lookupEcVolume) {
             try await lookupEcVolume(request: $0, context: $1)
         }

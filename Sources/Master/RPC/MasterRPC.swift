@@ -1,8 +1,9 @@
 import Access
+import Cluster
 import Model
 import RPC
-import Synchronization
 import ReplicaControl
+import Synchronization
 import WireMessages
 
 /// A master's gRPC service, `master_pb.Seaweed`.
@@ -127,16 +128,46 @@ struct MasterRPC: RPCService {
         return core.locations(request)
     }
 
+    /// Lists the connected copies of an encoding's shards, the most useful ones first.
+    ///
+    /// A new leader's list may be incomplete. Volume servers keep the holders that they know.
+    func lookupShards(
+        request: MasterPb_LookupShardsRequest, context: ServerContext
+    ) async throws -> MasterPb_LookupShardsResponse {
+        let shards = try findShards {
+            $0.shards(of: request.volumeID).filter { $0.status.id.encoding == request.encodingID }
+        }
+        func isGood(_ shard: ObservedShard) -> Bool {
+            !shard.status.isDamaged && !shard.server.isSilent
+        }
+        return MasterPb_LookupShardsResponse(
+            (shards.filter(isGood) + shards.filter { !isGood($0) }).map {
+                ShardLocation(number: $0.status.id.number, server: $0.server.address)
+            })
+    }
+
+    /// Runs a query on the leader, and throws if an empty result would be premature.
+    private func findShards<Found: Sendable>(_ query: (Topology) -> [Found]) throws -> [Found] {
+        try core.requireLeadership()
+        let (found, retryAfter) = core.shared.withLock { (query($0.topology), $0.retryAfter) }
+        guard found.isEmpty, let retryAfter else { return found }
+        throw RPCError(
+            code: .unavailable, message: "\(AssignRefusal.warmingUp(seconds: retryAfter))")
+    }
+
     func lookupEcVolume(
         request: MasterPb_LookupEcVolumeRequest, context: ServerContext
     ) async throws -> MasterPb_LookupEcVolumeResponse {
-        try core.requireLeadership()
         let id = request.volumeID
+        let holders = try findShards { topology in
+            topology.currentSeaweedFSHolders(of: id).map {
+                ($0.shardNumbers, topology.location(of: $0.server.key))
+            }
+        }
         var locations: [UInt32: [MasterPb_Location]] = [:]
-        for server in core.shared.withLock({ $0.topology.shardServers(id) }) {
-            let bits = server.shards.volumes[id] ?? 0
-            for shard in 0..<UInt32(UInt32.bitWidth) where bits & (1 << shard) != 0 {
-                locations[shard, default: []].append(MasterPb_Location(server.location))
+        for case (let numbers, let location?) in holders {
+            for shard in numbers {
+                locations[UInt32(shard), default: []].append(MasterPb_Location(location))
             }
         }
         guard !locations.isEmpty else {

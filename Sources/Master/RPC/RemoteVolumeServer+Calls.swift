@@ -29,6 +29,7 @@ extension RemoteVolumeServer: VolumeServerPeer {
         case .compact(let id): try await vacuumCompact(id)
         case .commitCompaction(let id): result.size = try await vacuumCommit(id).size
         case .discardCompaction(let id): try await vacuumCleanup(id)
+        case .shards: preconditionFailure("shard operations are sent with perform")
         }
         return result
     }

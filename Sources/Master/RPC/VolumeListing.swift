@@ -46,7 +46,7 @@ struct CollectionUsage: Sendable, Hashable {
     var deletedBytes: UInt64 = 0
     /// The size in bytes, counting one replica per volume.
     var size: UInt64 = 0
-    /// The size in bytes of all replicas.
+    /// The size in bytes of all replicas and shards.
     var physicalSize: UInt64 = 0
 }
 
@@ -66,7 +66,11 @@ extension Topology {
             usage.deletes = usage.deletes.saturatingAdd(largest.deleteCount)
             usage.deletedBytes = usage.deletedBytes.saturatingAdd(largest.deletedByteCount)
             usage.size = usage.size.saturatingAdd(largest.size)
-            for copy in copies { usage.physicalSize = usage.physicalSize.saturatingAdd(copy.size) }
+            let sizes =
+                encodedVolumes[id] == nil
+                ? copies.map(\.size)
+                : replicas(of: id).map(\.localSize) + shards(of: id).map(\.status.size)
+            for size in sizes { usage.physicalSize = usage.physicalSize.saturatingAdd(size) }
         }
         return usage
     }
@@ -89,9 +93,9 @@ extension Topology {
         return info
     }
 
-    /// The collections that have erasure-coded volumes.
+    /// The collections that have shards in SeaweedFS's format.
     var shardCollections: [String] {
-        ExactName.distinct(servers.values.flatMap(\.shards.collections))
+        ExactName.distinct(servers.values.flatMap(\.seaweedFSShards.collections))
     }
 
     /// Builds the `VolumeList` response without volumes, in the order of ``serversByPlace``.
@@ -160,7 +164,7 @@ extension ServerNode {
 
     /// Returns the matching shards, grouped by disk type and sorted by id.
     func shardsByDisk(_ filter: VolumeFilter) -> [String: [ShardInfo]] {
-        let taken = shards.list.filter { filter.takes($0.id, of: $0.collection) }
+        let taken = seaweedFSShards.list.filter { filter.takes($0.id, of: $0.collection) }
         return Dictionary(grouping: taken) { LayoutKey.canonical($0.diskType) }
     }
 

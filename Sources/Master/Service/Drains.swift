@@ -90,10 +90,19 @@ extension Topology {
             if row?.stage == .deleted || others.contains(where: { row?[$0] != nil }) { continue }
             problems.append("volume \(id) is here but not open: \(absence)")
         }
-        if drain.directory == nil, !server.shards.volumes.isEmpty {
+        // The catalog does not list shards, so only the server's whole list shows that none is here.
+        if server.isLoading { problems.append("the server is still reporting its volumes") }
+        let disk = drain.directory.flatMap { server.disks.firstIndex(of: $0.name) }
+        let unconverted = server.seaweedFSShards.list.filter {
+            disk == nil || disk == Int($0.diskID)
+        }
+        if case let ids = Set(unconverted.map(\.id)).sorted(), let first = ids.first {
             problems.append(
-                "shards of \(server.shards.volumes.count) erasure-coded volumes: move them with "
-                    + "the SeaweedFS shell")
+                "shards of \(Quantity.count(ids.count, "erasure-coded volume")) in SeaweedFS's format "
+                    + "(\(ids.listed(8))): "
+                    + (drain.server?.storesShards == true
+                        ? "convert each, as with weed volume encode \(first)"
+                        : "move them with the SeaweedFS shell"))
         }
         let names = drain.directory.map {
             [$0.path, ProblemPlace.volumes(in: $0.path), ProblemPlace.duplicates(in: $0.path)]
@@ -157,15 +166,14 @@ extension MasterCore {
         }
         // Record the totals before the drain starts, because small volumes move immediately.
         var progress = DrainProgress(view.conditions)
-        for id in view.topology.volumes(on: server.key) {
-            guard let set = ReplicaSet(id, in: view.topology),
-                let member = set.members.first(where: { member in
-                    directories.contains { $0.id == member.directory }
-                })
-            else { continue }
-            (progress.volumes, progress.bytes) = (
-                progress.volumes + 1, progress.bytes &+ member.info.size
-            )
+        let drained = Set(directories.map(\.id))
+        for id in view.topology.servers[server.key]?.involvedVolumes ?? [] {
+            guard let set = ReplicaSet(id, in: view.topology) else { continue }
+            let sizes =
+                set.members.filter { drained.contains($0.directory) }.map(\.localSize)
+                + set.shards.filter { drained.contains($0.directory) }.map(\.status.size)
+            if !sizes.isEmpty { progress.volumes += 1 }
+            progress.bytes = sizes.reduce(progress.bytes, &+)
         }
         shared.withLock { [progress, marks] in $0.leader?.drainProgress[marks[0]] = progress }
         try await mark(marks, isDrained: true)

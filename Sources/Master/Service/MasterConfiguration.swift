@@ -16,9 +16,9 @@ public struct MasterConfiguration: Sendable {
     public var peers = PeerList.absent
     /// The initial election timeout and Raft heartbeat interval.
     public var raft = RaftSettings()
-    /// Whether to postpone enabling the catalog, so that the masters can still be downgraded.
+    /// Whether to keep the format of the masters' state, so that they can still be downgraded.
     ///
-    /// This has no effect once the catalog is enabled.
+    /// This postpones the catalog if it is off, and erasure coding if it was never used.
     public var holdsUpgrade: Bool {
         get { raft.holdsUpgrade }
         set { raft.holdsUpgrade = newValue }
@@ -47,6 +47,10 @@ public struct MasterConfiguration: Sendable {
     public var balanceIntervalSeconds = 10 * 60
     /// Seconds between comparisons of the members of each volume; 0 disables them.
     public var auditIntervalSeconds = 6 * 3600
+    /// Seconds without a change after which a full volume is erasure-coded; 0 disables that.
+    package var encodeAfterSeconds = 0
+    /// The ratio for that policy, and for requests that specify none.
+    package var encodeRatio = ShardRatio.standard
     /// The push gateway for metrics, which is also announced to volume servers.
     public var metricsGateway: MetricsGateway?
     /// The maximum length of warm-up, in which a new leader waits for volume servers to reconnect.

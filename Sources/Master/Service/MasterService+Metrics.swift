@@ -42,7 +42,9 @@ extension MasterCore {
             guard volume.has(.underReplicated), let info = volume.set.members.first?.info else {
                 return
             }
-            short[LayoutKey(info), default: 0] += 1
+            var key = LayoutKey(info)
+            key.replication = volume.set.row.layoutReplication
+            short[key, default: 0] += 1
         }
         guard let leader = cluster.leader else { return }
         text.gauge("SeaweedFS_master_admin_lock", "1 while a client holds the admin lock.") {
@@ -54,7 +56,7 @@ extension MasterCore {
             for row in misplaced { $0.add(["collection": row.collection, "id": "\(row.id)"], 1) }
         }
         MasterCore.write(leader.view.topology, short: short, to: &text)
-        MasterCore.write(leader.health, now: leader.view.conditions.now, to: &text)
+        MasterCore.write(leader, to: &text)
         MasterCore.write(leader.view.scheduler, to: &text)
         text.gauge(
             "weed_cluster_healthy", "1 if weed cluster status finds no problem, otherwise 0."
@@ -110,12 +112,19 @@ extension MasterCore {
         }
     }
 
-    private static func write(_ health: Health, now: Duration, to text: inout MetricsText) {
+    private static func write(_ leader: ClusterView.LeaderHealth, to text: inout MetricsText) {
+        let (health, now) = (leader.health, leader.view.conditions.now)
+        let lacking: [VolumeIssue.Kind] = [
+            .lost, .onlyStale, .underReplicated, .shardsLost, .shardsMissing,
+        ]
+        text.gauge("weed_volumes_encoded", "Number of erasure-coded volumes, by shard format.") {
+            $0.add(["format": "weed"], leader.view.topology.encodedVolumes.count)
+            $0.add(["format": "seaweedfs"], leader.seaweedFSVolumes.count)
+        }
         text.gauge(
             "weed_files_have_all_copies",
-            "1 if all known volumes are fully replicated, otherwise 0."
-        ) { $0.add(health.count(.lost, .onlyStale, .underReplicated) == 0 ? 1 : 0) }
-        let lacking: [VolumeIssue.Kind] = [.lost, .onlyStale, .underReplicated]
+            "1 if all known volumes have all replicas and shards, otherwise 0."
+        ) { $0.add(lacking.allSatisfy { leader.count($0) == 0 } ? 1 : 0) }
         let since = lacking.compactMap { health.findings[$0]?.degradedSince }.min() ?? now
         text.gauge(
             "weed_copies_missing_seconds",
@@ -126,7 +135,7 @@ extension MasterCore {
         }
         text.gauge("weed_volumes_with_issue", "Number of volumes that have an issue.") {
             for kind in VolumeIssue.Kind.allCases where kind.severity.isFault {
-                $0.add(["issue": kind.rawValue], health.count(kind))
+                $0.add(["issue": kind.rawValue], leader.count(kind))
             }
         }
         text.gauge(

@@ -76,10 +76,12 @@ struct LastKnownLocations: Sendable {
     var urls: Set<String> { Set(servers.keys.map(\.url)) }
 
     /// Returns the cached locations of a volume, or else of its shards, sorted by address.
-    func locations(of id: VolumeID) -> [ServerLocation] {
+    func locations(of id: VolumeID, orShards: Bool = true) -> [ServerLocation] {
         let places = servers.filter { $0.value.volumes.contains(id) }
         let whole = places.filter { !$0.key.areShards }
-        return (whole.isEmpty ? places : whole).values.map(\.location).sorted { $0.url < $1.url }
+        return (whole.isEmpty && orShards ? places : whole).values.map(\.location).sorted {
+            $0.url < $1.url
+        }
     }
 }
 
@@ -94,8 +96,10 @@ extension MasterShared {
         guard places.isEmpty, retryAfter != nil, topology.catalog[id]?.stage != .deleted else {
             return places
         }
+        let hasNoMembers = topology.catalog[id].map { $0.stage == .converting } ?? true
         return awaitedMembers(of: id, collection: collection)
-            ?? topology.previousLocations.locations(of: id)
+            ?? topology.previousLocations.locations(
+                of: id, orShards: hasNoMembers)
     }
 
     /// Returns the locations of the members that a new leader still expects to appear in
@@ -133,13 +137,15 @@ extension MasterShared {
         let places = places(of: id, collection: collection)
         // `retryAfter` comes last, because it copies the leader's state and reads the clock.
         guard let layout = topology.volumes[id]?.layout,
-            places.count < topology.layouts[layout].key.replication.copies, retryAfter != nil
+            places.count < topology.encodedVolumes[id]?.members
+                ?? topology.layouts[layout].key.replication.copies,
+            retryAfter != nil
         else { return places }
         if let awaited = awaitedMembers(of: id, collection: collection) {
             return places + awaited.filter { !places.contains($0) }
         }
         return places
-            + topology.previousLocations.locations(of: id).filter { earlier in
+            + topology.previousLocations.locations(of: id, orShards: false).filter { earlier in
                 guard !places.contains(where: { $0.url == earlier.url }) else { return false }
                 return topology.server(at: earlier.url).map { $0.absence(of: id) == .opening }
                     ?? leader?.warmUp.isAwaiting(earlier.url) ?? true

@@ -10,6 +10,10 @@ struct ReportedReplica: Equatable {
     /// Whether the replica is read-only solely because an operator or a tool marked it so.
     var isMarked = false
 
+    var isThin: Bool { status?.base != nil }
+    /// The bytes that the replica takes on its own server.
+    var localSize: UInt64 { isThin ? status?.localSize ?? 0 : info.size }
+
     var listed: ListedReplica { ListedReplica(info: info, status: status, isMarked: isMarked) }
 }
 
@@ -72,7 +76,7 @@ extension ServerNode {
             changes.significant.formUnion(now.symmetricDifference(held))
             held = now
         }
-        shards.take(heartbeat)
+        seaweedFSShards.take(heartbeat)
         return changes
     }
 
@@ -92,6 +96,7 @@ extension ServerNode {
         replica.isNew = old.isNew
         guard old != replica else { return }
         store(replica)
+        replica.status?.localSize = old.status?.localSize ?? 0
         if old.status == replica.status, LayoutKey(old.info) == LayoutKey(info),
             old.info.diskID == info.diskID, old.info.isReadOnly == info.isReadOnly
         {

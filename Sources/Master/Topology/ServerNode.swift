@@ -30,6 +30,7 @@ struct ServerNode {
     private(set) var isLeaving = false
     /// Whether the server executes directives from the leader.
     private(set) var takesDirectives = false
+    private var storesShards = false
     /// Seconds since its last heartbeat.
     var silentSeconds = 0
     /// Whether a heartbeat is queued on the master; that wait does not count as silence.
@@ -57,11 +58,13 @@ struct ServerNode {
     private(set) var pending: [String: Int] = [:]
     /// The number of volumes, by disk type.
     private(set) var used: [String: Int] = [:]
-    /// The total size of the volumes, by disk type.
+    /// The number of thin replicas among ``used``, which take no slot.
+    private var thin: [String: Int] = [:]
+    /// The total size of the replicas' own files, by disk type.
     private(set) var usedBytes: [String: UInt64] = [:]
     private(set) var volumes = ServerReplicas()
-    /// The server's shards of erasure-coded volumes.
-    var shards = HeldShards()
+    var shards = ShardTotals()
+    var seaweedFSShards = SeaweedFSShards()
     /// The volumes present in more than one directory, with the indexes of those directories.
     var duplicateVolumes: [VolumeID: [UInt32]] = [:]
     /// The problems that the server reports for its directories, keyed as ``ProblemPlace``
@@ -94,6 +97,8 @@ struct ServerNode {
     /// The leader rejects heartbeats with more than `Topology.serverVolumeLimit` volumes. The
     /// margin leaves room for volumes that are still being created or copied.
     static let placementLimit = Topology.serverVolumeLimit - 64
+    /// The shard count at which a server counts as full, with a margin for the same reason.
+    private static let shardPlacementLimit = Topology.serverShardLimit - 1024
     /// The seconds without a heartbeat (three intervals) after which a server gets no new files.
     static let silenceLimit = 15
     /// The maximum length of a directory path in the catalog, in bytes.
@@ -117,6 +122,12 @@ struct ServerNode {
 
     /// The names under which the catalog knows the server's directories.
     var directoryNames: [String] { directories.isEmpty ? [id] : directories.sorted() }
+
+    /// The volumes of which the server has a replica or a shard, unordered.
+    var involvedVolumes: [VolumeID] {
+        volumes.keys
+            + shards.volumes.union(seaweedFSShards.volumes.keys).filter { !volumes.contains($0) }
+    }
 
     /// The server's addresses for lookup responses.
     var location: ServerLocation {
@@ -146,8 +157,10 @@ struct ServerNode {
         areFactsStale =
             areFactsStale || changed || disks != server.disks
             || takesDirectives != heartbeat.takesDirectives
+            || storesShards != heartbeat.storesShards
             || !heartbeat.paths.isEmpty && paths != heartbeat.paths
         (takesDirectives, silentSeconds) = (heartbeat.takesDirectives, 0)
+        storesShards = heartbeat.storesShards
         directories = server.directories
         disks = server.disks
         // Heartbeats with another cluster's id were already rejected.
@@ -203,7 +216,7 @@ struct ServerNode {
             key: key, id: id, address: location.address, publicURL: publicURL,
             location: Location(dataCenter: dataCenter, rack: rack), directories: usable,
             diskTypes: maxVolumes.keys.sorted(), takesDirectives: takesDirectives,
-            isSilent: isSilent, peerFailures: peerFailures)
+            storesShards: storesShards, isSilent: isSilent, peerFailures: peerFailures)
     }
 
     // MARK: Slots
@@ -211,16 +224,27 @@ struct ServerNode {
     /// Returns the number of free slots after reservations; never negative.
     func free(_ diskType: String) -> Int {
         if isInMaintenance || isDrained || isLeaving || isSilent { return 0 }
-        let taken = (used[diskType] ?? 0) + (pending[diskType] ?? 0) + shards.slots(diskType)
+        if shards.count >= ServerNode.shardPlacementLimit { return 0 }
+        let taken = takenSlots(diskType) + (pending[diskType] ?? 0)
         let room = ServerNode.placementLimit - pending.values.reduce(volumes.count, +)
         return max(0, min((maxVolumes[diskType] ?? 0) - taken, room))
+    }
+
+    /// Returns the number of slots that full replicas and shards take.
+    func takenSlots(_ diskType: String) -> Int {
+        (used[diskType] ?? 0) - (thin[diskType] ?? 0) + shardUsage(diskType).slots
+            + seaweedFSShards.slots(diskType)
+    }
+
+    func shardUsage(_ diskType: String) -> (slots: Int, bytes: UInt64) {
+        shards.usage { LayoutKey.canonical(directorySlots[$0]?.diskType ?? "") == diskType }
     }
 
     func capacity(_ diskType: String) -> Capacity {
         var capacity = Capacity()
         capacity.maxVolumes = maxVolumes[diskType] ?? 0
         capacity.freeVolumes = free(diskType)
-        capacity.usedBytes = usedBytes[diskType] ?? 0
+        capacity.usedBytes = (usedBytes[diskType] ?? 0) &+ shardUsage(diskType).bytes
         capacity.freeBytes = diskSpace[diskType]?.free
         capacity.isClosed = isInMaintenance || isDrained
         return capacity
@@ -262,12 +286,17 @@ struct ServerNode {
         guard let most = maxVolumes[diskType] else {
             return "\(url) has no \(shown) disk"
         }
-        var text = "\(url) has \(used[diskType] ?? 0) of \(most) \(shown) volumes"
+        var text = "\(url) has \(takenSlots(diskType)) of \(most) \(shown) volumes"
+        if shards.count > 0 { text += ", counting its \(Quantity.count(shards.count, "shard"))" }
         if let making = pending[diskType], making > 0 { text += " and \(making) being created" }
-        if most > 0, used[diskType] ?? 0 >= most, problems.isEmpty, !isDrained {
+        if most > 0, takenSlots(diskType) >= most, problems.isEmpty, !isDrained {
             text += " (the limit of its -max)"
         }
-        if volumes.count >= ServerNode.placementLimit { text += ", the most for one server" }
+        if volumes.count >= ServerNode.placementLimit
+            || shards.count >= ServerNode.shardPlacementLimit
+        {
+            text += ", the most for one server"
+        }
         if isInMaintenance { text += ", it is in maintenance" }
         if isDrained { text += ", it is being drained" }
         if isLeaving { text += ", it is stopping" }
@@ -284,8 +313,7 @@ struct ServerNode {
     /// Returns the scheduler's view of this server's replica of a volume.
     func replica(of id: VolumeID) -> ObservedReplica? {
         guard let facts, let reported = volumes[id] else { return nil }
-        let disk = Int(reported.info.diskID)
-        let directory = (disk < diskIDs.count ? diskIDs[disk] : nil) ?? facts.directories[0].id
+        let directory = directory(reported.info.diskID, facts)
         var replica = ObservedReplica(
             server: facts, directory: directory, info: reported.info, status: reported.status)
         (replica.isNew, replica.isHeld) = (reported.isNew, held.contains(id))
@@ -293,14 +321,25 @@ struct ServerNode {
         return replica
     }
 
+    /// Returns the scheduler's view of one of this server's shards.
+    func observed(_ shard: ShardStatus) -> ObservedShard? {
+        facts.map {
+            ObservedShard(server: $0, directory: directory(shard.diskID, $0), status: shard)
+        }
+    }
+
+    private func directory(_ disk: UInt32, _ facts: ConnectedServer) -> DirectoryID {
+        (disk < diskIDs.count ? diskIDs[Int(disk)] : nil) ?? facts.directories[0].id
+    }
+
     func absence(of id: VolumeID) -> Absence? {
         absences[id] ?? (isLoading ? .opening : removed.contains(id) ? .removed : nil)
     }
 
-    /// A checksum of ``volumes`` and ``absences``.
+    /// A checksum of ``volumes``, ``shards`` and ``absences``.
     ///
     /// The server sends its own checksum, which differs only if a heartbeat was missed or misread.
-    var digest: UInt64 { volumes.digest &+ absenceDigest }
+    var digest: UInt64 { volumes.digest &+ shards.digest &+ absenceDigest }
 
     /// Sets or clears a volume's absence, and returns the previous value.
     @discardableResult
@@ -327,21 +366,23 @@ struct ServerNode {
     }
 
     mutating func store(_ replica: ReportedReplica) {
-        if let old = volumes.update(replica) { uncount(old.info) }
+        if let old = volumes.update(replica) { uncount(old) }
         let type = LayoutKey.canonical(replica.info.diskType)
         used[type, default: 0] += 1
-        usedBytes[type, default: 0] &+= replica.info.size
+        usedBytes[type, default: 0] &+= replica.localSize
+        if replica.isThin { thin[type, default: 0] += 1 }
     }
 
     mutating func drop(_ id: VolumeID) {
-        if let old = volumes.remove(id) { uncount(old.info) }
+        if let old = volumes.remove(id) { uncount(old) }
     }
 
-    private mutating func uncount(_ info: VolumeInfo) {
-        let type = LayoutKey.canonical(info.diskType)
+    private mutating func uncount(_ replica: ReportedReplica) {
+        let type = LayoutKey.canonical(replica.info.diskType)
         let left = (used[type] ?? 1) - 1
         used[type] = left > 0 ? left : nil
-        usedBytes[type, default: 0] &-= info.size
+        usedBytes[type, default: 0] &-= replica.localSize
+        if replica.isThin { thin[type, default: 0] -= 1 }
     }
 
     /// Traps if the counters or the digest disagree with the replicas; for tests.
@@ -351,10 +392,10 @@ struct ServerNode {
             counted[LayoutKey.canonical(held.info.diskType), default: 0] += 1
         }
         precondition(counted == used, "\(url) counts \(used) volumes, has \(counted)")
-        let bytes = volumes.values.reduce(0) { $0 &+ $1.info.size }
+        let bytes = volumes.values.reduce(0) { $0 &+ $1.localSize }
         precondition(usedBytes.values.reduce(0, &+) == bytes, "\(url) counts other bytes")
         let terms = volumes.values.map(\.listed.digest) + absences.map { $1.digest(of: $0) }
-        precondition(terms.reduce(0, &+) == digest, "\(url) has another digest")
+        precondition(terms.reduce(shards.digest, &+) == digest, "\(url) has another digest")
         precondition(pending.values.allSatisfy { $0 > 0 }, "\(url) makes less than no volume")
         for type in Set(maxVolumes.keys).union(used.keys) {
             precondition(free(type) >= 0, "\(url) has less than no room")

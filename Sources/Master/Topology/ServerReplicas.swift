@@ -120,6 +120,8 @@ struct ServerReplicas {
         common.status?.openID = 0
         common.status?.epoch &= ~0xFFFF_FFFF
         common.status?.scrubbedAt &= ~0xFFFF_FFFF
+        // No other replica has this base, so caching the profile would only evict useful ones.
+        if replica.isThin { return Profile(common) }
         if let last = profiles.last, last.replica == common { return last }
         let known = profiles.lastIndex { $0.replica == common }
         let profile = known.map { profiles.remove(at: $0) } ?? Profile(common)

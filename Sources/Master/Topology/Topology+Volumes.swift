@@ -21,9 +21,11 @@ extension Topology {
     func unavailability(of id: VolumeID, collection: String = "") -> String? {
         let exists: Bool
         if let set = ReplicaSet(id, in: self) {
-            exists = set.isLive && (collection.isEmpty || set.row.collection.isExactly(collection))
+            exists =
+                (set.isLive || set.row.stage == .converting)
+                && (collection.isEmpty || set.row.collection.isExactly(collection))
         } else {
-            exists = isAwaitingAdoption(id)
+            exists = isAwaitingAdoption(id) || !shards(of: id).isEmpty
         }
         // Volume servers and SeaweedFS filers recognize "temporarily unavailable".
         return exists
@@ -50,13 +52,10 @@ extension Topology {
     /// Returns the locations of a volume; an empty `collection` matches any.
     func places(of id: VolumeID, collection: String = "") -> [ServerLocation] {
         guard let entry = volumes[id] else {
-            // Any server with a shard can serve reads of an erasure-coded volume.
-            return shardServers(id)
-                .filter {
-                    collection.isEmpty
-                        || $0.shards.collection(of: id)?.isExactly(collection) == true
-                }
-                .map(\.location)
+            // Any server with one of SeaweedFS's shards serves all files of the volume.
+            return servingHolders(of: id)
+                .filter { collection.isEmpty || $0.collection.isExactly(collection) }
+                .compactMap { location(of: $0.server.key) }
         }
         let isWanted =
             collection.isEmpty || layouts[entry.layout].key.collection.isExactly(collection)
@@ -101,7 +100,7 @@ extension Topology {
     /// A snapshot of all volume and shard locations, grouped by server.
     var allLocations: [LocationChange] {
         servers.values.flatMap { server in
-            let shards = server.shards.volumes.keys.sorted()
+            let shards = server.seaweedFSShards.volumes.keys.filter { !wasConverted($0) }.sorted()
             let listed = server.volumes.keys.filter {
                 self.volumes[$0]?.lookup.contains(server.key) == true
             }

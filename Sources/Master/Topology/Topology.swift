@@ -18,6 +18,8 @@ struct Topology {
     var catalog = Catalog()
     /// The active drains, and each volume's valid replicas as release 0.1 recorded them.
     var legacyMembership = LegacyMembership()
+    /// See ``ConsensusStatus/erasureBlocker``.
+    var erasureBlocker: String?
 
     private(set) var servers = ServerTable()
     /// The servers that are not shutting down, sorted by key.
@@ -32,8 +34,11 @@ struct Topology {
     private(set) var directoryOwners: [DirectoryID: ServerKey] = [:]
     private var serverKeys: [String: ServerKey] = [:]
     private var nextServerKey: ServerKey = 0
-    /// Servers with shards of erasure-coded volumes.
-    var shardLocations: [VolumeID: Set<ServerKey>] = [:]
+    private(set) var shardIndex = ShardIndex()
+    /// The total number of reported shards, without SeaweedFS's.
+    private(set) var shardCount = 0
+    /// The servers with shards in SeaweedFS's format, by volume.
+    var seaweedFSServers: [VolumeID: Set<ServerKey>] = [:]
     /// Every rack seen so far, by data center, so that a rack is still listed after its servers
     /// leave.
     private(set) var racks: [String: Set<String>] = [:]
@@ -42,6 +47,8 @@ struct Topology {
     ///
     /// ``refresh(_:)`` recomputes a volume's entry from the heartbeats and the catalog.
     var volumes = VolumeTable<VolumeEntry>()
+    /// The erasure-coded ones among ``volumes``, with the number of members that each wants.
+    var encodedVolumes = VolumeTable<(ratio: ShardRatio, members: Int)>()
     var layouts = Layouts()
     /// The volumes for which a job has blocked assigns, each with the kind of that job.
     var restrictions: [VolumeID: Job.Kind] = [:]
@@ -129,7 +136,7 @@ struct Topology {
         let key = register(heartbeat.server, link)
         guard let index = servers.index(forKey: key) else { return }
         let location = servers.values[index].location
-        let shards = Set(servers.values[index].shards.volumes.keys)
+        let shards = servers.values[index].seaweedFSShards.volumes
 
         let hasMoved = servers.values[index].update(heartbeat)
         let drains = activeDrains(servers.values[index])
@@ -141,29 +148,44 @@ struct Topology {
         }
         let hasNewFacts = updateFacts(of: key)
         takeReplicas(heartbeat, at: index, isFirst: isFirst, updatesAll: hasNewFacts || hasMoved)
-        setShards(
+        setSeaweedFSShards(
             of: key, from: (location, shards),
-            to: (servers.values[index].location, Set(servers.values[index].shards.volumes.keys)))
+            to: (servers.values[index].location, servers.values[index].seaweedFSShards.volumes))
     }
 
     private mutating func takeReplicas(
         _ heartbeat: Heartbeat, at position: Int, isFirst: Bool, updatesAll: Bool
     ) {
         let (key, count) = (servers.values[position].key, servers.values[position].volumes.count)
-        let changed = servers.values[position].take(
+        var changed = servers.values[position].take(
             heartbeat, isFirst: isFirst, isManaged: catalog.isEnabled)
         replicaCount += servers.values[position].volumes.count - count
+        changed.significant.formUnion(takeShards(heartbeat, at: position))
         var ids = changed.significant.sorted()
         for id in ids where servers.values[position].volumes.contains(id) {
             indexReplicas(id, adding: key)
         }
         if updatesAll {
-            ids += servers.values[position].volumes.keys.filter {
+            ids += servers.values[position].involvedVolumes.filter {
                 !changed.significant.contains($0)
             }
         }
         updateSoon(ids)
         for id in changed.resized { refresh(id) }
+    }
+
+    /// Applies the shards of a heartbeat, and returns the volumes whose shards have changed.
+    private mutating func takeShards(_ heartbeat: Heartbeat, at position: Int) -> [VolumeID] {
+        // The middle parts of a split heartbeat have already applied the full list.
+        if case .last = heartbeat.part { return [] }
+        let (key, count) = (servers.values[position].key, servers.values[position].shards.count)
+        var changed: [VolumeID] = []
+        for update in heartbeat.shardUpdates(after: servers.values[position].shards.volumes)
+        where shardIndex.apply(update, on: key, &servers.values[position].shards) {
+            changed.append(update.volume)
+        }
+        shardCount += servers.values[position].shards.count - count
+        return changed
     }
 
     /// Adds one second to each server's time without a heartbeat, and returns the servers that just
@@ -185,7 +207,7 @@ struct Topology {
     /// Returns `nil` if the server has sent a heartbeat in the meantime.
     mutating func noteSilence(of key: ServerKey) -> String? {
         guard updateFacts(of: key) else { return nil }
-        updateSoon(volumes(on: key))
+        updateSoon(servers[key]?.involvedVolumes.sorted() ?? [])
         return servers[key]?.url
     }
 
@@ -204,19 +226,23 @@ struct Topology {
         guard let server = servers.remove(key) else { return }
         serverKeys[server.id] = nil
         replaceFacts(server.facts, with: nil)
-        setShards(
-            of: key, from: (server.location, Set(server.shards.volumes.keys)),
-            to: (server.location, []))
+        setSeaweedFSShards(
+            of: key, from: (server.location, server.seaweedFSShards.volumes),
+            to: (server.location, [:]))
         replicaCount -= server.volumes.count
         let ids = server.volumes.keys.sorted()
         changes.removed(ids, at: server.location)
-        updateSoon(ids)
+        shardCount -= server.shards.count
+        updateSoon(ids + server.shards.volumes.filter { !server.volumes.contains($0) }.sorted())
     }
 
     /// Updates one batch of volumes now, and leaves the rest to ``updateOutdated()``.
     mutating func updateSoon(_ ids: [VolumeID]) {
         let first = Array(ids.prefix(Topology.refreshLimit))
-        for id in first { indexReplicas(id, adding: nil) }
+        for id in first {
+            indexReplicas(id, adding: nil)
+            shardIndex.prune(id, keeping: servers)
+        }
         update(first)
         outdated += ids.dropFirst(first.count)
     }
@@ -334,7 +360,7 @@ extension Topology: ClusterMap {
     }
 
     func replicas(of id: VolumeID) -> [ObservedReplica] {
-        guard let keys = replicaServers[id] else { return [] }
+        guard let keys = replicaServers[id], !isEmptyBesideShards(id) else { return [] }
         var replicas: [ObservedReplica] = []
         replicas.reserveCapacity(keys.count)
         for key in keys {
@@ -350,8 +376,21 @@ extension Topology: ClusterMap {
         servers[server]?.volumes.keys.sorted() ?? []
     }
 
+    func shards(of id: VolumeID) -> [ObservedShard] {
+        guard shardCount > 0 else { return [] }
+        return shardIndex[id].compactMap { key, status in
+            servers.index(forKey: key).flatMap { servers.values[$0].observed(status) }
+        }
+    }
+
+    func shardVolumes(on server: ServerKey) -> [VolumeID] {
+        servers[server]?.shards.volumes.sorted() ?? []
+    }
+
     func absence(of id: VolumeID, on server: ServerKey) -> Absence? {
-        servers.index(forKey: server).flatMap { servers.values[$0].absence(of: id) }
+        guard let index = servers.index(forKey: server) else { return nil }
+        if isEmptyBesideShards(id), servers.values[index].volumes.contains(id) { return .removed }
+        return servers.values[index].absence(of: id)
     }
 
     func isKnownHealthy(_ id: VolumeID) -> Bool {
@@ -359,13 +398,15 @@ extension Topology: ClusterMap {
     }
 
     var volumeIDs: [VolumeID] {
-        // Both lists are sorted, so one pass compares them. Ten million catalog lookups would take a second.
-        let listed = catalog.volumeIDs
-        var next = 0
-        let unlisted = replicaServers.keys.filter { id in
-            while next < listed.count, listed[next] < id { next += 1 }
-            return next == listed.count || listed[next] != id
+        // The lists are sorted, so one pass compares them. Ten million catalog lookups would take a second.
+        let reported = [replicaServers.keys, shardIndex.volumeIDs, seaweedFSServers.keys.sorted()]
+        return reported.reduce(catalog.volumeIDs) { listed, ids in
+            var next = 0
+            let unlisted = ids.filter { id in
+                while next < listed.count, listed[next] < id { next += 1 }
+                return next == listed.count || listed[next] != id
+            }
+            return unlisted.isEmpty ? listed : (listed + unlisted).sorted()
         }
-        return unlisted.isEmpty ? listed : (listed + unlisted).sorted()
     }
 }

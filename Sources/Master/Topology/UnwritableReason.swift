@@ -20,6 +20,7 @@ enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
     case notResponding(server: String)
     indirect case peerFailure(server: String, peer: String)
     case reconciling
+    case encoded
 
     var description: String {
         switch self {
@@ -44,6 +45,7 @@ enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
         case .notResponding(let server): "\(server) is not responding"
         case .peerFailure(let server, let peer): "\(server) cannot send changes to \(peer)"
         case .reconciling: "its replicas are being reconciled"
+        case .encoded: "erasure-coded"
         case .retiring: "empty for longer than its TTL: pending deletion"
         }
     }
@@ -53,7 +55,9 @@ extension Topology {
     /// Returns why a volume is not writable, or `nil` if it is.
     func reason(_ set: ReplicaSet) -> UnwritableReason? {
         if set.id > acceptedVolumeID { return .idNotAccepted }
-        if let job = restrictions[set.id] { return job == .vacuum ? .vacuuming : .retiring }
+        if let job = restrictions[set.id] {
+            return job == .vacuum ? .vacuuming : job == .expire ? .retiring : .encoded
+        }
         let members = set.members
         guard let first = members.first else {
             return .staleReplicas(of: set.id, on: set.replicas.compactMap(\.observed?.server.url))
@@ -62,6 +66,7 @@ extension Topology {
             guard let why = member.info.readOnlyReason else { continue }
             return .readOnly(server: member.server.url, why: why)
         }
+        if set.isEncoded || !set.row.encodings.listed.isEmpty { return .encoded }
         let size = members.map(\.info.size).max() ?? 0
         if size >= volumeSizeLimit { return .full(size: size, limit: volumeSizeLimit) }
         for member in members.dropFirst() {

@@ -51,11 +51,12 @@ extension Topology {
             let isAway = set.map { $0.isLive && $0.missing.contains { $0.server == nil } } ?? false
             if !isAway { layouts[old.layout].lowerGrowthTarget() }
             layouts.remove(id, from: old.layout)
-            volumes[id] = nil
+            (volumes[id], encodedVolumes[id]) = (nil, nil)
             return announce(id, from: old.lookup, to: ServerList())
         }
         var key = LayoutKey(first.info)
-        key.replication = set.row.replication
+        key.replication = set.row.layoutReplication
+        encodedVolumes[id] = set.base.map { ($0.encoding.ratio, set.wanted) }
         var entry = old ?? VolumeEntry(id: id, layout: layouts.add(id, to: key))
         if layouts[entry.layout].key != key {
             layouts.remove(id, from: entry.layout)
@@ -121,6 +122,14 @@ extension Topology {
             averageFile: files > 0 ? Int64(clamping: size / files) : 0,
             servers: ServerList(set.members.map(\.server.key)))
     }
+}
+
+extension VolumeRow {
+    /// The replication setting under which the volume is grouped into a ``Layout``.
+    ///
+    /// An encoded volume stays in the layout of its uploads. Its raised setting would create a
+    /// layout that no client asked for, and that never has a writable volume.
+    var layoutReplication: ReplicaPlacement { encodings.plainReplication ?? replication }
 }
 
 extension ReplicaSet {

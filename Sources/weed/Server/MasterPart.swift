@@ -187,6 +187,7 @@ extension MasterConfiguration {
         repairAfterSeconds = settings.repairAfterSeconds
         balanceIntervalSeconds = settings.balanceIntervalSeconds
         auditIntervalSeconds = settings.auditIntervalSeconds
+        (encodeAfterSeconds, encodeRatio) = (settings.encodeAfterSeconds, settings.encodeRatio)
         access = process.access.control
         disableHTTP = settings.isHTTPDisabled
         fileSizeLimit = settings.fileSizeLimit

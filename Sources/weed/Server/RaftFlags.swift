@@ -19,8 +19,8 @@ struct RaftFlags {
             "Raft heartbeat interval, at most a third of the election timeout. Default: 50ms.")
         holdsUpgrade = flags.isOn(
             "holdUpgrade",
-            "Keep the replica catalog off, so that release 0.1 can be installed again. "
-                + "No effect once the catalog is on.")
+            "Keep the masters' state in its present format, so that the earlier release can be "
+                + "installed again: do not turn on the catalog, or start to use erasure coding.")
     }
 }
 

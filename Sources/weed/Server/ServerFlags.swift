@@ -104,6 +104,8 @@ struct MasterFlags {
     let repairAfterSeconds: Int
     let balanceIntervalSeconds: Int
     let auditIntervalSeconds: Int
+    let encodeAfterSeconds: Int
+    let encodeShards: String
     let isHTTPDisabled: Bool
     let fileSizeLimitMB: Int?
     let metricsAddress: String
@@ -158,6 +160,13 @@ struct MasterFlags {
             prefix + "balanceIntervalSeconds", default: 600, MasterFlags.balanceHelp)
         auditIntervalSeconds = flags.value(
             prefix + "auditIntervalSeconds", default: 21_600, MasterFlags.auditHelp)
+        encodeAfterSeconds = flags.value(
+            prefix + "encodeAfterSeconds", default: 0,
+            "Erasure-code full volumes that have not changed for this many seconds; 0 disables that."
+        )
+        encodeShards = flags.value(
+            prefix + "encodeShards", default: "10+4",
+            "Data and parity shards for that policy, and for weed volume encode without -shards.")
         isHTTPDisabled = flags.isOn(
             "disableHttp",
             "Serve only health and cluster routes over HTTP\(isPart ? " on the master" : "").")

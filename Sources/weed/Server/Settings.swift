@@ -61,6 +61,9 @@ struct MasterSettings: Sendable {
     var balanceIntervalSeconds: Int
     /// The interval between comparisons of a volume's replicas; 0 disables them.
     var auditIntervalSeconds: Int
+    /// How long a full volume must be unchanged before it is erasure-coded; 0 disables that.
+    var encodeAfterSeconds: Int
+    var encodeRatio: ShardRatio
     /// Whether HTTP serves only the health and cluster routes.
     var isHTTPDisabled: Bool
     /// The maximum file size for `/submit`, in bytes; `nil` leaves the limit to the volume servers.
@@ -109,6 +112,14 @@ struct MasterSettings: Sendable {
             flags.auditIntervalSeconds, "\(prefix)auditIntervalSeconds", 0...31_536_000)
         balanceIntervalSeconds = try Checked.seconds(
             flags.balanceIntervalSeconds, "\(prefix)balanceIntervalSeconds", 0...31_536_000)
+        encodeAfterSeconds = try Checked.seconds(
+            flags.encodeAfterSeconds, "\(prefix)encodeAfterSeconds", 0...315_360_000)
+        guard let ratio = ShardRatio(parsing: flags.encodeShards.filter { $0 != " " }) else {
+            throw UsageError(
+                "-\(prefix)encodeShards=\(flags.encodeShards) must be the numbers of data and parity "
+                    + "shards, such as 10+4, and at most \(ShardRatio.totalLimit) together")
+        }
+        encodeRatio = ratio
         isHTTPDisabled = flags.isHTTPDisabled
         fileSizeLimit = try flags.fileSizeLimitMB.map {
             min(try Checked.megabytes($0, "\(prefix)fileSizeLimitMB"), Checked.fileSizeLimit)
