@@ -26,6 +26,18 @@ groups:
         annotations:
           summary: "{{ $value }} volumes have no current replica, so their files cannot be read"
           action: "Start their servers. `weed cluster status` names them."
+      - alert: WeedShardsLost
+        expr: weed_volumes_with_issue{issue="shardsLost"} > 0
+        for: 2m
+        annotations:
+          summary: "{{ $value }} erasure-coded volumes have too few shards, so some files cannot be read"
+          action: "Start the missing servers. `weed cluster status` names them."
+      - alert: WeedShardsDamaged
+        expr: weed_volumes_with_issue{issue="shardDamaged"} > 0
+        for: 30m
+        annotations:
+          summary: "{{ $value }} volumes have damaged shards that were not rebuilt"
+          action: "`weed cluster status` names the disks, and says why the rebuild fails."
       - alert: WeedUnhealthy
         expr: weed_cluster_healthy == 0
         for: 30m
@@ -36,7 +48,7 @@ groups:
         expr: weed_files_have_all_copies == 0
         for: 20m
         annotations:
-          summary: Volumes have been under-replicated for 20 minutes
+          summary: Volumes have been under-replicated or short of shards for 20 minutes
           action: "`weed cluster status` lists them and says why repair is blocked."
       - alert: WeedDirectoryRefusesWrites
         expr: SeaweedFS_volumeServer_disk_error_status > 0
@@ -74,10 +86,10 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value }} damaged files that were not repaired"
           action: "`weed cluster status` names them. Restore them from a backup, and check the disk."
       - alert: WeedScrubOverdue
-        expr: weed_scrub_overdue_volumes > 0
+        expr: weed_scrub_overdue_volumes > 0 or weed_scrub_overdue_shards > 0
         for: 6h
         annotations:
-          summary: "{{ $value }} volumes on {{ $labels.instance }} were not scrubbed within the period"
+          summary: "{{ $value }} volumes or shards on {{ $labels.instance }} were not scrubbed within the period"
           action: Check its log, or raise -maintenanceMBps or -scrubPeriodSeconds.
       - alert: WeedCopiesDiffer
         expr: weed_files_owed_oldest_seconds > 600

@@ -715,7 +715,13 @@ paths:
       x-permission: {master: admin}
       parameters:
         - $ref: "#/components/parameters/onlyVolume"
-        - {name: node, in: query, description: Selects the volumes with a replica on this host:port., schema: {type: string}}
+        - {name: node, in: query, description: Selects the volumes with a replica or shard on this host:port., schema: {type: string}}
+        - name: encoded
+          in: query
+          description: >-
+            Selects the volumes with encodings or shards. Only this listing has the volumes that consist of shards alone; their
+            replication, time to live, stage and mode are placeholders.
+          schema: {type: boolean}
         - name: issue
           in: query
           description: Selects the volumes with one of these comma-separated `Issue` values.
@@ -1001,7 +1007,7 @@ paths:
       description: |-
         | `kind` | Parameters | Effect |
         |---|---|---|
-        | `repair` | | Adds one missing replica, without the repair delay. |
+        | `repair` | | Adds one missing replica, or all missing shards and thin replicas, without the repair delay. |
         | `replication` | `replication` | Changes the setting and deletes surplus replicas. Further jobs add and move replicas. |
         | `remove` | `node`, optional `force` | Deletes one replica. |
         | `delete` | | Deletes the volume; on disconnected servers when they return. |
@@ -1009,22 +1015,38 @@ paths:
         | `accept` | Optional `node` | As `/vol/accept`. |
         | `discard` | `node` | Deletes a replica that its server cannot open and the catalog does not list. |
         | `forget` | | Gives up a volume that has no current replica. It is served again if its files return. |
+        | `encode` | Optional `shards`, `force`, `dryRun` | Erasure-codes the volume, changes its ratio, or converts SeaweedFS's shards. |
+        | `decode` | Optional `force`, `dryRun` | Turns shards, also SeaweedFS's, into full replicas. |
+        | `verifyShards` | | Has every shard read from its disk. Damaged ones are listed in the job, and rebuilt afterwards. |
+        | `discardShards` | Optional `dryRun` | Deletes the shards that the catalog does not list and no connected replica uses. |
       x-permission: {master: admin}
       parameters:
         - name: kind
           in: query
           required: true
           description: The job.
-          schema: {type: string, enum: [repair, replication, remove, delete, merge, accept, discard, forget]}
+          schema:
+            type: string
+            enum: [repair, replication, remove, delete, merge, accept, discard, forget, encode, decode, verifyShards, discardShards]
         - $ref: "#/components/parameters/volumeId"
         - {name: node, in: query, description: The server of the replica., schema: {type: string}}
         - {name: replication, in: query, description: The new setting., schema: {$ref: "#/components/schemas/Replication"}}
         - name: force
           in: query
-          description: Removes the replica without verifying that the others have all its files and deletes.
+          description: >-
+            `remove` does not verify that the other replicas have all files and deletes. A conversion goes on without missing
+            shards, and `decode` without members or with unreadable files; that can lose files and bring back deleted ones.
           schema: {type: boolean}
+        - name: shards
+          in: query
+          description: The default is the volume's present ratio, or else the master's `-encodeShards`.
+          schema: {$ref: "#/components/schemas/ShardRatio"}
+        - {name: dryRun, in: query, description: Only plans the job., schema: {type: boolean}}
         - $ref: "#/components/parameters/pretty"
       responses:
+        "200":
+          description: The plan of a dry run.
+          content: {application/json: {schema: {$ref: "#/components/schemas/JobResponse"}}}
         "202":
           description: The job runs in the background.
           content: {application/json: {schema: {$ref: "#/components/schemas/JobResponse"}}}
@@ -1928,6 +1950,8 @@ components:
           type: integer
           format: int64
           description: Volumes without a connected current replica. They count until they return or are forgotten.
+        volumesEncoded: {type: integer, format: int64, description: "Erasure-coded volumes, without those in SeaweedFS's format."}
+        volumesLackingShards: {type: integer, format: int64, description: Volumes of either format with missing shards.}
         volumesDiverged: {type: integer, format: int64, description: Volumes whose replicas are known to differ.}
         volumesInCompatibilityMode: {type: integer, format: int64, description: Volumes that replicate as SeaweedFS does.}
         catalog: {type: boolean, description: Whether the catalog is on.}
@@ -1986,6 +2010,7 @@ components:
         dataCenter: {type: string}
         rack: {type: string}
         volumes: {type: integer, format: int64, description: The number of replicas.}
+        shards: {type: integer, format: int64, description: The number of shards.}
         maxVolumes:
           type: integer
           format: int64
@@ -2132,6 +2157,7 @@ components:
           description: Volumes that are still being indexed.
         UnservedVolumes: {type: array, items: {$ref: "#/components/schemas/UnservedVolume"}}
         DamagedVolumes: {type: array, items: {$ref: "#/components/schemas/DamagedVolume"}}
+        Shards: {type: array, items: {$ref: "#/components/schemas/StoredShard"}}
         Scrub: {$ref: "#/components/schemas/Scrub"}
 
     DiskStatus:
@@ -2200,6 +2226,21 @@ components:
         Directory: {type: string}
         Shards: {type: integer, format: int64, description: The number of local shards.}
         Reason: {type: string}
+
+    StoredShard:
+      type: object
+      description: "`Ratio` is omitted if the shard's header is damaged."
+      required: [Id, Collection, Encoding, Number, DiskId, Size, Damaged, ScrubOverdue]
+      properties:
+        Id: {$ref: "#/components/schemas/VolumeId"}
+        Collection: {type: string}
+        Encoding: {type: string, description: The id of its encoding.}
+        Number: {type: integer, format: int64}
+        Ratio: {$ref: "#/components/schemas/ShardRatio"}
+        DiskId: {type: integer, format: int64, description: The position of its directory.}
+        Size: {type: integer, format: int64, description: The size of its file in bytes.}
+        Damaged: {type: boolean}
+        ScrubOverdue: {type: boolean}
 
     DamagedVolume:
       type: object
@@ -2366,8 +2407,8 @@ components:
         diskType: {type: string}
         stage:
           type: string
-          enum: [creating, adopting, established, deleted]
-          description: "`adopting` means that its replicas are being discovered."
+          enum: [creating, adopting, established, deleted, converting]
+          description: "`adopting` means that its replicas are being discovered, and `converting` that SeaweedFS's shards are being replaced."
         mode: {type: string, enum: [single, epochs, compatibility], description: How changes are replicated.}
         epoch: {type: integer, format: int64}
         healthy: {type: boolean}
@@ -2379,6 +2420,48 @@ components:
         obstacle: {type: string, description: "Why its next job cannot start, or its last job failed."}
         job: {type: integer, format: int64, description: The id of its current job.}
         replicas: {type: array, items: {$ref: "#/components/schemas/Replica"}}
+        ratio: {$ref: "#/components/schemas/ShardRatio"}
+        decodedReplication: {$ref: "#/components/schemas/Replication"}
+        encodings: {type: array, items: {$ref: "#/components/schemas/Encoding"}}
+        seaweedFSShards: {type: array, items: {$ref: "#/components/schemas/SeaweedFSShards"}}
+
+    ShardRatio:
+      type: string
+      description: The numbers of data and parity shards, at most 32 together.
+      example: "10+4"
+
+    Encoding:
+      type: object
+      required: [id, state, shards]
+      properties:
+        id: {type: string, description: "16 hexadecimal digits, as in the names of its shard files."}
+        state:
+          type: string
+          enum: [pending, ready, retired, unlisted]
+          description: Replicas use `ready` encodings. The leader deletes `retired` shards, and never `unlisted` ones.
+        ratio: {$ref: "#/components/schemas/ShardRatio"}
+        baseSize: {type: integer, format: int64, description: The bytes of the data file that the shards hold.}
+        missing: {type: array, items: {type: integer, format: int64}, description: The shards that no connected server has.}
+        shards: {type: array, items: {$ref: "#/components/schemas/Shard"}}
+
+    Shard:
+      type: object
+      required: [number, node, directory, size, state]
+      properties:
+        number: {type: integer, format: int64}
+        node: {type: string, description: The server's host:port.}
+        directory: {type: string}
+        size: {type: integer, format: int64, description: The size of its file in bytes.}
+        state: {type: string, enum: [intact, damaged]}
+
+    SeaweedFSShards:
+      type: object
+      description: One server's shards of a volume that has not been converted.
+      required: [node, numbers, size]
+      properties:
+        node: {type: string, description: The server's host:port.}
+        numbers: {type: array, items: {type: integer, format: int64}}
+        size: {type: integer, format: int64, description: Their total size in bytes; 0 if unknown.}
 
     Replica:
       type: object
@@ -2408,6 +2491,8 @@ components:
           description: Whether the leader has activated it since it was opened, so that its disk cannot have been swapped.
         size: {type: integer, format: int64, description: The size of its data file in bytes.}
         files: {type: integer, format: int64, description: The number of live files.}
+        base: {type: string, description: The id of a thin replica's encoding.}
+        localSize: {type: integer, format: int64, description: The size of a thin replica's own file. Its `size` includes the base.}
         uniqueFiles: {type: integer, format: int64, description: The files and deletes that it has and the members lack.}
 
     Issue:
@@ -2415,12 +2500,16 @@ components:
       enum:
         [lost, onlyStale, underReplicated, damaged, incomplete, diverged, hints, unreplicatedChanges, failing, silent,
          peerFailure, inactive, unverified, misplaced, overReplicated, settingsDiffer, notAdopted, readOnly, uniqueFiles,
-         uncompared, orphan, stale, marked, scrubOverdue, compatibility, expired]
+         uncompared, orphan, stale, marked, scrubOverdue, compatibility, expired, shardsLost, shardsMissing, shardDamaged,
+         shardsMisplaced, unlistedShards, converting, encoding]
       description: |-
         | Issue | Effect | Meaning |
         |---|---|---|
         | `lost` | `unreadable` | No replica is open. |
         | `onlyStale` | `unreadable` | No open replica is a member. |
+        | `shardsLost` | `unreadable` | Too few shards are connected to restore the others. |
+        | `shardsMissing` | `atRisk` | Shards are missing. |
+        | `shardDamaged` | `atRisk` | A shard is damaged. |
         | `underReplicated` | `atRisk` | Members are missing. |
         | `damaged` | `atRisk` | A member has damaged files. |
         | `incomplete` | `atRisk` | A member's index was rebuilt from a damaged data file. |
@@ -2440,9 +2529,13 @@ components:
         | `uniqueFiles` | `attention` | Another replica has changes that the members lack. |
         | `uncompared` | `attention` | Another replica has not been compared with the members. |
         | `orphan` | `attention` | A replica of a deleted volume still has files. |
+        | `shardsMisplaced` | `attention` | One server, rack or data center has more shards than may be lost. |
+        | `unlistedShards` | `attention` | The catalog does not know the encoding of some shards. |
+        | `converting` | `attention` | The conversion of SeaweedFS's shards has not finished. |
+        | `encoding` | `attention` | An encode has not added the thin replicas yet. |
         | `stale` | `note` | Another replica has nothing that the members need. |
         | `marked` | `note` | A member is read-only on request. |
-        | `scrubOverdue` | `note` | A member was not verified within the scrub period. |
+        | `scrubOverdue` | `note` | A member or shard was not verified within the scrub period. |
         | `compatibility` | `note` | The volume replicates as SeaweedFS does. |
         | `expired` | `note` | The volume's time to live has run out. |
 
@@ -2492,9 +2585,31 @@ components:
 
     JobResponse:
       type: object
-      required: [job]
+      description: A dry run has `plan` instead of `job`.
       properties:
         job: {$ref: "#/components/schemas/Job"}
+        plan: {$ref: "#/components/schemas/Plan"}
+
+    Plan:
+      type: object
+      required: [volume, kind, collection, bytes, steps, remark]
+      properties:
+        volume: {$ref: "#/components/schemas/VolumeId"}
+        kind: {type: string, description: As in `Job`.}
+        collection: {type: string}
+        bytes: {type: integer, format: int64, description: The size of the volume.}
+        steps: {type: array, items: {type: string}, description: Empty if there is nothing to do. A job may add steps as it runs.}
+        remark: {type: string, description: A note for the operator.}
+        ratio: {$ref: "#/components/schemas/ShardRatio"}
+        replication: {$ref: "#/components/schemas/Replication"}
+        shards: {type: array, items: {$ref: "#/components/schemas/ShardLocation"}, description: The shards to write.}
+
+    ShardLocation:
+      type: object
+      required: [number, node]
+      properties:
+        number: {type: integer, format: int64}
+        node: {type: string, description: The server's host:port.}
 
     JobList:
       type: object
@@ -2512,13 +2627,19 @@ components:
           type: string
           enum:
             [record, reconfigure, notify, create, repair, rejoin, join, move, drain, balance, placement, replication, prepare,
-             heal, audit, compare, merge, accept, forget, cleanup, remove, delete, expire, vacuum]
+             heal, audit, compare, merge, accept, forget, cleanup, remove, delete, expire, vacuum, encode, decode, convert, rebuild,
+             rebase, retire, verify]
         volume: {$ref: "#/components/schemas/VolumeId"}
         collection: {type: string}
         state: {type: string, enum: [waiting, running, done, failed, stopped]}
         requested: {type: boolean, description: False if the leader started it by itself.}
         queued: {type: boolean, description: Whether a waiting job waits only for its turn.}
         step: {type: string, description: The current step.}
+        ratio: {$ref: "#/components/schemas/ShardRatio"}
+        replication: {$ref: "#/components/schemas/Replication"}
+        shards: {type: array, items: {$ref: "#/components/schemas/ShardLocation"}, description: The shards that it writes.}
+        damagedShards: {type: array, items: {$ref: "#/components/schemas/ShardLocation"}}
+        lostFiles: {type: integer, format: int64, description: The files that `force` gave up.}
         source: {type: string, description: The server that it copies from.}
         target: {type: string, description: The server that it copies to.}
         bytes: {type: integer, format: int64, description: The size of the volume.}
@@ -2634,8 +2755,10 @@ components:
 
     CopyCount:
       type: object
+      description: An entry with `ratio` counts erasure-coded volumes, and `copies` their thin replicas.
       required: [copies, volumes]
       properties:
+        ratio: {$ref: "#/components/schemas/ShardRatio"}
         copies: {type: integer, format: int64}
         volumes: {type: integer, format: int64}
 
