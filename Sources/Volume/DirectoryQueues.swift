@@ -10,6 +10,8 @@ final class DirectoryQueues: Sendable {
     let path: String
     /// Threads for reads and other short work.
     let disk: WorkerPool
+    /// Threads for short work on thin replicas, whose reads wait for the shards on other servers.
+    let thin = WorkerPool(name: "thin", upTo: 64, waitingLimit: DirectoryQueues.waitingLimit)
     /// Threads for deleting and compacting volumes, which may take minutes.
     let admin = WorkerPool(name: "admin", upTo: 4, waitingLimit: DirectoryQueues.waitingLimit)
     /// Threads for work that reads a whole volume, which may take hours.
@@ -42,14 +44,19 @@ final class DirectoryQueues: Sendable {
         }
     }
 
-    var pools: [WorkerPool] { [disk, admin, scan] }
+    var pools: [WorkerPool] { [disk, thin, admin, scan] }
 
     /// A description of the stall while the disk does not respond; otherwise `nil`.
     var stall: String? { monitor?.stall }
 
-    /// Runs a read-only closure on ``disk``, and throws if the directory stalls before it returns.
-    func read<R: Sendable>(_ job: @escaping @Sendable () throws -> R) async throws -> R {
-        let work = Task { try await disk.run(job) }
+    /// Returns the threads for short work that may read the records of one of the volumes.
+    func readers(of volume: Volume) -> WorkerPool { volume.base == nil ? disk : thin }
+
+    /// Runs a closure that only reads `volume`, and throws if the directory stalls meanwhile.
+    func read<R: Sendable>(_ volume: Volume, _ job: @escaping @Sendable () throws -> R) async throws
+        -> R
+    {
+        let work = Task { try await readers(of: volume).run(job) }
         guard let result = await unlessStalled([self], { await work.result }) else {
             throw NeedleError.io(stall ?? "the disk of \(path) has stalled")
         }
@@ -67,6 +74,11 @@ struct Directories: Sendable {
     let store: VolumeStore
 
     subscript(volume: Volume) -> DirectoryQueues { all[volume.directory] }
+
+    /// Returns the threads for short work that may read a volume's records.
+    func readers(of id: VolumeID) -> WorkerPool {
+        store.volume(id).map { self[$0].readers(of: $0) } ?? pool(\.disk, of: id)
+    }
 
     /// Returns a pool of the volume's directory, or the shared pool if the volume is not local.
     func pool(_ kind: KeyPath<DirectoryQueues, WorkerPool>, of id: VolumeID) -> WorkerPool {
@@ -103,4 +115,12 @@ func unlessStalled<R: Sendable>(
     Task { end.yield(await work()) }
     // Wait in a separate task, so that cancelling the caller does not end the wait.
     return await Task { await results.first { _ in true } }.value
+}
+
+extension Error {
+    /// Whether too few shards responded to a read, which says nothing about the file.
+    var lacksShards: Bool { (self as? NeedleError)?.isBaseUnreachable == true }
+
+    /// Whether a job of these queues failed for a reason that deserves a 503.
+    var isTemporary: Bool { self is PoolBusy || lacksShards }
 }

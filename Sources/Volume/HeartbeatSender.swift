@@ -79,6 +79,8 @@ extension VolumeService {
         let port = self.port
         // Read these before the volumes, so that a volume that opens meanwhile is not missed.
         let (opening, closed) = (store.openingVolumes, store.closedDirectories)
+        // The volume limits depend on the slots that this counts.
+        let storedShards = shards.report()
         let (statuses, limits) = (store.directoryStatuses, store.maxVolumesByDirectory)
         let volumes = reportedVolumes.withLock { volumes in
             volumes.update(now: now)
@@ -122,6 +124,7 @@ extension VolumeService {
             report.absences[id] = .expired
         }
         report.takesDirectives = true
+        (report.storesShards, report.shards) = (true, storedShards)
         report.peerFailures = replicas.peerFailures
         report.keyMarks = policy.writeTokens.marks
         report.hasFailedReload = configuration.access.hasFailedReload

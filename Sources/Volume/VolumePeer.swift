@@ -20,7 +20,10 @@ struct VolumePeer: Sendable {
     }
 
     func deleteCollection(_ name: String) async throws(PeerError) {
-        try await run { store in _ = try store.deleteCollection(name) }
+        try await run { store in
+            _ = try store.deleteCollection(name)
+            try service.shards.deleteCollection(name)
+        }
     }
 
     /// Returns the fraction of a volume that is garbage, from 0 to 1.

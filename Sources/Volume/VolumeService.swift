@@ -39,6 +39,7 @@ public final class VolumeService: Sendable {
     /// replicas.
     let replicas: ReplicaHost
     let replicaEnvironment: ServerEnvironment
+    let shards: ShardService
     /// The persistent maintenance flag.
     let serverState: ServerState
     let logger: Logger
@@ -79,10 +80,12 @@ public final class VolumeService: Sendable {
         let events = EventLog()
         let logger = logger.heard { events.add($0) }
         let adminPool = WorkerPool(name: "shared", upTo: VolumeService.sharedThreads)
+        let bases = BaseSources()
         do {
             let store = try await adminPool.run {
                 var settings = configuration.store
                 settings.stallTimeout = configuration.stallTimeout
+                settings.bases = bases.source
                 return try VolumeStore(settings, logger: logger)
             }
             let hintLog: HintLog
@@ -103,10 +106,12 @@ public final class VolumeService: Sendable {
             let service = VolumeService(
                 configuration, store: store, directories: directories,
                 loops: loops, master: master, hintLog: hintLog, serverState: serverState,
-                events: events, logger: logger)
+                bases: bases, events: events, logger: logger)
+            await service.shards.start(configuration.store)
             do {
                 try await service.bind()
             } catch {
+                await service.shards.stop()
                 try? await adminPool.run { store.close() }
                 for pool in directories.all.flatMap(\.pools) { await pool.end() }
                 throw error
@@ -128,7 +133,7 @@ public final class VolumeService: Sendable {
     private init(
         _ configuration: VolumeConfiguration, store: VolumeStore, directories: Directories,
         loops: Loops, master: (any MasterPeer)?,
-        hintLog: HintLog, serverState: ServerState, events: EventLog,
+        hintLog: HintLog, serverState: ServerState, bases: BaseSources, events: EventLog,
         logger: Logger
     ) {
         self.configuration = configuration
@@ -151,6 +156,12 @@ public final class VolumeService: Sendable {
             loops: loops, peers: peers)
         replicas = ReplicaHost(
             replicaEnvironment, masters: master == nil ? .withoutCatalog : .unknown)
+        let shardEnvironment = ServerShardEnvironment(
+            server: replicaEnvironment, replicas: replicas, directories: directories,
+            state: serverState, address: address, locator: master as? any ShardLocator)
+        shards = ShardService(
+            shardEnvironment, bases: bases, scrubPeriod: configuration.scrubPeriodSeconds,
+            logger: logger)
         reportedVolumes = Mutex(ReportedVolumes(store: store, host: replicas, hintLog: hintLog))
         let peerReader = PeerReader(
             client: peers.http, locationCache: locationCache, instruments: instruments,
@@ -222,6 +233,7 @@ public final class VolumeService: Sendable {
         await parts.server?.shutdown(grace: grace)
         peers.http.shutdown()
         await replicaEnvironment.channels.close()
+        await shards.stop()
         let (store, all) = (store, directories.all)
         await unlessStalled(all) { [compatibility] in await compatibility.replayer.finish() }
         await unlessStalled(all) { [scrub = parts.scrub] in
@@ -280,7 +292,7 @@ extension VolumeConfiguration {
 
 extension WorkerPool {
     /// Finishes the queued jobs and stops the threads, without blocking the cooperative pool.
-    fileprivate func end() async {
+    func end() async {
         await withCheckedContinuation { continuation in
             SystemThread.detach(name: "pool-end") {
                 self.shutdown()

@@ -55,6 +55,24 @@ package struct ShardTable: Sendable, Equatable {
         return (ids.compactMap { self[$0] }, ids.filter { self[$0] == nil })
     }
 
+    /// Visits the shards of a table without copying all of them; each volume's are consecutive.
+    package struct Iterator: IteratorProtocol, Sendable {
+        fileprivate let table: ShardTable
+        fileprivate var numbers: [Int]
+        fileprivate var page: [ShardStatus] = []
+
+        package mutating func next() -> ShardStatus? {
+            while page.isEmpty, let number = numbers.popLast() {
+                page = table.pages[number]?.entries.values.sorted { $0.id > $1.id } ?? []
+            }
+            return page.popLast()
+        }
+    }
+
+    package func makeIterator() -> Iterator {
+        Iterator(table: self, numbers: pages.keys.sorted(by: >))
+    }
+
     package static func == (one: ShardTable, other: ShardTable) -> Bool {
         one.count == other.count && one.changes(since: other).changed.isEmpty
     }

@@ -89,7 +89,7 @@ struct LocalChunkFetcher: ChunkFetcher {
         _ chunk: FileID, in volume: Volume, isConfirmed: Bool, _ loop: Loop,
         _ then: @escaping (Result<any ContentReader, any Error>) -> Void
     ) {
-        let pool = directories[volume].disk
+        let pool = directories[volume].readers(of: volume)
         loop.run({ try Self.find(chunk, in: volume) }, on: pool) { result in
             switch result {
             case .success((let body, isGzip: true)):
@@ -161,7 +161,7 @@ struct LocalChunkFetcher: ChunkFetcher {
     /// Looks up `chunks` in the local indexes, and returns `before` with the results added.
     ///
     /// A chunk that cannot be read from another replica also has its checksum verified, until
-    /// `verifiedBytes` is reached.
+    /// `verifiedBytes` is reached. Thin replicas are left out: these threads must not wait for shards.
     private func check(_ chunks: ArraySlice<FileID>, after before: Findings) -> Findings {
         var found = before
         for chunk in chunks where found.missing == nil {
@@ -175,7 +175,7 @@ struct LocalChunkFetcher: ChunkFetcher {
         where found.missing == nil && found.damaged == nil
             && found.verifiedBytes < LocalChunkFetcher.verifiedBytes
         {
-            guard let volume = store.volume(chunk.volume),
+            guard let volume = store.volume(chunk.volume), volume.base == nil,
                 remote == nil || volume.replication.copies == 1,
                 replicas.readRule(of: volume) == .local
             else { continue }
@@ -244,7 +244,8 @@ struct LocalChunkFetcher: ChunkFetcher {
         } catch let error as ChunkError {
             throw error
         } catch {
-            throw ChunkError(status: 500, fileID: chunk, reason: "\(error)")
+            throw ChunkError(
+                status: error.lacksShards ? 503 : 500, fileID: chunk, reason: "\(error)")
         }
     }
 }
@@ -297,7 +298,9 @@ final class ChunkManifestReader: ContentReader {
             then(
                 result.mapError { error in
                     error as? ChunkError
-                        ?? ChunkError(status: 500, fileID: chunk.fileID, reason: "\(error)")
+                        ?? ChunkError(
+                            status: error.lacksShards ? 503 : 500, fileID: chunk.fileID,
+                            reason: "\(error)")
                 })
         }
     }

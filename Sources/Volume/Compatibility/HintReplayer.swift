@@ -251,7 +251,7 @@ final class HintReplayer: Sendable {
         let needle: StoredNeedle?
         do {
             // `read` throws if the disk stalls, so hints in other directories are not held up.
-            needle = try await directories[volume].read {
+            needle = try await directories[volume].read(volume) {
                 try volume.read(id.key, cookie: id.cookie)
             }
         } catch {

@@ -23,7 +23,9 @@ extension VolumeService {
         text.gauge("SeaweedFS_volumeServer_max_volumes", "Maximum number of volumes.") {
             $0.add(slots)
         }
-        writeVolumes(to: &text)
+        let shards = ShardSummary(self)
+        shards.write(to: &text)
+        writeVolumes(to: &text, shards)
         writeDirectories(to: &text)
         writeQueues(to: &text)
         writeCopies(to: &text)
@@ -37,7 +39,8 @@ extension VolumeService {
         }
     }
 
-    private func writeVolumes(to text: inout MetricsText) {
+    private func writeVolumes(to text: inout MetricsText, _ shards: ShardSummary) {
+        let (encoded, thinSizes) = (shards.collections, store.thinSizes)
         let collections = Dictionary(grouping: store.volumes.map(\.info)) {
             ExactName($0.collection)
         }
@@ -46,6 +49,9 @@ extension VolumeService {
         text.gauge("SeaweedFS_volumeServer_volumes", "Volumes by collection.") {
             for (name, volumes) in collections {
                 $0.add(["collection": name, "type": "volume"], volumes.count)
+            }
+            for (name, count, _) in encoded {
+                $0.add(["collection": name, "type": "ec_shards"], count)
             }
         }
         text.gauge(
@@ -68,11 +74,12 @@ extension VolumeService {
             "Size of data files, and bytes that a vacuum would reclaim."
         ) {
             for (name, volumes) in collections {
-                let size = volumes.reduce(0) { $0 + $1.size }
+                let size = volumes.reduce(0) { $0 + (thinSizes[$1.id] ?? $1.size) }
                 let garbage = volumes.reduce(0) { $0 + $1.deletedByteCount }
                 $0.add(["collection": name, "type": "normal"], size)
                 $0.add(["collection": name, "type": "deleted_bytes"], garbage)
             }
+            for (name, _, bytes) in encoded { $0.add(["collection": name, "type": "ec"], bytes) }
         }
     }
 

@@ -1,6 +1,7 @@
 import Model
 import Needles
 import ReplicaControl
+import Replication
 import Synchronization
 
 /// Produces the `/status` response in pieces, so that its memory does not grow with the volumes.
@@ -10,20 +11,25 @@ struct StatusDocument: Sendable {
     /// The size at which a piece ends after the current entry.
     static let pieceBytes = 64 << 10
 
-    /// The parts of the document; each one after the head is a pass over the open volumes.
-    private enum Part { case head, losses, scrubs, volumes, end }
+    /// The parts of the document; each one after the shards is a pass over the open volumes.
+    private enum Part { case head, shards, losses, scrubs, volumes, end }
 
     private let service: VolumeService
     private var json: JSONWriter
     private var part = Part.head
     /// The last volume that the current part has visited.
     private var last: VolumeID?
+    /// The shards that are still to be written.
+    private var shards: ShardTable.Iterator
+    private let hasShards: Bool
     private var hasLosses = false
     private var scrubAge: UInt64 = 0
 
     init(_ service: VolumeService, pretty: Bool) {
         self.service = service
         json = JSONWriter(pretty: pretty)
+        let table = service.shards.host.shards
+        (shards, hasShards) = (table.makeIterator(), table.count > 0)
     }
 
     var isComplete: Bool { part == .end }
@@ -31,7 +37,11 @@ struct StatusDocument: Sendable {
     /// Returns the next piece, which never ends inside a string.
     mutating func nextPiece(bytes: Int = StatusDocument.pieceBytes) -> [UInt8] {
         while !isComplete, json.bytes.count < bytes {
-            if part != .head, let volume = service.store.volumes(after: last, limit: 1).first {
+            if part == .shards, let shard = shards.next() {
+                StatusJSON.write(shard, to: &json)
+            } else if part != .head, part != .shards,
+                let volume = service.store.volumes(after: last, limit: 1).first
+            {
                 last = volume.id
                 write(volume)
             } else {
@@ -53,7 +63,7 @@ struct StatusDocument: Sendable {
             StatusJSON.write(lossOf: volume, to: &json)
         case .scrubs: StatusJSON.write(scrubOf: volume, to: &json)
         case .volumes: json.value(volume.info)
-        case .head, .end: break
+        case .head, .shards, .end: break
         }
     }
 
@@ -61,6 +71,10 @@ struct StatusDocument: Sendable {
         switch part {
         case .head:
             writeHead(of: service.store)
+            if hasShards { beginArray("Shards") }
+            part = .shards
+        case .shards:
+            if hasShards { json.end(.array) }
             part = .losses
         case .losses:
             if hasLosses { json.end(.array) }

@@ -40,6 +40,20 @@ extension StatusJSON {
         }
     }
 
+    static func write(_ shard: ShardStatus, to json: inout JSONWriter) {
+        json.object {
+            $0.field("Id", UInt64(shard.id.volume))
+            $0.field("Collection", shard.collection)
+            $0.field("Encoding", Encoding.name(of: shard.id.encoding))
+            $0.field("Number", shard.id.number)
+            if let ratio = shard.ratio { $0.field("Ratio", ratio.description) }
+            $0.field("DiskId", UInt64(shard.diskID))
+            $0.field("Size", shard.size)
+            $0.field("Damaged", shard.isDamaged)
+            $0.field("ScrubOverdue", shard.isScrubOverdue)
+        }
+    }
+
     /// Writes the JSON object for a volume that lost part of its data file.
     static func write(lossOf volume: Volume, to json: inout JSONWriter) {
         json.object {

@@ -7,19 +7,21 @@ import Synchronization
 
 /// The HTML status page of a volume server: health issues, then directories and volumes.
 enum StatusPage {
-    /// The query parameter prefixes of the volume and directory tables.
-    static let tables = ["", "d-"]
+    /// The query parameter prefixes of the volume, directory and shard tables.
+    static let tables = ["", "d-", "s-"]
 
     static func html(_ service: VolumeService, _ address: TableQuery) -> HTML {
         let volumes = StatusJSON.sorted(service.store.volumes)
         let directories = DirectoryRow.rows(service, volumes)
         let scrub = ScrubSummary(service)
+        let (shards, thinSizes) = (ShardSummary(service), service.store.thinSizes)
         var page = Page(
             "weed volume server \(service.url)",
             healthIssues: service.missingVolumeIssues + service.healthIssues(directories, volumes)
-                + [scrub.issue].compactMap(\.self),
-            verdict: volumes.isEmpty
-                ? "No volumes yet" : "The replicas on this server are healthy",
+                + shards.issues + [scrub.issue].compactMap(\.self),
+            verdict: volumes.isEmpty && shards.isEmpty
+                ? "No volumes yet"
+                : "The \(volumes.isEmpty ? "shards" : "replicas") on this server are healthy",
             summary: masters(service), sections: [],
             footer: "Version \(service.configuration.version), server \(service.store.serverID)")
         func sum(_ field: KeyPath<VolumeInfo, UInt64>) -> UInt64 {
@@ -28,9 +30,10 @@ enum StatusPage {
         func requests(_ counter: borrowing Atomic<UInt64>) -> String {
             HTML.number(counter.load(ordering: .relaxed))
         }
+        let stored = volumes.reduce(shards.bytes) { $0 &+ (thinSizes[$1.id] ?? $1.size) }
         page.facts = [
             ("Files", HTML.number(volumes.reduce(0) { $0 + $1.files })),
-            ("Stored", Quantity.size(sum(\.size))),
+            ("Stored", Quantity.size(stored)),
             ("Garbage", Quantity.size(sum(\.deletedByteCount))),
             ("Volumes", HTML.number(volumes.count)),
             ("Oldest scrub", scrub.fact),
@@ -39,7 +42,7 @@ enum StatusPage {
         ]
         let phases = service.phases
         let table = Table<VolumeInfo>.volumes(
-            address, limit: service.store.volumeSizeLimit, phases: phases)
+            address, limit: service.store.volumeSizeLimit, phases: phases, thinSizes: thinSizes)
         let search = table.search.lowercased()
         let found = volumes.filter { $0.isFound(by: search, phases[$0.id]) }
         page.sections = [
@@ -51,6 +54,10 @@ enum StatusPage {
                 id: "volumes", title: "Volumes", body: table.html(found, of: volumes.count)),
             service.events.section,
         ]
+        if !shards.isEmpty {
+            let paths = directories.map(\.status.path)
+            page.sections.insert(shards.section(address, directories: paths), at: 2)
+        }
         return page.html
     }
 
@@ -74,6 +81,7 @@ struct DirectoryRow {
     /// The maximum number of volumes.
     let limit: Int
     var volumes = 0
+    var shardSlots = 0
     /// The number of bytes that compacting the directory's volumes would free.
     var garbage: UInt64 = 0
 
@@ -85,6 +93,10 @@ struct DirectoryRow {
         for volume in volumes where Int(volume.diskID) < rows.count {
             rows[Int(volume.diskID)].volumes += 1
             rows[Int(volume.diskID)].garbage &+= volume.deletedByteCount
+        }
+        var slots = ShardSlots()
+        for (number, count) in slots.update(to: service.shards.report()) {
+            rows[number].shardSlots = count
         }
         return rows
     }
@@ -117,7 +129,8 @@ extension Table<DirectoryRow> {
                 Column("Directory", "path", by: { $0.status.path }) { "\($0.status.path)" },
                 Column("Disk", "type", by: { $0.type }) { "\($0.type.isEmpty ? "hdd" : $0.type)" },
                 Column("Volumes", "volumes", number: { UInt64($0.volumes) }) {
-                    let slots = Quantity.count(max(0, $0.limit - $0.volumes), "free slot")
+                    let slots = Quantity.count(
+                        max(0, $0.limit - $0.volumes - $0.shardSlots), "free slot")
                     return "\(HTML.number($0.volumes))<small>\(slots)</small>"
                 },
                 Column("Used", "full", number: { UInt64($0.share * 10_000) }) { row in
@@ -138,7 +151,8 @@ extension Table<DirectoryRow> {
 
 extension Table<VolumeInfo> {
     fileprivate static func volumes(
-        _ address: TableQuery, limit: UInt64, phases: [VolumeID: ReplicaPhase]
+        _ address: TableQuery, limit: UInt64, phases: [VolumeID: ReplicaPhase],
+        thinSizes: [VolumeID: UInt64]
     ) -> Table {
         let phase = { @Sendable (info: VolumeInfo) in phases[info.id].map { "\($0)" } ?? "" }
         return Table(
@@ -149,6 +163,10 @@ extension Table<VolumeInfo> {
                 Column("Collection", "collection", by: { $0.collection }) { "\($0.collection)" },
                 Column("Files", "files", number: { $0.files }) { "\(HTML.number($0.files))" },
                 Column("Size", "size", number: { $0.size }) { info in
+                    if let local = thinSizes[info.id] {
+                        return
+                            "\(Quantity.size(info.size))<small>encoded; \(Quantity.size(local)) here</small>"
+                    }
                     guard limit > 0 else { return "\(Quantity.size(info.size))" }
                     let garbage = Double(info.deletedByteCount) / Double(limit)
                     return """

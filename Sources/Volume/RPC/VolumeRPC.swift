@@ -41,7 +41,8 @@ public enum VolumeRPC {
         rpc.masterHosts = masters
         return try await RPCServer.start(
             host: host, port: port, services: [rpc], loops: loops, tls: .volumeGRPC,
-            maxRequestBytes: requestBytes, logger: logger)
+            maxRequestBytes: requestBytes,
+            fast: ShardRPCService(shards: rpc.service.shards).fastPath, logger: logger)
     }
 }
 

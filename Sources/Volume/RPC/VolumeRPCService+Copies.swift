@@ -26,14 +26,14 @@ extension VolumeRPCService {
     ) async throws {
         let id = request.volumeID
         if request.isEcVolume {
-            // This server stores no erasure-coded shards.
+            // SeaweedFS's tools cannot copy shards from this server.
             if request.ignoreSourceFileNotFound { return }
             throw RPCError(code: .notFound, message: "CopyFile not found ec volume id \(id)")
         }
         let volume = try VolumeRPCService.volume(
             id, service.store,
             otherwise: RPCError(code: .notFound, message: "not found volume id \(id)"))
-        let data = volume.snapshot
+        let data = request.acceptsThin ? volume.snapshot.local : volume.snapshot
         let revision = request.compactionRevision
         guard revision == VolumeRPCService.anyRevision || revision == UInt32(data.revision) else {
             throw RPCError(code: .unknown, message: "volume \(id) is compacted")
@@ -165,7 +165,9 @@ extension VolumeRPCService {
     ) async throws {
         try checkMaintenance()
         let id = request.volumeID
-        let (source, status) = try await fileStatus(of: id, at: request.sourceDataNode)
+        // A tool gets a full replica, because its source may be in another cluster than this server.
+        let (source, status) = try await fileStatus(
+            of: id, at: request.sourceDataNode, acceptsThin: request.isJoining)
         let isByTool = !request.isMoving && !request.isJoining
         let order = VolumeCopyOptions(
             request, asksToJoin: isByTool ? try await hasCatalog("copy volume \(id)") : false)
@@ -236,12 +238,13 @@ extension VolumeRPCService {
 
     /// Fetches the status of a volume's files from another server.
     func fileStatus(
-        of id: VolumeID, at address: String
+        of id: VolumeID, at address: String, acceptsThin: Bool
     ) async throws -> (source: PeerAddress, status: FileStatus) {
         guard let channels, let source = PeerAddress(address) else {
             throw noServer(address)
         }
-        let status = try await VolumeTransfer.status(of: id, at: source, channels)
+        let status = try await VolumeTransfer.status(
+            of: id, at: source, channels, acceptsThin: acceptsThin)
         return (source, status)
     }
 

@@ -17,7 +17,7 @@ extension VolumeRPCService {
             } catch {
                 let status = RPCError(thrown: error)
                 throw RPCError(
-                    code: status.code,
+                    code: error.lacksShards ? .unavailable : status.code,
                     message: "read needle blob offset \(request.offset) size \(request.size): "
                         + status.message)
             }

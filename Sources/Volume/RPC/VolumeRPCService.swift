@@ -82,6 +82,7 @@ struct VolumeRPCService: RPCService {
         routes.unary(Pb.volumeHold, volumeHold)
         routes.unary(VolumeServerPb_ReplicaReads.readReplica, readReplica)
         routes.serverStreaming(Pb.direct, direct)
+        ShardRPCService(shards: service.shards).register(in: &routes)
     }
 
     /// Runs blocking `work` on `pool`, and converts its errors to the gRPC statuses that SeaweedFS
@@ -102,13 +103,14 @@ struct VolumeRPCService: RPCService {
     }
 
     /// The threads for short work on a volume.
-    func disk(_ id: VolumeID) -> WorkerPool { service.directories.pool(\.disk, of: id) }
+    func disk(_ id: VolumeID) -> WorkerPool { service.directories.readers(of: id) }
 
     /// The threads for long work on a volume.
     func admin(_ id: VolumeID) -> WorkerPool { service.directories.pool(\.admin, of: id) }
 
     static func status(_ error: NeedleError) -> RPCError {
         switch error {
+        case _ where error.isBaseUnreachable: RPCError(code: .unavailable, message: "\(error)")
         case .noVolume, .notFound: RPCError(code: .notFound, message: "\(error)")
         case .overloaded: RPCError(code: .resourceExhausted, message: "\(error)")
         case .notEmpty: RPCError(code: .failedPrecondition, message: "\(error)")
@@ -272,6 +274,11 @@ extension VolumeRPCService {
             $0.datFileSize = info.size
             $0.fileCount = info.fileCount
             $0.compactionRevision = UInt32(info.compactRevision)
+            if request.acceptsThin, volume.base != nil {
+                let data = volume.snapshot
+                ($0.datFileSize, $0.plainSize) = (data.local.length, data.length)
+                $0.compactionRevision = UInt32(data.revision)
+            }
             $0.collection = info.collection
             $0.diskType = info.diskType
             $0.version = UInt32(info.version)

@@ -69,8 +69,13 @@ final class ReadFailureLog: Sendable {
     private let logger: Logger
     /// The number of reads that hit a damaged record.
     let damagedReads = Atomic<UInt64>(0)
+    /// The number of reads for which too few shards responded.
+    let unavailableReads = Atomic<UInt64>(0)
 
     init(_ logger: Logger) { self.logger = logger }
+
+    /// Counts a read that lacked shards. It is not logged, because an outage affects many files.
+    func noteUnavailable() { unavailableReads.add(1, ordering: .relaxed) }
 
     /// Records a failed read; logs it and returns `true` only for the file's first failure.
     @discardableResult

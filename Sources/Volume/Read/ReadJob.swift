@@ -17,8 +17,6 @@ struct ReadJob: Sendable {
     let exchange: Exchange
     let fileID: FileID
     let context: ReadContext
-    /// The index of the data directory that holds the local replica, if there is one.
-    var directory = 0
 
     /// Whether the local replica is known to be up to date, so that a miss can be reported as 404.
     var isConfirmed = true
@@ -30,8 +28,8 @@ struct ReadJob: Sendable {
         return job
     }
 
-    /// The worker threads for blocking I/O on the disk of the local replica.
-    var pool: WorkerPool { context.directories.all[directory].disk }
+    /// The worker threads for blocking reads of the local replica.
+    var pool: WorkerPool { context.directories.readers(of: fileID.volume) }
 
     var includesDeleted: Bool { ask.query?.includesDeleted ?? false }
 
@@ -152,6 +150,11 @@ struct ReadJob: Sendable {
         switch response.body {
         case _ where ask.isHead: send(response)
         case .none, .bytes: send(response)
+        // Shards are verified as they are read, and reading ahead would fetch them twice.
+        case .content(.file(let file), let range) where file.isInBase:
+            prefetch(response, .file(file), [.content(range)])
+        case .parts(.file(let file), let parts, _) where file.isInBase:
+            prefetch(response, .file(file), parts)
         case .content(.file(let file), let range): verify(file, [range]) { send(response) }
         case .parts(.file(let file), let parts, _):
             let ranges = parts.compactMap {
@@ -262,8 +265,9 @@ struct ReadJob: Sendable {
         if case .closed? = error as? NeedleError, context.store.volume(fileID.volume) == nil {
             return RemoteRead.serve(request, exchange, fileID: fileID, context: context)
         }
-        if let busy = error as? PoolBusy {
-            var response = ReadResponse.failure(503, message: "\(busy)\n")
+        if error.isTemporary {
+            if error.lacksShards { context.failures.noteUnavailable() }
+            var response = ReadResponse.failure(503, message: "\(error)\n")
             response.extras = ReadResponse.unavailable.extras
             if !RemoteRead.tryOthers(self, else: response) { send(response) }
             return

@@ -23,7 +23,7 @@ enum ReadPath {
         }
         let job = ReadJob(
             request: request, ask: ReadRequest(request, urlName: urlName), exchange: exchange,
-            fileID: fileID, context: context, directory: volume.directory)
+            fileID: fileID, context: context)
         context.replicas.withReadRule(of: volume, on: exchange.loop) { rule in
             switch rule {
             case .local: job.read(volume)

@@ -1,5 +1,6 @@
 import Needles
 import Platform
+import Replication
 import Synchronization
 
 /// Periodically reads and verifies all stored data, with one ``Scrubber`` per data directory.
@@ -11,11 +12,19 @@ final class BackgroundScrub: Sendable {
     private let store: VolumeStore
     private let scrubbers: [Scrubber]
     private let tasks: [Task<Void, Never>]
+    private let shardTasks: [Task<Void, Never>]
 
-    init(_ store: VolumeStore, directories: Int, periodSeconds: UInt64) {
+    init(_ store: VolumeStore, shards: ShardHost, directories: Int, periodSeconds: UInt64) {
         let pool = WorkerPool(name: "scrub", count: min(directories, BackgroundScrub.threadLimit))
         (self.store, self.pool) = (store, pool)
         scrubbers = (0..<directories).map { _ in Scrubber(periodSeconds: periodSeconds) }
+        shardTasks = (0..<directories).map { number in
+            Task {
+                while let pause = try? await pool.run({ shards.scrub(directory: number) }) {
+                    guard (try? await Task.sleep(for: pause)) != nil else { return }
+                }
+            }
+        }
         tasks = scrubbers.enumerated().map { number, scrubber in
             Task {
                 let feed = store.makeChangeFeed(directory: number)
@@ -38,7 +47,7 @@ final class BackgroundScrub: Sendable {
     /// Stops the scrubbers, and waits until their progress is saved.
     func stop() async {
         for scrubber in scrubbers { scrubber.interrupt() }
-        for task in tasks { task.cancel() }
+        for task in tasks + shardTasks { task.cancel() }
         await withDiscardingTaskGroup { group in
             for (number, scrubber) in scrubbers.enumerated() {
                 group.addTask { [self] in
@@ -57,7 +66,7 @@ extension VolumeService {
     func beginScrub() {
         guard configuration.scrubPeriodSeconds > 0 else { return }
         let scrub = BackgroundScrub(
-            store, directories: configuration.store.directories.count,
+            store, shards: shards.host, directories: configuration.store.directories.count,
             periodSeconds: UInt64(configuration.scrubPeriodSeconds))
         state.withLock { $0.scrub = scrub }
     }

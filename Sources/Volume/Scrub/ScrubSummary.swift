@@ -6,6 +6,11 @@ import Synchronization
 
 /// The progress of the scrub (background verification), for the status page and metrics.
 struct ScrubSummary {
+    /// The advice for an overdue scrub.
+    static let remedy =
+        "It catches up by itself after a downtime. Otherwise see the log, and raise "
+        + "`-maintenanceMBps` or `-scrubPeriodSeconds`."
+
     /// The scrub period in seconds; 0 if the scrub is disabled.
     private let period: Int
     private let bytesRead: UInt64
@@ -70,7 +75,6 @@ struct ScrubSummary {
             reasons: overdue.map {
                 "volume \($0.volume.id): not verified for \(Quantity.time(Int64(clamping: $0.status.age)))"
             }.limited,
-            remedy: "It catches up by itself after a downtime. Otherwise see the log, and raise "
-                + "`-maintenanceMBps` or `-scrubPeriodSeconds`.")
+            remedy: ScrubSummary.remedy)
     }
 }

@@ -188,10 +188,10 @@ struct Undelete: Sendable {
         async throws(Failure) -> R
     {
         do {
-            return try await service.directories.pool(\.disk, of: id.volume).run(work)
+            return try await service.directories.readers(of: id.volume).run(work)
         } catch {
             throw Failure(
-                status: error is PoolBusy ? 503 : 500,
+                status: error.isTemporary ? 503 : 500,
                 text: "file \(id) cannot be restored from \(service.url): \(error)")
         }
     }

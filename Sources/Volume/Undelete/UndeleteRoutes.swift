@@ -69,11 +69,11 @@ extension VolumeService {
                 if within > 0, volume.digest == nil {
                     try await directories[volume].scan.run { try volume.prepareFingerprints() }
                 }
-                page = try await directories[volume].disk.run {
+                page = try await directories.readers(of: id).run {
                     try volume.deletedFiles(from: first, limit: VolumeService.deletedPageKeys)
                 }
             } catch {
-                throw Undelete.Failure(status: error is PoolBusy ? 503 : 500, text: "\(error)")
+                throw Undelete.Failure(status: error.isTemporary ? 503 : 500, text: "\(error)")
             }
             json.object {
                 $0.array("files") { json in

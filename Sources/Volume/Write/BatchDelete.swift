@@ -50,8 +50,8 @@ extension WriteHandler {
             // Refuse to delete a chunk manifest. An unreadable file does not count as one, so that
             // it can still be deleted.
             do {
-                let look = { @Sendable in WriteHandler.manifest(id, volume) != nil }
-                if try await directories[volume].disk.run(look) {
+                let look = { @Sendable in try WriteHandler.manifest(id, volume) != nil }
+                if try await directories.readers(of: id.volume).run(look) {
                     return (text, 0, WriteHandler.manifestInBatch)
                 }
             } catch {

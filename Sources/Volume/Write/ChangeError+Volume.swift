@@ -15,11 +15,12 @@ extension ChangeError {
             ))
     }
 
-    /// Converts an error that an unresponsive disk caused into `.busy`, which clients can retry.
+    /// Converts an error that an unresponsive disk or shard caused into `.busy`, for a retry.
     ///
     /// Returns any other error unchanged.
     func recognizingStall(of volume: Volume) -> ChangeError {
         guard case .local(let error) = self else { return self }
+        if error.isBaseUnreachable { return .busy("\(error)") }
         return volume.monitor?.stall(in: error).map { .busy($0) } ?? self
     }
 

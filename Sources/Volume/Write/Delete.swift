@@ -61,8 +61,8 @@ extension WriteHandler {
             exchange.loop.run(look, on: directories[volume].disk) { result in
                 switch result {
                 case .success(true): deleteWithChunks()
-                case .failure(let busy as PoolBusy):
-                    self.deleted(request, exchange, .failure(.busy("\(busy)")))
+                case .failure(let error) where error.isTemporary:
+                    self.deleted(request, exchange, .failure(.busy("\(error)")))
                 case .success(false), .failure: deleteFile()
                 }
             }
@@ -70,9 +70,17 @@ extension WriteHandler {
     }
 
     /// Returns the file if it is a chunk manifest; for other files only the flags are read.
-    static func manifest(_ id: FileID, _ volume: Volume) -> StoredNeedle? {
-        guard (try? volume.isChunkManifest(id.key, cookie: id.cookie)) == true else { return nil }
-        return (try? volume.read(id.key, cookie: id.cookie)) ?? nil
+    ///
+    /// A damaged manifest counts as none, so that it can be deleted. One whose shards do not
+    /// respond is an error, because deleting it would orphan its chunks.
+    static func manifest(_ id: FileID, _ volume: Volume) throws -> StoredNeedle? {
+        do {
+            guard try volume.isChunkManifest(id.key, cookie: id.cookie) else { return nil }
+            return try volume.read(id.key, cookie: id.cookie)
+        } catch {
+            if error.lacksShards { throw error }
+            return nil
+        }
     }
 
     /// Deletes a file, first deleting its chunks if it is a manifest.
@@ -94,10 +102,10 @@ extension WriteHandler {
         guard store.volume(id.volume) === volume else {
             return .success(.failure(.busy("volume \(id.volume) was reopened, try again")))
         }
-        let pool = directories[volume].disk
+        let pool = directories.readers(of: id.volume)
         let manifest: StoredNeedle?
         do {
-            manifest = try await pool.run { WriteHandler.manifest(id, volume) }
+            manifest = try await pool.run { try WriteHandler.manifest(id, volume) }
         } catch {
             return .success(.failure(.busy("\(error)")))
         }

@@ -47,7 +47,7 @@ final class PeerClient: Sendable {
         ClientResponse, ClientError
     > {
         let token = writeToken(message.id)
-        let pool = directories.pool(\.disk, of: message.id.volume)
+        let pool = directories.readers(of: message.id.volume)
         return await call { message.request(to: address, token, pool, on: $0) }
     }
 

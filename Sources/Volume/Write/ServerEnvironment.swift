@@ -79,7 +79,8 @@ final class ServerEnvironment: ReplicaEnvironment {
         for id: VolumeID, isLong: Bool, _ work: @escaping @Sendable () throws -> R
     ) async throws(StepError) -> R {
         do {
-            return try await directories.pool(isLong ? \.scan : \.disk, of: id).run(work)
+            let pool = isLong ? directories.pool(\.scan, of: id) : directories.readers(of: id)
+            return try await pool.run(work)
         } catch {
             throw StepError(error)
         }

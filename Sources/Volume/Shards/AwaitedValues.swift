@@ -1,0 +1,38 @@
+import Dispatch
+import Synchronization
+
+/// Results that a worker thread waits for while event loops, tasks or other threads produce them.
+final class AwaitedValues<Value: Sendable>: Sendable {
+    private let state: Mutex<(values: [Value?], missing: Int)>
+    private let completed = DispatchSemaphore(value: 0)
+
+    init(count: Int = 1) {
+        state = Mutex((Array(repeating: nil, count: count), count))
+        if count == 0 { completed.signal() }
+    }
+
+    /// Supplies a value; call it once for each index.
+    func set(_ value: Value, at index: Int = 0) {
+        let isLast = state.withLock { state in
+            state.values[index] = value
+            state.missing -= 1
+            return state.missing == 0
+        }
+        if isLast { completed.signal() }
+    }
+
+    /// Blocks for at most `limit`, and returns the values, with `nil` for each late one.
+    func wait(_ limit: Duration) -> [Value?] {
+        _ = completed.wait(limit)
+        return state.withLock { $0.values }
+    }
+}
+
+extension DispatchSemaphore {
+    /// Blocks for at most `limit`, and returns whether the semaphore was signaled.
+    func wait(_ limit: Duration) -> Bool {
+        let (seconds, attoseconds) = limit.components
+        let nanoseconds = seconds * 1_000_000_000 + attoseconds / 1_000_000_000
+        return wait(timeout: .now() + .nanoseconds(Int(nanoseconds))) == .success
+    }
+}

@@ -1,0 +1,116 @@
+import Model
+import Needles
+import RPC
+import ReplicaControl
+import Replication
+import WireMessages
+
+/// The volumes, disks, clocks and network that a server's ``ShardHost`` runs on.
+///
+/// Pages travel over gRPC rather than HTTP, because whoever can read shards can read every file,
+/// and a cluster may require client certificates on its gRPC ports alone.
+struct ServerShardEnvironment: ShardEnvironment {
+    /// How long a page may take before it is computed from other shards.
+    private static let quickTimeout = Duration.milliseconds(500)
+    /// How long a page may take if there is no other way to get it.
+    private static let patientTimeout = Duration.seconds(10)
+    private static let lookupTimeout = Duration.seconds(2)
+
+    let server: ServerEnvironment
+    let replicas: ReplicaHost
+    let directories: Directories
+    let state: ServerState
+    let address: OwnAddress
+    let locator: (any ShardLocator)?
+
+    func volume(_ id: VolumeID, openedAs openID: OpenID) throws(StepError) -> Volume {
+        guard let volume = server.volume(id) else { throw StepError(NeedleError.noVolume(id)) }
+        guard replicas.status(of: volume)?.openID == openID else {
+            throw StepError(.stale, "volume \(id) was reopened on \(address.url)")
+        }
+        return volume
+    }
+
+    func isLocal(_ server: PeerAddress) -> Bool { server.http == address.url }
+
+    func fetch(_ fetches: [ShardFetch], isPatient: Bool) -> [ShardReadBatch.Outcome] {
+        let timeout = isPatient ? Self.patientTimeout : Self.quickTimeout
+        let outcomes = AwaitedValues<ShardReadBatch.Outcome>(count: fetches.count)
+        for batch in ShardReadBatch.grouping(fetches) {
+            server.channels.send(
+                batch.server, timeout: timeout, VolumeServerPb_Shards.readShards, batch.request
+            ) { result in
+                for (index, position) in batch.positions.enumerated() {
+                    outcomes.set(batch.outcome(index, of: result), at: position)
+                }
+            }
+        }
+        return zip(outcomes.wait(timeout), fetches).map { outcome, fetch in
+            outcome ?? .failure(StepError(.unreachable, "\(fetch.server) did not respond in time"))
+        }
+    }
+
+    func locate(_ encoding: EncodingID, of volume: VolumeID) throws(StepError) -> [ShardLocation] {
+        guard let locator else { throw StepError(.unreachable, "this server has no master") }
+        let found = AwaitedValues<Result<[ShardLocation], PeerError>>()
+        let task = Task {
+            do throws(PeerError) {
+                let locations = try await locator.shardLocations(of: volume, encoding: encoding)
+                found.set(.success(locations))
+            } catch {
+                found.set(.failure(error))
+            }
+        }
+        defer { task.cancel() }
+        guard let result = found.wait(Self.lookupTimeout)[0] else {
+            throw StepError(.unreachable, "no master responded in time")
+        }
+        return try result.mapError { StepError(.unreachable, $0.description) }.get()
+    }
+
+    func send(_ upload: ShardUpload, to target: PeerAddress) -> any ShardSink {
+        RemoteShardSink(upload, to: target, over: server.channels)
+    }
+
+    func buildReplica(
+        _ extraction: ShardExtraction, from base: any BaseSource
+    ) throws(StepError) -> UInt64 {
+        if let maintenanceRefusal { throw StepError(.refused, maintenanceRefusal) }
+        var lostFiles: UInt64 = 0
+        do {
+            _ = try directories.store.build(
+                extraction.volume, diskType: extraction.diskType,
+                bytes: extraction.encoding.baseSize
+            ) { writer in
+                try writer.extract(base, extraction.encoding, acceptsLoss: extraction.acceptsLoss)
+                lostFiles = writer.lostFiles
+            }
+        } catch {
+            throw StepError(error)
+        }
+        return lostFiles
+    }
+
+    func room(in directory: Int) -> ShardRoom {
+        let store = directories.store
+        return ShardRoom(
+            usableBytes: store.usableBytes(inDirectory: directory),
+            refusal: maintenanceRefusal ?? directories.all[directory].stall
+                ?? store.directoryStatuses[directory].problem,
+            isDraining: store.closedDirectories.contains(store.directoryIDs[directory]))
+    }
+
+    private var maintenanceRefusal: String? {
+        state.value.maintenance ? "volume server \(address.url) is in maintenance mode" : nil
+    }
+
+    func isStalled(_ directory: Int) -> Bool { directories.all[directory].stall != nil }
+
+    func statusChanged() { server.statusChanged() }
+
+    var now: Duration { server.now }
+
+    var wallClock: UInt64 { server.wallClock }
+
+    func random() -> UInt64 { server.random() }
+}

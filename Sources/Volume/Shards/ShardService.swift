@@ -1,0 +1,160 @@
+import Log
+import Model
+import Needles
+import Platform
+import ReplicaControl
+import Replication
+import Synchronization
+
+/// Runs the blocking calls of a server's ``ShardHost`` on the right threads.
+///
+/// Threads that wait for another server are never those that serve it: pages are read on a
+/// directory's `disk` threads, and shards are received on ``receivers``. So no two servers can wait
+/// for each other.
+final class ShardService: Sendable {
+    /// The maximum number of shards that are received at a time.
+    static let uploadLimit = 128
+
+    let host: ShardHost
+    /// Threads for writing, verifying and extracting, which may take hours.
+    let operations = WorkerPool(
+        name: "shards", upTo: 16, waitingLimit: DirectoryQueues.waitingLimit)
+    let receivers = WorkerPool(name: "receive", upTo: ShardService.uploadLimit)
+    /// The number of shards that are being received.
+    let uploads = Atomic(0)
+    private let bases: BaseSources
+    private let directories: Directories
+    private let upkeep = Mutex<[Task<Void, Never>]>([])
+    private let slots = Mutex(ShardSlots())
+
+    /// The state that an operation's thread shares with its caller.
+    final class Progress: Sendable {
+        /// The number of bytes of the base that are done.
+        let bytes = Atomic<UInt64>(0)
+        fileprivate let isCancelled = Atomic(false)
+
+        /// Records progress, and throws if the caller has given up.
+        func advance(to done: UInt64) throws(StepError) {
+            bytes.store(done, ordering: .relaxed)
+            if isCancelled.load(ordering: .relaxed) { throw StepError(.cancelled, "stopped") }
+        }
+    }
+
+    init(
+        _ environment: ServerShardEnvironment, bases: BaseSources, scrubPeriod: Int, logger: Logger
+    ) {
+        (self.bases, directories) = (bases, environment.directories)
+        host = ShardHost(
+            environment, scrubPeriod: UInt64(clamping: scrubPeriod),
+            maintenance: directories.store.maintenance, logger: logger)
+    }
+
+    private var usableDirectories: [Int] {
+        directories.all.indices.filter { !directories.store.directoryIDs[$0].isEmpty }
+    }
+
+    /// Finds the shards on disk, which must precede the first heartbeat, and starts their upkeep.
+    func start(_ configuration: StoreConfiguration) async {
+        await inEachDirectory { [host, store = directories.store] number in
+            let place = configuration.directories[number]
+            host.open(
+                ShardDirectory(
+                    number: number, path: place.path, diskType: place.diskType,
+                    disk: store.disk(ofDirectory: number)))
+        }
+        bases.use(host)
+        let (host, directories) = (host, directories)
+        let ticks = usableDirectories.map { number in
+            ShardService.everySecond {
+                guard host.shards.count > 0 else { return }
+                try? await directories.all[number].disk.run { host.tick(directory: number) }
+            }
+        }
+        let lookups = ShardService.everySecond {
+            try? await directories.shared.run { host.refreshLocations() }
+        }
+        upkeep.withLock { $0 = ticks + [lookups] }
+    }
+
+    private static func everySecond(_ work: @escaping @Sendable () async -> Void) -> Task<
+        Void, Never
+    > {
+        Task { while (try? await Task.sleep(for: .seconds(1))) != nil { await work() } }
+    }
+
+    /// Ends running operations, and saves what is known about the shards.
+    func stop() async {
+        bases.use(nil)
+        host.interrupt()
+        for task in upkeep.withLock({ exchange(&$0, with: []) }) { task.cancel() }
+        await unlessStalled(directories.all) { [operations, receivers] in
+            await operations.end()
+            await receivers.end()
+        }
+        await inEachDirectory { [host] in host.tick(directory: $0) }
+    }
+
+    private func inEachDirectory(_ work: @escaping @Sendable (Int) -> Void) async {
+        await withDiscardingTaskGroup { group in
+            for number in usableDirectories {
+                let queues = directories.all[number]
+                group.addTask {
+                    await unlessStalled([queues]) { try? await queues.disk.run { work(number) } }
+                }
+            }
+        }
+    }
+
+    /// Returns the shards for a heartbeat, and tells the store how many volume slots they take.
+    func report() -> ShardTable {
+        slots.withLock { slots in
+            let shards = host.shards
+            for (directory, count) in slots.update(to: shards) {
+                directories.store.setShardSlots(count, inDirectory: directory)
+            }
+            return shards
+        }
+    }
+
+    /// Carries out a request of the leader, until the calling task is cancelled.
+    func perform(
+        _ operation: ShardOperation, progress: Progress = Progress()
+    ) async -> Result<ShardReply, StepError> {
+        let pool = if case .remove = operation { directories.shared } else { operations }
+        return await withTaskCancellationHandler {
+            await pool.attempt { [host] in
+                try progress.advance(to: 0)
+                return try host.perform(operation, progress: progress.advance)
+            }
+        } onCancel: {
+            progress.isCancelled.store(true, ordering: .relaxed)
+        }
+    }
+
+    /// Reads pages for another server.
+    func read(_ read: ShardRead) async -> ShardReadBatch.Outcome {
+        let id = ShardID(volume: read.volume, encoding: read.encoding.id, number: read.number)
+        let pool = host.directory(of: id).map { directories.all[$0].disk } ?? directories.shared
+        return await pool.attempt { [host] in try host.read(read) }
+    }
+
+    /// Deletes the shards of every volume of a collection; blocks.
+    func deleteCollection(_ name: String) throws(StepError) {
+        for shard in host.shards.all where shard.collection.isExactly(name) {
+            _ = try host.perform(.remove(shard.id, token: shard.token))
+        }
+    }
+}
+
+extension WorkerPool {
+    /// Runs a job of the ``ShardHost``; a job that the pool refuses counts as unanswered.
+    func attempt<R: Sendable>(_ job: @escaping @Sendable () throws -> R) async -> Result<
+        R, StepError
+    > {
+        do {
+            return .success(try await run(job))
+        } catch {
+            return .failure(error as? StepError ?? StepError(.unreachable, "\(error)"))
+        }
+    }
+}
