@@ -18,6 +18,8 @@ import WireMessages
         .standBy(Standby(isMember: true, witnesses: ["a:1"], reason: "one is down")),
         .reconcile(Reconciliation(.merge, sources: peers, savesDisplaced: true)),
         .heal(from: peers, readsAll: true), .compare(with: peers),
+        .rebase(Rebase(to: nil, acceptsLoss: true)),
+        .rebase(Rebase(to: ShardMessageTests.encoding, tableSources: peers)),
     ]
 
     private static func directive(_ action: Directive.Action = .prepare) -> Directive {
@@ -40,6 +42,7 @@ import WireMessages
         let changes: [(inout VolumeServerPb_Directive) -> Void] = [
             { $0.action = 0 }, { $0.action = 200 }, { ($0.action, $0.mode) = (2, 256) },
             { ($0.action, $0.rule) = (4, 2) }, { $0.sources = [.init()] },
+            { ($0.action, $0.base) = (10, [9]) },
         ]
         for change in changes {
             var message = DirectiveTests.directive().message
@@ -55,6 +58,7 @@ import WireMessages
         (status.isWitness, status.hasUnreplicatedChanges) = (true, true)
         (status.hasFingerprints, status.isIncomplete) = (true, true)
         (status.damagedFiles, status.hints, status.configured) = (4, 5, .single)
+        (status.base, status.localSize) = (ShardMessageTests.encoding, 9)
         var reply = DirectiveReply(status: status)
         (reply.digest, reply.files, reply.displaced, reply.unresolved) = (ReplicaDigest(), 6, 7, 8)
         let results: [DirectiveResult] =

@@ -12,9 +12,9 @@ import WireMessages
         let range = RangeDigest(keys: 0...NeedleKey.max, digest: ReplicaDigest(sum: .max, files: 2))
         let queries: [PeerRead.Query] = [
             .differences([range]), .keys(3...4), .records([0, 9], offset: 1 << 31),
-            .changing([0, 9], in: 1 << 40),
+            .changing([0, 9], in: 1 << 40), .table(.max, offset: 5),
         ]
-        for (query, fence) in zip(queries, [nil, 0, 7] as [Epoch?]) {
+        for (query, fence) in zip(queries, [nil, 0, 7, nil, nil] as [Epoch?]) {
             let read = PeerRead(volume: 3, openID: .max, fence: fence, query: query)
             let bytes = VolumeServerPb_ReadReplicaRequest(read).serializedBytes()
             #expect(

@@ -12,7 +12,8 @@ import ReplicaControl
 @testable import Volume
 
 /// A master that says what a test wants, and counts the questions.
-final class ScriptedMaster: FakeMaster {
+final class ScriptedMaster: FakeMaster, ShardLocator {
+    let shards = Mutex<[ShardLocation]>([])
     private let state = Mutex<(locations: [VolumeID: [String]], questions: Int, isDown: Bool)>(
         ([:], 0, false))
     private let delay: UInt64
@@ -32,6 +33,13 @@ final class ScriptedMaster: FakeMaster {
 
     /// Answers no more questions.
     func fail() { state.withLock { $0.isDown = true } }
+
+    func shardLocations(of volume: VolumeID, encoding: EncodingID) throws(PeerError)
+        -> [ShardLocation]
+    {
+        guard !state.withLock({ $0.isDown }) else { throw PeerError(.unreachable, "down") }
+        return shards.withLock { $0 }
+    }
 
     func addresses(of volume: VolumeID) async throws(PeerError) -> [String] {
         if delay > 0 { try? await Task.sleep(nanoseconds: delay) }
