@@ -81,7 +81,8 @@ struct DirectoryRow {
     /// The maximum number of volumes.
     let limit: Int
     var volumes = 0
-    var shardSlots = 0
+    /// The slots that full replicas and shards take; a thin replica takes none.
+    var usedSlots = 0
     /// The number of bytes that compacting the directory's volumes would free.
     var garbage: UInt64 = 0
 
@@ -92,11 +93,14 @@ struct DirectoryRow {
         ).map { DirectoryRow(status: $0, type: $1.0.diskType, limit: $1.1) }
         for volume in volumes where Int(volume.diskID) < rows.count {
             rows[Int(volume.diskID)].volumes += 1
+            if service.store.volume(volume.id)?.base == nil {
+                rows[Int(volume.diskID)].usedSlots += 1
+            }
             rows[Int(volume.diskID)].garbage &+= volume.deletedByteCount
         }
         var slots = ShardSlots()
         for (number, count) in slots.update(to: service.shards.report()) {
-            rows[number].shardSlots = count
+            rows[number].usedSlots += count
         }
         return rows
     }
@@ -130,7 +134,7 @@ extension Table<DirectoryRow> {
                 Column("Disk", "type", by: { $0.type }) { "\($0.type.isEmpty ? "hdd" : $0.type)" },
                 Column("Volumes", "volumes", number: { UInt64($0.volumes) }) {
                     let slots = Quantity.count(
-                        max(0, $0.limit - $0.volumes - $0.shardSlots), "free slot")
+                        max(0, $0.limit - $0.usedSlots), "free slot")
                     return "\(HTML.number($0.volumes))<small>\(slots)</small>"
                 },
                 Column("Used", "full", number: { UInt64($0.share * 10_000) }) { row in

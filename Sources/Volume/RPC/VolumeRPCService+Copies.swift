@@ -215,7 +215,7 @@ extension VolumeRPCService {
                 if order.mayLag, store.volume(id) != nil { throw NeedleError.exists(id) }
                 return try store.receive(
                     id, collection: status.collection, diskType: DiskTypeName.inner(diskType),
-                    length: status.datFileSize)
+                    length: status.datFileSize, isThin: status.hasPlainSize)
             } catch NeedleError.exists {
                 throw RPCError(
                     code: .unknown,

@@ -58,12 +58,23 @@ struct ReadJob: Sendable {
             case .found(let needle): respond(needle)
             case .notFound: notFound(volume)
             case .wouldBlock:
-                onReadThread(in: volume) {
-                    try volume.read(key, cookie: cookie, includeDeleted: includesDeleted)
-                }
+                onReadThread(in: volume) { try needle(in: volume) }
             }
         } catch {
             fail(error)
+        }
+    }
+
+    /// Reads the file, and does so again if the replica has left its shards meanwhile; blocks.
+    private func needle(in volume: Volume) throws -> StoredNeedle? {
+        let base = volume.base?.id
+        do {
+            return try volume.read(
+                fileID.key, cookie: fileID.cookie, includeDeleted: includesDeleted)
+        } catch {
+            guard error.isBaseUnreachable, volume.base?.id != base else { throw error }
+            return try volume.read(
+                fileID.key, cookie: fileID.cookie, includeDeleted: includesDeleted)
         }
     }
 

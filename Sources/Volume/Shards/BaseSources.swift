@@ -5,26 +5,54 @@ import Synchronization
 
 /// Gives thin replicas their bases, although the store opens before the ``ShardHost`` exists.
 final class BaseSources: Sendable {
-    /// `nil` during startup, and after shutdown, which ends the reference cycle through the store.
-    private let host = Mutex<ShardHost?>(nil)
-
-    func use(_ host: ShardHost?) { self.host.withLock { $0 = host } }
-
-    func source(_ name: VolumeName, _ encoding: Encoding) -> any BaseSource {
-        let deferred = Deferred(sources: self, volume: name.id, encoding: encoding)
-        return (try? deferred.resolved()) ?? deferred
+    private struct State {
+        /// `nil` during startup, and after shutdown, which ends the cycle through the store.
+        var host: ShardHost?
+        var deferred: [Deferred] = []
+        var isInUse = false
     }
 
-    private struct Deferred: BaseSource {
-        let sources: BaseSources
+    private let state = Mutex(State())
+
+    /// Whether any base has been asked for.
+    var isInUse: Bool { state.withLock { $0.isInUse } }
+
+    /// Connects the bases of the replicas that are open already, and all later ones, to `host`.
+    func use(_ host: ShardHost?) {
+        let deferred = state.withLock { state in
+            state.host = host
+            return exchange(&state.deferred, with: [])
+        }
+        for base in deferred {
+            let source = host?.base(base.encoding, of: base.volume)
+            base.source.withLock { $0 = source }
+        }
+    }
+
+    func source(_ name: VolumeName, _ encoding: Encoding) -> any BaseSource {
+        let deferred = Deferred(name.id, encoding)
+        let host = state.withLock { state in
+            state.isInUse = true
+            if state.host == nil { state.deferred.append(deferred) }
+            return state.host
+        }
+        return host?.base(encoding, of: name.id) ?? deferred
+    }
+
+    private final class Deferred: BaseSource {
         let volume: VolumeID
         let encoding: Encoding
+        let source = Mutex<(any BaseSource)?>(nil)
 
-        func resolved() throws(BaseError) -> any BaseSource {
-            guard let host = sources.host.withLock({ $0 }) else {
+        init(_ volume: VolumeID, _ encoding: Encoding) {
+            (self.volume, self.encoding) = (volume, encoding)
+        }
+
+        private func resolved() throws(BaseError) -> any BaseSource {
+            guard let source = source.withLock({ $0 }) else {
                 throw .unreachable("this server is starting or stopping")
             }
-            return host.base(encoding, of: volume)
+            return source
         }
 
         func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(BaseError) {

@@ -1,5 +1,6 @@
 import Model
 import Needles
+import Platform
 import RPC
 import ReplicaControl
 import Replication
@@ -50,6 +51,16 @@ struct ServerShardEnvironment: ShardEnvironment {
         }
     }
 
+    func readDisk<R: Sendable>(
+        of directory: Int, isPatient: Bool, _ work: @escaping @Sendable () -> R
+    ) -> R? {
+        let result = AwaitedValues<R?>()
+        directories.all[directory].disk.schedule { refusal in
+            result.set(refusal == nil ? work() : nil)
+        }
+        return result.wait(isPatient ? Self.patientTimeout : Self.quickTimeout)[0] ?? nil
+    }
+
     func locate(_ encoding: EncodingID, of volume: VolumeID) throws(StepError) -> [ShardLocation] {
         guard let locator else { throw StepError(.unreachable, "this server has no master") }
         let found = AwaitedValues<Result<[ShardLocation], PeerError>>()
@@ -73,7 +84,7 @@ struct ServerShardEnvironment: ShardEnvironment {
     }
 
     func buildReplica(
-        _ extraction: ShardExtraction, from base: any BaseSource
+        _ extraction: ShardExtraction, from base: any BaseSource, isCancelled: () -> Bool
     ) throws(StepError) -> UInt64 {
         if let maintenanceRefusal { throw StepError(.refused, maintenanceRefusal) }
         var lostFiles: UInt64 = 0
@@ -82,7 +93,9 @@ struct ServerShardEnvironment: ShardEnvironment {
                 extraction.volume, diskType: extraction.diskType,
                 bytes: extraction.encoding.baseSize
             ) { writer in
-                try writer.extract(base, extraction.encoding, acceptsLoss: extraction.acceptsLoss)
+                try writer.extract(
+                    base, extraction.encoding, acceptsLoss: extraction.acceptsLoss,
+                    isCancelled: isCancelled)
                 lostFiles = writer.lostFiles
             }
         } catch {

@@ -60,7 +60,7 @@ final class ShardService: Sendable {
             host.open(
                 ShardDirectory(
                     number: number, path: place.path, diskType: place.diskType,
-                    disk: store.disk(ofDirectory: number)))
+                    disk: store.monitoredDisk(ofDirectory: number)))
         }
         bases.use(host)
         let (host, directories) = (host, directories)
@@ -70,7 +70,8 @@ final class ShardService: Sendable {
                 try? await directories.all[number].disk.run { host.tick(directory: number) }
             }
         }
-        let lookups = ShardService.everySecond {
+        let lookups = ShardService.everySecond { [bases] in
+            guard bases.isInUse else { return }
             try? await directories.shared.run { host.refreshLocations() }
         }
         upkeep.withLock { $0 = ticks + [lookups] }
@@ -147,14 +148,14 @@ final class ShardService: Sendable {
 }
 
 extension WorkerPool {
-    /// Runs a job of the ``ShardHost``; a job that the pool refuses counts as unanswered.
+    /// Runs a job of the ``ShardHost``, and converts its error or the refusal of the pool.
     func attempt<R: Sendable>(_ job: @escaping @Sendable () throws -> R) async -> Result<
         R, StepError
     > {
         do {
             return .success(try await run(job))
         } catch {
-            return .failure(error as? StepError ?? StepError(.unreachable, "\(error)"))
+            return .failure(StepError(error))
         }
     }
 }
