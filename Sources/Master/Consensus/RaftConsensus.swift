@@ -103,7 +103,11 @@ extension ConsensusStatus {
         let blockers = leadership.upgradeBlockers
         // A catalog that is on is enabled again after a recovery, which needs no newer format.
         catalogBlockers = leadership.formatLevel == 0 ? blockers : []
-        erasureBlocker = blockers.isEmpty ? nil : blockers.joined(separator: "; ")
+        if !blockers.isEmpty {
+            erasureBlocker =
+                "the first use of erasure coding needs every master to run this release without "
+                + "-holdUpgrade, but " + blockers.joined(separator: "; ")
+        }
         supportsCatalog = isLeading && catalogBlockers.isEmpty
     }
 }

@@ -77,7 +77,7 @@ final class LeaderEnvironment: ClusterEnvironment {
     /// Throws unless every master can decode the change, because one that cannot would stop.
     private func requireReadable(_ change: CatalogChange) throws(StepError) {
         if let blocker = consensus.raftStatus.erasureBlocker {
-            throw StepError(.refused, "the catalog cannot store encodings yet: \(blocker)")
+            throw StepError(.refused, blocker)
         }
         guard (try? MasterCommand(decoding: MasterCommand.changeCatalog([change]).encoded)) != nil
         else { throw StepError(.failed, "the encoding has impossible sizes") }

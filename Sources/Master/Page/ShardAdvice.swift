@@ -59,8 +59,15 @@ struct ShardAdvice {
             Self.holders($0.unlistedShards)
         } remedy: {
             "They are never deleted automatically, because they may be all that is left of some files. "
-                + "Start any missing volume server first. If the volume has no replica left, see "
-                + "`weed help volume decode`." + option(.unlistedShards, "To delete them")
+                + "Start any missing volume server first."
+                + option(.unlistedShards) { command in
+                    switch command {
+                    case .discardShards: "To delete them"
+                    case .decode(force: false): "To finish their conversion"
+                    default:
+                        "To restore a volume from them, which can undo deletes and later writes"
+                    }
+                }
         }
     }
 
@@ -69,9 +76,11 @@ struct ShardAdvice {
             "deletes are refused"
         } remedy: {
             restart + "The conversion continues automatically while all shards are connected."
-                + option(
-                    .converting,
-                    "To go on without the missing ones, which can bring back deleted files")
+                + option(.converting) {
+                    $0 == .delete
+                        ? "If all shards are lost for good"
+                        : "To go on with what is left, which can lose files and bring back deleted ones"
+                }
         }
     }
 
@@ -140,12 +149,19 @@ struct ShardAdvice {
         }
     }
 
-    /// Returns a sentence with the first remedy that is more than a repair, or an empty string.
     private func option(_ kind: VolumeIssue.Kind, _ purpose: String) -> String {
-        let volume = advice.examples(kind).first {
-            advice.commands(kind, of: $0).contains { $0 != .repair }
+        option(kind) { _ in purpose }
+    }
+
+    /// Returns a sentence with the first remedy that is more than a repair, or an empty string.
+    private func option(_ kind: VolumeIssue.Kind, purpose: (JobRequest) -> String) -> String {
+        for volume in advice.examples(kind) {
+            guard let last = advice.commands(kind, of: volume).last, last != .repair,
+                let text = advice.remedy(kind, of: volume)
+            else { continue }
+            return " \(purpose(last)): \(text)"
         }
-        return volume.flatMap { advice.remedy(kind, of: $0) }.map { " \(purpose): \($0)" } ?? ""
+        return ""
     }
 
     /// Names every disconnected server, because the catalog does not say which of them have shards.
