@@ -1,4 +1,5 @@
 import Allocation
+import FoundationEssentials
 import Model
 import Raft
 import RaftLog
@@ -23,7 +24,7 @@ import Testing
         row.diskType = random.next() % 2 == 0 ? "" : "ssd"
         row.replication = ReplicaPlacement(stored: UInt8(random.next() % 256))
         row.ttl = TimeToLive(stored: UInt8(random.next() % 256), UInt8(random.next() % 7))
-        row.stage = VolumeRow.Stage.allCases[Int(random.next() % 4)]
+        row.stage = VolumeRow.Stage.allCases[Int(random.next() % 5)]
         row.mode = VolumeMode.allCases[Int(random.next() % 3)]
         (row.epoch, row.memberEpoch) = (random.next() >> (random.next() % 64), random.next())
         (row.isResizing, row.hasDiverged) = (random.next() % 2 == 0, random.next() % 2 == 0)
@@ -32,7 +33,29 @@ import Testing
                 DirectoryID(bits: random.next()),
                 CatalogReplica.Role.allCases[Int(random.next() % 5)])
         }
+        guard id.isMultiple(of: 2) else { return row }
+        for _ in 0..<random.next() % 3 {
+            row.encodings.list(.sample(random.next() | 1), isReady: random.next() % 2 == 0)
+        }
+        row.encodings.retire((0..<random.next() % 3).map { _ in random.next() })
+        row.encodings.plainReplication = random.next() % 2 == 0 ? nil : row.replication
+        row.encodings.domain = VolumeEncodings.FailureDomain.allCases[Int(random.next() % 3)]
+        row.encodings.wasConverted = random.next() % 2 == 0
         return row
+    }
+
+    @Test func onlyTheFirstEncodingRaisesTheFormatAndARecoveryKeepsIt() throws {
+        var (state, row) = (MasterState(), Self.row(1, ["a"]))
+        _ = state.apply(.enableCatalog(authority: 7))
+        _ = state.apply(.changeCatalog([.put(row)]))
+        #expect(MasterCommand.changeCatalog([.put(row)]).encoded[1] == 10)
+        #expect(state.formatLevel == 1 && state.encoded[0] == 3)
+        (row.revision, row.encodings.retired) = (1, [5])
+        _ = state.apply(.changeCatalog([.put(row)]))
+        // The retirement may never have been committed.
+        _ = state.apply(.enableCatalog(authority: 8))
+        #expect(state.catalog[1]?.encodings.isEmpty == true)
+        #expect(try MasterState(decoding: state.encoded, pages: state.pages).formatLevel == 2)
     }
 
     @Test func itActsLikeADictionaryThroughCommandsAndSnapshots() throws {
@@ -179,6 +202,27 @@ import Testing
         (directory.path, directory.dataCenter, directory.rack) = ("/data", "dc1", "rack1")
         directory.lastSeen = 1_800_000_000
         #expect(catalog.directories == [directory.id: directory])
+    }
+
+    @Test func theFixtureWithEncodingsIsReadAndWritten() throws {
+        func file(_ name: String) throws -> [UInt8] {
+            Array(
+                try Data(
+                    contentsOf: URL(filePath: Repository.fixtures + "/catalog/encodings/" + name)))
+        }
+        let command = try MasterCommand(decoding: try file("entry"))
+        #expect(try command.encoded == file("entry"))
+        var state = MasterState()
+        _ = state.apply(.enableCatalog(authority: 7))
+        _ = state.apply(command)
+        #expect(try MasterState(decoding: file("state"), pages: [0: file("page")]) == state)
+        var expected = VolumeEncodings()
+        expected.list(.sample(0xA1), isReady: true)
+        expected.list(
+            Encoding(id: 0xB2, kind: .seaweedFS, ratio: .standard, startedAt: 6), isReady: false)
+        (expected.retired, expected.domain, expected.wasConverted) = ([300], .rack, true)
+        expected.plainReplication = ReplicaPlacement(stored: 1)
+        #expect(state.catalog[3]?.encodings == expected)
     }
 
     @Test func aRecoveryKeepsRowsAndDrains() throws {

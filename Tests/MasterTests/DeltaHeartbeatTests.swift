@@ -31,6 +31,11 @@ import WireMessages
 
         func has(_ report: ServerReport) -> Bool {
             guard let server = topology.server(at: report.url) else { return false }
+            let shards = topology.shardVolumes(on: server.key).flatMap(topology.shards).map(
+                \.status)
+            guard shards == report.shards.all, topology.shardCount == shards.count else {
+                return false
+            }
             return server.absences == report.absences
                 && server.volumes.count == report.volumes.count
                 && report.volumes.allSatisfy {
@@ -57,7 +62,7 @@ import WireMessages
             { $0.status?.damagedFiles += 1 }, { $0.status?.hints += 1 },
             { $0.status?.configured = .single }, { $0.status?.standby += 1 },
             { $0.status?.scrubbedAt += 1 }, { $0.status?.isScrubOverdue.toggle() },
-            { $0.info.id += 1 },
+            { $0.status?.base = .sample(1) }, { $0.info.id += 1 },
         ]
     }
 
@@ -69,6 +74,9 @@ import WireMessages
 
     private func change(_ report: inout ServerReport, _ random: inout Seed) {
         let id = VolumeID(random.next() % 12 + 1)
+        var shard = Encoding.sample(random.next() % 2 + 1).shard(Int(random.next() % 2), of: id + 4)
+        (shard.token, shard.isDamaged) = (random.next(), random.next() % 2 == 0)
+        report.shards[shard.id] = random.next() % 3 == 0 ? shard : nil
         var replica =
             report.replicas[id]
             ?? ListedReplica(

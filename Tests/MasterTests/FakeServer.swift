@@ -26,6 +26,7 @@ final class FakeServer: VolumeServerPeer {
         var takesDirectives = false
         var statuses: [VolumeID: ReplicaStatus] = [:]
         var absences: [VolumeID: Absence] = [:]
+        var shards = ShardTable()
         var lastOpenID: OpenID = 0
         /// The servers that it can read from.
         var others: [FakeServer] = []
@@ -79,6 +80,7 @@ final class FakeServer: VolumeServerPeer {
         if state.takesDirectives {
             for (id, status) in state.statuses { report.replicas[id]?.status = status }
             report.absences = state.absences
+            (report.shards, report.storesShards) = (state.shards, true)
         }
         return report
     }
@@ -134,8 +136,22 @@ final class FakeServer: VolumeServerPeer {
             }
             result.size = 100
         case .discardCompaction(let id): state.withLock { $0.calls.append("cleanup \(id)") }
+        case .shards: throw PeerError(.failed, "shard operations are sent with perform")
         }
         return result
+    }
+
+    /// Verifies and removes shards; writing them is left to the simulator and the real server.
+    func perform(_ operation: ShardOperation, progress: @escaping @Sendable (UInt64) -> Void)
+        async throws(StepError) -> ShardReply
+    {
+        var reply = ShardReply()
+        switch operation {
+        case .verify(let id): reply.shards = state.withLock { $0.shards[id].map { [$0] } ?? [] }
+        case .remove(let id, _): update { $0.shards[id] = nil }
+        case .write, .extract, .seal: throw StepError(.failed, "no space left on device")
+        }
+        return reply
     }
 
     func allocateVolume(_ request: VolumeInfo) async throws(PeerError) {
@@ -251,7 +267,7 @@ final class FakeServer: VolumeServerPeer {
         case .reconcile: volume.fileCount = sources.first?.fileCount ?? volume.fileCount
         case .compare: files = volume.files - min(volume.files, sources.map(\.files).max() ?? 0)
         case .remove: state.calls.append("delete \(id)")
-        case .prepare, .heal, .audit, .storeEpoch: break
+        case .prepare, .heal, .audit, .storeEpoch, .rebase: break
         }
         state.statuses[id] = status
         state.volumes[id] = directive.action == .remove ? nil : volume

@@ -58,6 +58,8 @@ private struct FixedMap: ClusterMap {
     func volumes(on server: ServerKey) -> [VolumeID] {
         open.filter { $0.server.key == server }.map(\.info.id)
     }
+    func shards(of id: VolumeID) -> [ObservedShard] { [] }
+    func shardVolumes(on server: ServerKey) -> [VolumeID] { [] }
     func absence(of id: VolumeID, on server: ServerKey) -> Absence? { absences[server] }
 
     var health: Health { Health(self, scheduler, conditions) }

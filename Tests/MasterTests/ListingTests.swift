@@ -70,7 +70,9 @@ extension Topology {
             }
             var heartbeat = Heartbeat(server.report)
             heartbeat.diskSpace = ["": DiskSpace(total: 1 << 40, free: 1 << 39)]
-            heartbeat.shards = [ShardInfo(id: 7, collection: "a", ecIndexBits: 1 << UInt32(number))]
+            heartbeat.ecShards = [
+                ShardInfo(id: 7, collection: "a", ecIndexBits: 1 << UInt32(number))
+            ]
             try await core.take(heartbeat, from: ServerLink(server))
         }
         core.disconnected("id-s0:1")

@@ -88,6 +88,9 @@ extension Heartbeat {
         (takesDirectives, statuses, absences) = (
             report.takesDirectives, report.statuses, report.absences
         )
+        (shards, storesShards) = (
+            ShardUpdate.group(report.shards.all, removed: nil), report.storesShards
+        )
         markedReadOnly = Set(report.replicas.all.filter(\.isMarked).map(\.info.id))
         largestKey =
             report.volumes.map(\.maxKey).filter { $0 < ServerReport.masterKeyLimit }.max() ?? 0

@@ -12,7 +12,9 @@ import Testing
     }
 
     @Test func volumesAndReplicas() {
-        expect(StageName.self, "creating adopting established deleted")
+        expect(StageName.self, "creating adopting established deleted converting")
+        expect(EncodingStateName.self, "pending ready retired unlisted")
+        expect(ShardStateName.self, "intact damaged")
         expect(ModeName.self, "single epochs compatibility")
         expect(RoleName.self, "member joining excluded redundant retired unlisted")
         expect(
@@ -21,17 +23,19 @@ import Testing
             "unmounted failed expired removed gone disconnected")
         expect(
             VolumeIssue.Kind.self,
-            "lost onlyStale underReplicated damaged incomplete diverged hints",
+            "lost onlyStale shardsLost underReplicated shardsMissing shardDamaged",
+            "damaged incomplete diverged hints",
             "unreplicatedChanges failing silent peerFailure inactive unverified misplaced",
-            "overReplicated settingsDiffer notAdopted readOnly uniqueFiles uncompared orphan stale",
-            "marked scrubOverdue compatibility expired")
+            "shardsMisplaced encoding converting",
+            "overReplicated settingsDiffer notAdopted readOnly uniqueFiles uncompared orphan",
+            "unlistedShards stale marked scrubOverdue compatibility expired")
     }
 
     @Test func jobsAndDrains() {
         expect(
             Job.Kind.self, "record reconfigure notify create repair rejoin join move drain balance",
             "placement replication prepare heal audit compare merge accept forget cleanup remove",
-            "delete expire vacuum")
+            "delete expire vacuum encode decode convert rebuild rebase retire verify")
         expect(JobState.self, "waiting running done failed stopped")
         expect(DrainState.self, "running stuck done away stopped")
         expect(

@@ -1,0 +1,207 @@
+import Allocation
+import Cluster
+import Model
+import Pages
+import ReplicaControl
+import Synchronization
+import Testing
+
+@testable import Master
+
+extension Encoding {
+    /// Returns a complete 4+2 encoding.
+    static func sample(_ id: EncodingID) -> Encoding {
+        var encoding = Encoding(
+            id: id, ratio: ShardRatio(data: 4, parity: 2) ?? .standard, startedAt: 5)
+        (encoding.baseSize, encoding.blockSize, encoding.pageSize) = (100_000, 28_672, 4096)
+        encoding.checksums = Array(100..<106)
+        return encoding
+    }
+
+    func shard(_ number: Int, of volume: VolumeID = 3) -> ShardStatus {
+        var status = ShardStatus(ShardID(volume: volume, encoding: id, number: number))
+        (status.collection, status.ratio, status.size) = ("c", ratio, shardSize)
+        (status.checksum, status.token) = (checksums[number], 1)
+        return status
+    }
+}
+
+/// The leader's handling of reported shards; the cluster simulator covers the jobs.
+@Suite(.timeLimit(.minutes(2))) struct ShardTests {
+    private let encoding = Encoding.sample(0xA1)
+    private let servers = (0..<6).map { FakeServer("s\($0):1") }
+
+    init() {
+        for server in servers {
+            server.update { ($0.takesDirectives, $0.others) = (true, servers) }
+        }
+    }
+
+    private func add(_ shard: ShardStatus, to server: Int) {
+        servers[server].update { $0.shards[shard.id] = shard }
+    }
+
+    /// Starts volume 3 with thin members on the first three servers, and shards on the others.
+    private func startEncoded(_ masters: Masters) async throws -> MasterCore {
+        let core = masters.cores[0]
+        let info = VolumeInfo(
+            id: 3, collection: "c", replication: ReplicaPlacement(stored: 2), size: 100_000,
+            fileCount: 10)
+        var row = VolumeRow(info, stage: .established, mode: .epochs)
+        row.encodings.list(encoding, isReady: true)
+        row.encodings.plainReplication = .single
+        for server in servers.prefix(3) {
+            row[DirectoryID(server.id)] = .member
+            server.add(info)
+            server.update { $0.statuses[3]?.base = encoding }
+            server.update { $0.statuses[3]?.localSize = 500 }
+        }
+        for number in 0..<6 { add(encoding.shard(number), to: 3 + number % 3) }
+        try await commit(row, core)
+        for server in servers.reversed() { try await core.report(server.report, from: server) }
+        await settled {
+            core.topology.isKnownHealthy(3) && core.topology.catalog.directories.count == 6
+        }
+        return core
+    }
+
+    private func commit(_ row: VolumeRow, _ core: MasterCore) async throws {
+        try await core.awaitCatalog()
+        let environment = core.shared.withLock { $0.leader?.environment }
+        #expect(try await environment?.commit(.put(row)) == .applied)
+    }
+
+    private func report(_ bits: UInt32, on server: Int, _ core: MasterCore) async throws {
+        var heartbeat = Heartbeat(servers[server].report)
+        heartbeat.ecShards = [ShardInfo(id: 3, collection: "c", ecIndexBits: bits)]
+        try await core.take(heartbeat, from: ServerLink(servers[server]))
+    }
+
+    private func issues(_ core: MasterCore) -> String {
+        core.healthIssues(core.clusterView())
+            .map { "\($0.effect): \($0.title) \($0.reasons) \($0.remedy)\n" }.joined()
+    }
+
+    @Test func anEncodedVolumeIsListedAndTakesOnlyItsShareOfSlots() async throws {
+        try await withMasters { masters in
+            let topology = try await startEncoded(masters).topology
+            #expect(topology.volumes[3]?.reason == .encoded)
+            #expect(topology.places(of: 3).map(\.url) == ["s0:1", "s1:1", "s2:1"])
+            #expect(topology.shownLayouts.map(\.key.replication) == [.single])
+            let capacities = ["s0:1", "s3:1"].compactMap { topology.server(at: $0)?.capacity("") }
+            #expect(capacities.map(\.freeVolumes) == [8, 7])
+            #expect(capacities.map(\.usedBytes) == [500, 57_344])
+            #expect(topology.usage(ofCollection: "c").physicalSize == 173_532)
+            for (path, text) in [
+                ("/vol/replicas?node=s4:1", #""ratio":"4+2","decodedReplication":"000""#),
+                ("/vol/replicas?encoded=true", #""base":"00000000000000a1","localSize":500"#),
+                ("/cluster/report", #""copies":[{"copies":3,"volumes":1,"ratio":"4+2"}]"#),
+                ("/ui/volume?id=3", "is healthy, with 4+2 shards"),
+            ] {
+                let body = try await http(masters.ports[0], "GET", path).body
+                #expect(body.contains(text))
+            }
+        }
+    }
+
+    @Test func troubleOnAServerWithOnlyShardsIsNeverHealthy() async throws {
+        try await withMasters { masters in
+            let core = try await startEncoded(masters)
+            var topology = core.topology
+            let key = try #require(topology.serverKey(servers[3].id))
+            topology.withServer(key) { $0.silentSeconds = ServerNode.silenceLimit }
+            _ = topology.noteSilence(of: key)
+            topology.checkInvariants()
+            #expect(topology.dirty.contains(3))
+
+            var shard = encoding.shard(0)
+            shard.checksum += 1
+            add(shard, to: 3)
+            #expect(issues(core).contains("atRisk: 1 volume has damaged shards"))
+            core.disconnected(servers[3].id)
+            #expect(issues(core).contains("4 of 6 shards connected"))
+            #expect(issues(core).contains("Restart s3:1.") && !issues(core).contains("-force"))
+            #expect(!issues(core).contains("no replica that is needed"))
+            core.disconnected(servers[4].id)
+            #expect(issues(core).contains("unreadable: 1 volume has too few shards"))
+            #expect(issues(core).contains("`weed volume decode -force 3 "))
+            core.topology.checkInvariants()
+        }
+    }
+
+    @Test func shardsAloneReserveTheirIDAndGoWithTheirCollection() async throws {
+        try await withMasters { masters in
+            let core = try await startEncoded(masters)
+            add(Encoding.sample(9).shard(0, of: 70), to: 0)
+            try await core.report(servers[0].report, from: servers[0])
+            #expect(masters.cluster.state.maxVolumeID == 70)
+            #expect(core.topology.unavailability(of: 70) != nil)
+            #expect(issues(core).contains("`weed volume delete -yes -unlistedShards 70 "))
+            for isEncoded in [false, true] {
+                let list = try await http(
+                    masters.ports[0], "GET", "/vol/replicas?encoded=\(isEncoded)")
+                #expect(list.body.contains(#""volume":70"#) == isEncoded)
+            }
+            #expect(try await core.deleteCollection("c"))
+            await settled { core.topology.shardIndex.volumeIDs.isEmpty }
+        }
+    }
+
+    @Test func dryRunsAndRefusalsLeaveTheFormat() async throws {
+        try await withMasters { masters in
+            let core = masters.cores[0]
+            servers[0].add(VolumeInfo(id: 3, size: 100_000, fileCount: 10))
+            for server in servers.prefix(3) { try await core.report(server.report, from: server) }
+            await settled { core.topology.catalog[3] != nil }
+            func expect(_ query: String, _ status: Int, _ text: String) async throws {
+                let reply = try await http(
+                    masters.ports[1], "POST", "/vol/job?volumeId=3&kind=\(query)")
+                #expect(reply.status == status && reply.body.contains(text), "\(reply.body)")
+            }
+            try await expect("encode&shards=4+2&dryRun=true", 200, #"{"number":5,"node":"#)
+            try await expect("encode", 406, "4+2")
+            try await expect("encode&shards=30%2B3", 400, "at most 32")
+            try await expect("encode&shards=4+2&dryRun=1", 400, "true or false")
+            try await expect("delete&dryRun=true", 400, "dryRun needs")
+            masters.cluster.alter(isAnnounced: true) { $0.erasureBlocker = "master m is old" }
+            try await expect("encode&shards=4+2", 406, "master m is old")
+            var row = VolumeRow(VolumeInfo(id: 2), stage: .established, mode: .single)
+            row.encodings.list(encoding, isReady: false)
+            await #expect(throws: StepError.self) { try await commit(row, core) }
+            masters.cluster.alter(isAnnounced: true) { _ in }
+            row.encodings.listed[0].encoding.blockSize = 0
+            await #expect(throws: StepError.self) { try await commit(row, core) }
+            #expect(masters.cluster.state.formatLevel == 1)
+            try await expect("encode&shards=4+2", 202, #""kind":"encode""#)
+            await settled { masters.cluster.state.formatLevel == 2 }
+        }
+    }
+
+    @Test func anEmptyDataFileDoesNotHideSeaweedFSShards() async throws {
+        let core = try await makeCore()
+        servers[0].add(VolumeInfo(id: 3, collection: "c", size: 8))
+        try await core.report(servers[0].report, from: servers[0])
+        await settled { core.topology.catalog[3] != nil }
+        try await report(0x3FFF, on: 1, core)
+        #expect(core.topology.places(of: 3).map(\.url) == ["s1:1"] && core.topology.volumes.isEmpty)
+        await settled { core.topology.catalog[3] == nil }
+        #expect(issues(core).contains("note: 1 volume has shards in SeaweedFS's format"))
+        #expect(issues(core).contains("`weed volume encode 3 "))
+        try await report(0x1FFF, on: 1, core)
+        #expect(issues(core).contains("atRisk: 1 volume has missing shards"))
+        let drain = try await core.startDrain("s1:1", "/data").drain
+        #expect(!drain.isSafeToRemove && drain.problems.joined().contains("weed volume encode 3"))
+    }
+
+    @Test(arguments: [VolumeRow.Stage.converting, .established, .deleted])
+    func lookupsNameHoldersOnlyUntilTheConversionCommits(stage: VolumeRow.Stage) async throws {
+        let core = try await makeCore()
+        try await report(0x3FFF, on: 1, core)
+        var row = VolumeRow(VolumeInfo(id: 3, collection: "c"), stage: stage, mode: .single)
+        (row[DirectoryID("away")], row.encodings.wasConverted) = (.member, stage != .converting)
+        var topology = core.topology
+        topology.catalog.apply(.put(row))
+        #expect(topology.places(of: 3).map(\.url) == (stage == .converting ? ["s1:1"] : []))
+        #expect((topology.unavailability(of: 3) == nil) == (stage == .deleted))
+    }
+}
