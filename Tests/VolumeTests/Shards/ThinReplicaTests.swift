@@ -8,7 +8,9 @@ import WireMessages
 @testable import Volume
 
 @Suite(.timeLimit(.minutes(3))) struct ThinReplicaTests {
-    private let (small, large, manifest) = ("3,01637037d6", "3,02637037d6", "3,03637037d6")
+    private let small = "3,01637037d6"
+    private let large = "3,02637037d6"
+    private let manifest = "3,03637037d6"
 
     private func putManifest(_ fixture: ShardFixture) async throws {
         let text = #"{"size":5000,"chunks":[{"fid":"\#(small)","offset":0,"size":5000}]}"#
