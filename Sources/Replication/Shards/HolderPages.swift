@@ -29,6 +29,8 @@ final class HolderPages: PageSource {
     private var errors: [Int: String] = [:]
     /// The shards that did not supply all pages that were asked of them.
     private(set) var failedShards: Set<Int> = []
+    /// Whether every known holder of those shards has answered.
+    private(set) var isExhaustive = true
 
     init(
         _ format: ShardFormat, at locations: [ShardLocation], _ access: ShardAccess, isPatient: Bool
@@ -72,7 +74,10 @@ final class HolderPages: PageSource {
             guard search.run?.isIntact != true else { return search.run }
             failedShards.insert(search.request.shard)
             var run = search.run
-            if search.hasUnreadCopy { run?.hasUnreadCopy = true }
+            if search.hasUnreadCopy {
+                run?.hasUnreadCopy = true
+                isExhaustive = false
+            }
             return run
         }
     }

@@ -20,7 +20,7 @@ struct ShardBase: BaseSource {
     let origin: Origin
     /// The rate limit of ``verify(isCancelled:)``.
     var maintenance: MaintenanceBudget?
-    /// Is called with the end of each range before it is read.
+    /// A callback that gets the end of each range before it is read.
     var willRead: (@Sendable (UInt64) -> Void)?
 
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(BaseError) {
@@ -86,7 +86,14 @@ struct ShardBase: BaseSource {
                 access.counters.withLock { $0.reconstructedBytes += bytes }
             }
         }
-        do { return try work(&reader) } catch { throw failure(error, pages.diagnosis) }
+        do {
+            return try work(&reader)
+        } catch {
+            let failure = failure(error, pages.diagnosis)
+            // A request has only the shards that it lists, so repeating it would not help.
+            if case .listed = origin, pages.isExhaustive { throw .damaged(failure.description) }
+            throw failure
+        }
     }
 
     private func failure(_ error: ShardReadError, _ diagnosis: String) -> BaseError {

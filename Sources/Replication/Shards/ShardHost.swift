@@ -88,7 +88,7 @@ package final class ShardHost: Sendable {
                 throw StepError(.notFound, "volume \(volume.id) has no SeaweedFS shards here")
             }
         } catch BaseError.damaged(let text), NeedleError.invalid(let text) {
-            throw StepError(.refused, text)
+            throw progress.stop ?? StepError(.refused, text)
         } catch {
             throw progress.stop ?? StepError(error)
         }
