@@ -279,6 +279,11 @@ struct Recovery {
             walk = try self.walk(
                 data, .wholeFile, from: data.firstLocalRecord, to: length,
                 hints: try legacyHints(data), into: &builder)
+            if walk.end == data.baseSize {
+                // A rebase always writes a tail. Without it, deleted files would come back.
+                walk.gaps.append(walk.end..<walk.end + data.length(size: 0))
+                walk.damages.append("volume \(volume): its changes since the encoding are missing")
+            }
             if let legacy { try addLegacy(legacy, &walk, into: &builder) }
             report.notes.append("index built from the data file")
             isWholeFile = true

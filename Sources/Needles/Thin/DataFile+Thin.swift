@@ -18,8 +18,7 @@ extension DataFile {
         }
         let header = try ThinHeader(reading: file, volume: id)
         let length = try disk { () throws(DiskError) in try file.length() }
-        // Every thin replica has a tail, and without it deleted files would come back.
-        guard length > header.tailStart else {
+        guard length >= header.tailStart else {
             throw .damaged(
                 id, offset: length, expected: "the rest of its thin replica",
                 found: "the end of the file; delete this replica, so that it is copied from "
