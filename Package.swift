@@ -162,7 +162,8 @@ let package = Package(
         tests("MetricsTests", ["Metrics"]),
         tests("ModelTests", ["Model"]),
         tests(
-            "NeedlesTests", ["Bytes", "LMDB", "Log", "Model", "Needles", "Platform", "TestSupport"]),
+            "NeedlesTests",
+            ["Bytes", "DiskSupport", "LMDB", "Log", "Model", "Needles", "Platform", "TestSupport"]),
         tests("PagesTests", ["Digests", "Log", "Pages"]),
         tests("PlatformTests", ["Platform", "TestSupport"]),
         tests(
@@ -214,7 +215,8 @@ let package = Package(
             name: "WireMessagesTests", dependencies: ["TestSupport", "WireMessages"],
             exclude: ["make-fixtures"], swiftSettings: strict),
         .target(
-            name: "DiskSupport", dependencies: ["Platform"], path: "Tests/DiskSupport",
+            name: "DiskSupport", dependencies: ["Model", "Needles", "Platform"],
+            path: "Tests/DiskSupport",
             swiftSettings: strict),
         .target(
             name: "RaftSupport", dependencies: ["Raft"], path: "Tests/RaftSupport",

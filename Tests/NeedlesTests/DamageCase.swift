@@ -4,6 +4,7 @@ import Platform
 import Synchronization
 import TestSupport
 
+@testable import DiskSupport
 @testable import Needles
 
 /// One case of ``DamagePropertyTests``: a history, one piece of damage, and what happens afterwards.
@@ -30,6 +31,8 @@ final class DamageCase {
     private(set) var sawError = false
     private var bench: Bench
     private var random: Seed
+    /// The bases, in a case with thin replicas.
+    private let bases: MemoryBases?
     private let pool: ByteBuffer
     private let clock: @Sendable () -> UInt64
     private var files: [NeedleKey: ByteBuffer] = [:]
@@ -46,14 +49,15 @@ final class DamageCase {
     /// The damaged files' records as an intact replica has them.
     private var replica: [NeedleKey: [UInt8]] = [:]
 
-    init(seed: UInt64, pool: ByteBuffer) throws {
+    init(seed: UInt64, pool: ByteBuffer, isThin: Bool) throws {
+        bases = isThin ? MemoryBases() : nil
         let ticks = Counter()
         // seals depend on append times, so these are part of what the seed repeats
         clock = { 1_700_000_000_123_456_789 + seed % 1_000_003 + UInt64(ticks.next()) * 1_000_033 }
         random = Seed(value: seed)
         self.pool = pool
         bench = Bench(clock: clock)
-        bench.sync = .none
+        (bench.sync, bench.bases) = (.none, bases?.provider)
         volume = try bench.create()
     }
 
@@ -62,6 +66,7 @@ final class DamageCase {
         let large = chance(8) ? Int.random(in: 0..<count, using: &random) : nil
         for step in 0..<count {
             try change(isLarge: step == large)
+            if step == count / 3 { try rebase() }
             if chance(30) { try compact() } else if chance(15) { try volume.checkpoint() }
         }
         if chance(2) { try restart(isCrash: false) }
@@ -69,6 +74,7 @@ final class DamageCase {
         for _ in 0..<Int.random(in: 1...5, using: &random) {
             // reading first may hide a fault, or cause one
             if chance(2) { try check() }
+            if bases != nil, chance(3) { try chance(2) ? rebase() : damageTable() }
             switch Int.random(in: 0..<9, using: &random) {
             case 0: try restart(isCrash: false)
             case 1: try restart(isCrash: true)
@@ -167,10 +173,11 @@ final class DamageCase {
         var length: UInt64 = 1
         if isZeroed {
             length = [4, 30, 512, 4096, 70_000].randomElement(using: &random) ?? 1
-            if length % 512 == 0 { start = max(start / 512 * 512, 8) }
+            if length % 512 == 0 { start = max(start / 512 * 512, all[0].offset) }
         }
         let range = start..<min(start + length, last.end)
-        let file = try PosixDisk().open(bench.paths.data, .readWrite)
+        let local = try PosixDisk().open(bench.paths.data, .readWrite)
+        let file = try DataFile.open(local, of: bench.name, bases: nil).file
         func bytes(_ range: Range<UInt64>) throws -> ByteBuffer {
             try readBuffer(file, at: range.lowerBound, count: range.count)
         }
@@ -250,15 +257,35 @@ final class DamageCase {
         hits = []
     }
 
+    /// Decodes a thin replica, or encodes a full one while a file changes.
+    private func rebase() throws {
+        guard let bases, !volume.isIncomplete else { return }
+        let target = volume.base == nil ? try bases.encode(volume) : nil
+        try change(isLarge: false)
+        log.append(target == nil ? "decode" : "encode")
+        try volume.rebase(to: target)
+        hits = []
+    }
+
+    /// Overwrites a byte of the table, which must not affect any file.
+    private func damageTable() throws {
+        guard let table = volume.state.withLock({ $0.generation.data.thin?.table }),
+            let offset = table.header.pages.randomElement(using: &random)
+        else { return }
+        log.append("damage the table at \(offset)")
+        let byte = ByteBuffer(bytes: [UInt8(0x5a)])
+        try table.file.write(byte.readableBytesSpan, at: offset)
+    }
+
     /// Copies the volume in one of three ways, and goes on with the copy.
     private func copy() throws {
         let scratch = Scratch()
-        let store = try IncomingTests.store([scratch])
-        let snapshot = volume.snapshot
+        let store = try IncomingTests.store([scratch], bases: bases?.provider)
+        let way = Int.random(in: 0..<4, using: &random)
+        let snapshot = way > 1 ? volume.snapshot.local : volume.snapshot
         let data = try snapshot.read(at: 0, count: Int(snapshot.length))
         var (index, rows) = (try volume.legacyIndex(), [UInt8]())
         while let piece = try index.next() { rows += piece }
-        let way = Int.random(in: 0..<4, using: &random)
         log.append(["receive files", "copy from the first release", "copy", "copy and heal"][way])
         if way == 0 {
             for (ending, bytes) in [(".dat", data), (".idx", rows)] {
@@ -273,7 +300,7 @@ final class DamageCase {
             try incoming.write(data, at: 0)
             try incoming.writeIndex(rows, at: 0)
             var origin = CopyOrigin()
-            origin.indexedLength = snapshot.length
+            origin.indexedLength = volume.snapshot.length
             if way > 1 { origin.gaps = volume.inheritedGaps }
             let found = try incoming.check(origin)
             for key in found.subtracting(excepted) where way == 3 {
@@ -287,7 +314,7 @@ final class DamageCase {
         store.close()
         volume.close()
         bench = Bench(scratch, clock: clock)
-        bench.sync = .none
+        (bench.sync, bench.bases) = (.none, bases?.provider)
         volume = try bench.open().volume
         hits = []
     }

@@ -9,7 +9,7 @@ import Testing
 ///
 /// `WEED_TEST_SEED` repeats a run, or begins with the case that failed; `WEED_DAMAGE_CASES` sets how many there are.
 @Suite struct DamagePropertyTests {
-    @Test func damageNeverBecomesData() throws {
+    @Test(arguments: [false, true]) func damageNeverBecomesData(isThin: Bool) throws {
         let first = Seed("damage property").value
         let given = unsafe getenv("WEED_DAMAGE_CASES").flatMap {
             unsafe UInt64(String(cString: $0))
@@ -22,7 +22,7 @@ import Testing
         }
         var errors = 0
         for seed in first..<first + (given ?? 40) {
-            let run = try DamageCase(seed: seed, pool: pool)
+            let run = try DamageCase(seed: seed, pool: pool, isThin: isThin)
             do {
                 try run.play()
             } catch {
@@ -32,6 +32,6 @@ import Testing
             errors += run.sawError ? 1 : 0
         }
         print("damage property: \(errors) cases had a file that could not be read")
-        #expect(errors > 0 || given != nil)
+        #expect(errors > 0 || given != nil || isThin)
     }
 }

@@ -5,9 +5,10 @@ import Testing
 
 /// Volumes that are copied here from another server.
 @Suite struct IncomingTests {
-    static func store(_ scratches: [Scratch]) throws -> VolumeStore {
+    static func store(_ scratches: [Scratch], bases: BaseProvider? = nil) throws -> VolumeStore {
         var configuration = StoreConfiguration(
             directories: scratches.map { .init(path: $0.path, maxVolumes: 10) })
+        configuration.bases = bases
         configuration.commitThreads = 2
         configuration.openWaitSeconds = 60
         return try VolumeStore(configuration, logger: quiet)

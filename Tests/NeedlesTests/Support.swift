@@ -69,6 +69,7 @@ final class Bench {
     var bytesPerSecond = 0
     var maintenance: MaintenanceBudget?
     var bypass: CacheBypass?
+    var bases: BaseProvider?
     /// What the clock says; `nil` for the real one.
     let clock: (@Sendable () -> UInt64)?
     private let committers = WorkerPool(name: "commit", count: 2)
@@ -102,7 +103,7 @@ final class Bench {
         VolumeEnvironment(
             disk: disk, sync: sync, committers: committers, maintainers: maintainers,
             logger: quiet, compactionBytesPerSecond: bytesPerSecond, maintenance: maintenance,
-            bypass: bypass,
+            bypass: bypass, bases: bases,
             onChange: {}, now: clock ?? { WallClock.nanoseconds })
     }
 
@@ -222,8 +223,8 @@ func pattern(_ seed: UInt64, _ count: Int) -> [UInt8] {
 /// Where every record of a data file lies, by the scanner.
 func records(_ bench: Bench) throws -> [ScannedRecord] {
     let file = try PosixDisk().open(bench.paths.data, .read)
-    let data = try DataFile(volume: bench.name.id, opening: file)
-    var scanner = RecordScanner(data, from: data.superBlock.firstRecord, to: try file.length())
+    let data = try DataFile.open(file, of: bench.name, bases: nil)
+    var scanner = RecordScanner(data, from: data.firstLocalRecord, to: try data.file.length())
     var found: [ScannedRecord] = []
     while case .record(let record) = try scanner.next() { found.append(record) }
     return found

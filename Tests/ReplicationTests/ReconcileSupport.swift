@@ -6,6 +6,7 @@ import ReplicaControl
 import Synchronization
 import TestSupport
 
+@testable import DiskSupport
 @testable import Needles
 @testable import Replication
 
@@ -22,6 +23,9 @@ final class PeerGroup: ReplicaEnvironment {
     private let maintainers = WorkerPool(name: "maintain", count: 1)
     private let workers = WorkerPool(name: "work", count: 1)
     private let clock = Ticks()
+    let bases = MemoryBases()
+    /// Runs after each piece of disk work.
+    let afterWork = Mutex<(@Sendable () -> Void)?>(nil)
     /// May change or fail each reply.
     let interference = Mutex<Interference?>(nil)
     /// Keys that were listed and bytes of records that were sent, and the most of those in one reply.
@@ -58,7 +62,7 @@ final class PeerGroup: ReplicaEnvironment {
     private var engine: VolumeEnvironment {
         VolumeEnvironment(
             disk: PosixDisk(), sync: .none, committers: committers, maintainers: maintainers,
-            logger: .silent, compactionBytesPerSecond: 0, onChange: {},
+            logger: .silent, compactionBytesPerSecond: 0, bases: bases.provider, onChange: {},
             now: { [clock] in clock.value.add(1000, ordering: .relaxed).newValue })
     }
 
@@ -163,6 +167,7 @@ final class PeerGroup: ReplicaEnvironment {
         for id: VolumeID, isLong: Bool, _ work: @escaping @Sendable () throws -> R
     ) async throws(StepError) -> R {
         do {
+            defer { afterWork.withLock { $0 }?() }
             return try await workers.run(work)
         } catch {
             throw StepError(error)

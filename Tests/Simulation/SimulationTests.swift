@@ -3,6 +3,7 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import DiskSupport
 @testable import Needles
 
 /// Power cuts over the real engine.
@@ -16,7 +17,7 @@ import Testing
     /// Runs seeds on two threads; the first violation of each failing seed, and what was covered.
     static func run(
         _ seeds: Range<UInt64>, mutant: Mutant? = nil, stopsAtFirst: Bool = false,
-        checksDigest: Bool = false
+        checksDigest: Bool = false, rebases: Bool = false
     ) -> (failures: [(seed: UInt64, text: String)], coverage: Coverage) {
         let next = Mutex(seeds.lowerBound)
         let result = Mutex((failures: [(seed: UInt64, text: String)](), coverage: Coverage()))
@@ -31,6 +32,7 @@ import Testing
                 if stopsAtFirst, result.withLock({ !$0.failures.isEmpty }) { return }
                 let world = World(
                     seed: seed, mutant: mutant, checksDigest: checksDigest, isDirect: seed % 2 == 0)
+                if rebases { world.bases = MemoryBases() }
                 do {
                     try world.run()
                 } catch {
@@ -57,10 +59,11 @@ import Testing
         if count >= 1000 { #expect(coverage.missing == []) }
     }
 
-    @Test func digestsHold() {
+    @Test(arguments: [false, true]) func digestsHold(rebases: Bool) {
         let first = SimulationTests.number("SIMULATION_SEED") ?? 1
-        let count = SimulationTests.number("SIMULATION_COUNT") ?? 400
-        let (failures, coverage) = SimulationTests.run(first..<first + count, checksDigest: true)
+        let count = SimulationTests.number("SIMULATION_COUNT") ?? (rebases ? 150 : 400)
+        let (failures, coverage) = SimulationTests.run(
+            first..<first + count, checksDigest: true, rebases: rebases)
         for failure in failures.prefix(20) {
             print("seed \(failure.seed): \(failure.text)")
         }

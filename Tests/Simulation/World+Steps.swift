@@ -114,6 +114,7 @@ extension World {
     private func step() throws {
         guard let volume = open else { throw Violation("no volume") }
         if chance(30) { shadowIndexes() }
+        if let bases, !volume.isIncomplete, chance(15) { return try rebase(volume, bases) }
         if checksDigest, chance(30) { return try digestStep(volume) }
         switch pick(0...99) {
         case 0..<72: try batch()
@@ -167,6 +168,21 @@ extension World {
         try inPhase(.switching) { try volume.commitCompaction() }
         coverage.compactions += 1
         damageIsKnown = false
+        oracle.settleAll()
+        try checkEverything(afterCut: false)
+    }
+
+    /// Moves the volume onto a new base, any earlier one, or none, between batches.
+    private func rebase(_ volume: Volume, _ bases: MemoryBases) throws {
+        var target = chance(50) ? bases.encodings.randomElement(using: &generator) : nil
+        if volume.base == nil { target = try bases.encode(volume) }
+        for _ in 0..<pick(0...2) { try batch() }
+        tell("rebase to \(target?.id ?? 0)")
+        var prepared: PreparedRebase?
+        try inPhase(.compaction) { prepared = try volume.prepareRebase(RebaseRequest(to: target)) }
+        for _ in 0..<pick(0...2) { try batch() }
+        try inPhase(.switching) { try prepared?.commit() }
+        coverage.compactions += 1
         oracle.settleAll()
         try checkEverything(afterCut: false)
     }

@@ -45,6 +45,8 @@ final class World {
     var expectsDigest = false
     /// Sends larger bodies past the page cache; `nil` if all writes are cached.
     let bypass: CacheBypass?
+    /// The bases, in a run that also rebases the volume.
+    var bases: MemoryBases?
     var generator: SeededGenerator
     var disk = SimulatedDisk()
     var oracle = Oracle()
@@ -111,7 +113,7 @@ final class World {
             compactionBytesPerSecond: 0, bypass: bypass,
             // short, so that runs of a few writes begin it, outgrow it and end on it
             preallocation: Preallocation.Policy(bytes: 8 << 10, groupsBefore: 2),
-            gatheredBytes: 600,
+            gatheredBytes: 600, bases: bases?.provider,
             onChange: {},
             now: {
                 clock.change { $0 += 1_000_003 }
@@ -133,6 +135,9 @@ final class World {
         let before = self.phase.value
         self.phase.value = phase
         defer { self.phase.value = before }
+        // Batches and recoveries must work without the base.
+        bases?.isUnreachable = true
+        defer { bases?.isUnreachable = false }
         return try body()
     }
 
@@ -228,9 +233,11 @@ final class World {
         let candidates = oracle.names.filter { (oracle.visible($0)?.size ?? 0) > 0 }
         guard let key = candidates.randomElement(using: &generator),
             let (generation, entry) = try volume.locate(key),
-            let file = generation.data.file as? SimulatedFile
+            !generation.data.isInBase(entry),
+            let file = (generation.data.thin?.local ?? generation.data.file) as? SimulatedFile
         else { return }
-        file.inode.rot(at: Int(entry.offset) + RecordHeader.length + 4)
+        let offset = generation.data.thin?.localOffset(entry.offset) ?? entry.offset
+        file.inode.rot(at: Int(offset) + RecordHeader.length + 4)
         oracle.forget(key)
         coverage.rottenNeedles += 1
         tell("needle \(key) rots at offset \(entry.offset)")
