@@ -23,7 +23,7 @@ package struct Encoding: Sendable, Hashable {
     package var blockSize: UInt32 = 0
     /// The number of bytes of a shard that one checksum covers.
     package var pageSize: UInt32 = 0
-    /// The CRC-32C of each shard's content.
+    /// For each shard, the CRC-32C of the checksums of its pages.
     package var checksums: [UInt32] = []
 
     package init(id: EncodingID, kind: Kind = .shards, ratio: ShardRatio, startedAt: UInt64) {
