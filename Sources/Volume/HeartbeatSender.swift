@@ -62,6 +62,7 @@ extension VolumeService {
             await self.sendReport()
         } check: {
             self.store.sweep(VolumeService.sweptVolumes)
+            self.seaweedFS.tick()
             await self.expiredVolumes.deleteDue()
             await self.checkMissingVolumes()
             await self.checkDataFiles(dataFiles)
@@ -125,6 +126,7 @@ extension VolumeService {
         }
         report.takesDirectives = true
         (report.storesShards, report.shards) = (true, storedShards)
+        report.seaweedFSShards = seaweedFS.host.entries
         report.peerFailures = replicas.peerFailures
         report.keyMarks = policy.writeTokens.marks
         report.hasFailedReload = configuration.access.hasFailedReload

@@ -13,6 +13,7 @@ struct VolumePeer: Sendable {
 
     /// Creates an empty volume, and blocks until it is durable.
     func create(_ request: AllocateVolume, in store: VolumeStore) throws {
+        if service.seaweedFS.host.hasShards(of: request.id) { throw NeedleError.exists(request.id) }
         let volume = try store.create(
             request.id, collection: request.collection, replication: request.replication,
             ttl: request.ttl, diskType: request.diskType, preallocate: request.preallocate)

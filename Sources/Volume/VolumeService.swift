@@ -40,6 +40,7 @@ public final class VolumeService: Sendable {
     let replicas: ReplicaHost
     let replicaEnvironment: ServerEnvironment
     let shards: ShardService
+    let seaweedFS: SeaweedFSService
     /// The persistent maintenance flag.
     let serverState: ServerState
     let logger: Logger
@@ -86,6 +87,7 @@ public final class VolumeService: Sendable {
                 var settings = configuration.store
                 settings.stallTimeout = configuration.stallTimeout
                 settings.bases = bases.source
+                settings.servesSeaweedFSShards = true
                 return try VolumeStore(settings, logger: logger)
             }
             let hintLog: HintLog
@@ -108,6 +110,7 @@ public final class VolumeService: Sendable {
                 loops: loops, master: master, hintLog: hintLog, serverState: serverState,
                 bases: bases, events: events, logger: logger)
             await service.shards.start(configuration.store)
+            await service.seaweedFS.start(configuration.store)
             do {
                 try await service.bind()
             } catch {
@@ -159,8 +162,14 @@ public final class VolumeService: Sendable {
         let shardEnvironment = ServerShardEnvironment(
             server: replicaEnvironment, replicas: replicas, directories: directories,
             state: serverState, address: address, locator: master as? any ShardLocator)
+        seaweedFS = SeaweedFSService(
+            SeaweedFSHost(
+                ServerSeaweedFSEnvironment(base: shardEnvironment, master: master),
+                maintenance: store.maintenance, logger: logger),
+            directories: directories, locationCache: locationCache)
         shards = ShardService(
-            shardEnvironment, bases: bases, scrubPeriod: configuration.scrubPeriodSeconds,
+            shardEnvironment, bases: bases, seaweedFS: seaweedFS.host,
+            scrubPeriod: configuration.scrubPeriodSeconds,
             logger: logger)
         reportedVolumes = Mutex(ReportedVolumes(store: store, host: replicas, hintLog: hintLog))
         let peerReader = PeerReader(
@@ -173,8 +182,8 @@ public final class VolumeService: Sendable {
             logger: logger,
             chunks: LocalChunkFetcher(
                 store: store, replicas: replicas, directories: directories,
-                remote: master == nil ? nil : peerReader),
-            forwarder: peerReader, imageWorkers: configuration.imageWorkers)
+                seaweedFS: seaweedFS, remote: master == nil ? nil : peerReader),
+            forwarder: peerReader, seaweedFS: seaweedFS, imageWorkers: configuration.imageWorkers)
         compatibility = CompatibilityReplicator(
             hintLog: hintLog, directories: directories, replicas: replicas,
             locationCache: locationCache, peers: peers, address: address, instruments: instruments,
@@ -185,7 +194,7 @@ public final class VolumeService: Sendable {
         writePath = WritePath(
             store: store, directories: directories, replicas: replicas,
             compatibility: compatibility, forwarder: forwarder, peers: peers,
-            instruments: instruments)
+            seaweedFS: seaweedFS, instruments: instruments)
         writeHandler = WriteHandler(
             path: writePath, configuration: configuration, counters: counters, images: reads.images,
             serverHeader: serverHeader)

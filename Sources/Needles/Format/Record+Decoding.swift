@@ -188,8 +188,16 @@ extension StoredNeedle {
         return (data, fields)
     }
 
+    /// Returns whether a request with this cookie may access the needle.
+    ///
+    /// A SeaweedFS compaction may replace an empty file's cookie with a constant. The real cookie is
+    /// then unknown, so any cookie matches.
+    package func accepts(_ cookie: UInt32) -> Bool {
+        self.cookie == cookie || recordSize == 0 && self.cookie == Record.replayedCookie
+    }
+
     /// Returns whether the needle has expired at `now` (Unix seconds).
-    func isExpired(at now: UInt64) -> Bool { now > lastSecond ?? .max }
+    package func isExpired(at now: UInt64) -> Bool { now > lastSecond ?? .max }
 
     /// The last Unix second in which the needle is served, or `nil` if it does not expire.
     ///

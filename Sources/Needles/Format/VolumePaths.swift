@@ -97,8 +97,11 @@ struct VolumePaths: Sendable, Equatable {
     /// Blocks. If `keepingNote` is true, ``unfinishedCopyNote`` is kept too.
     func removeFiles(_ disk: any Disk, keepingNote: Bool = false) throws(NeedleError) {
         do throws(DiskError) {
+            // SeaweedFS's shards of the volume share its settings file.
+            let keepsInfo = disk.exists(base + ".ecx") || disk.exists(indexBase + ".ecx")
             // Remove the data file first: without it, leftover files are not loaded as a volume.
-            for file in [data, info, compaction, held, replica, unavailable] + derived {
+            for file in [data, info, compaction, held, replica, unavailable] + derived
+            where file != info || !keepsInfo {
                 try disk.remove(file)
             }
             if !keepingNote { try disk.remove(unfinishedCopyNote) }

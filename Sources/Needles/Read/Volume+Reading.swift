@@ -81,10 +81,7 @@ extension Volume {
         if needle.sealedCookie == nil, mayListDamage.load(ordering: .relaxed) {
             noteIntact(needle.id, at: entry.offset)
         }
-        // A SeaweedFS compaction may replace an empty file's cookie with a constant. The real
-        // cookie is then unknown, so any cookie matches.
-        let isReplayed = needle.recordSize == 0 && needle.cookie == Record.replayedCookie
-        guard needle.cookie == cookie || isReplayed else { return false }
+        guard needle.accepts(cookie) else { return false }
         return needle.ttl.isNone || !needle.isExpired(at: environment.now() / 1_000_000_000)
     }
 

@@ -23,6 +23,9 @@ extension VolumeStore {
             }
         }
         space.measureAll()
+        if configuration.servesSeaweedFSShards {
+            found = removingEmptyDataFiles(of: found, files: files)
+        }
         noteUnserved(files, served: Set(found.map(\.1.id)))
         var duplicateDirectories: [VolumeID: [Int]] = [:]
         for (number, name) in found {

@@ -93,7 +93,8 @@ extension HeartbeatClient {
     private func forgetClusterIfEmpty(for found: ForeignMaster) -> Bool {
         guard let report = state.withLock({ $0.report }), report.replicas.count == 0,
             report.openingVolumes.isEmpty, report.heldVolumes.isEmpty,
-            report.directoryProblems.isEmpty, report.closedDirectories.isEmpty
+            report.directoryProblems.isEmpty, report.closedDirectories.isEmpty,
+            report.seaweedFSShards.isEmpty
         else { return false }
         logger.notice(
             """
@@ -162,6 +163,7 @@ extension HeartbeatClient {
         let master = look.leader ?? found.master
         // Do not disclose volumes or disks to a foreign cluster.
         (report.volumes, report.diskSpace, report.directoryProblems) = ([], [:], [:])
+        report.seaweedFSShards = []
         let id = memory.topologyID
         var composer = HeartbeatComposer(
             id: configuration.id, leader: FoundLeader(address: master, topologyID: id))

@@ -30,6 +30,7 @@ struct HeartbeatComposer {
     private var sentStatuses = ReplicaTable()
     private var sentAbsences: [VolumeID: Absence] = [:]
     private var sentClosed: Set<String> = []
+    private var sentSeaweedFSShards: [SeaweedFSShardEntry] = []
     /// The volume list that the next delta is based on; `nil` if `changes` must send a full list.
     private var list: ReplicaList?
 
@@ -93,7 +94,10 @@ struct HeartbeatComposer {
         message.maxFileKey = report.replicas.largestMasterKey
         message.diskTotalBytes = report.diskSpace.mapValues(\.total)
         message.diskFreeBytes = report.diskSpace.mapValues(\.free)
-        message.hasNoEcShards_p = true
+        message.hasNoEcShards_p = report.seaweedFSShards.isEmpty
+        if exchange(&sentSeaweedFSShards, with: report.seaweedFSShards) != report.seaweedFSShards {
+            message.ecShards = report.seaweedFSShards.map(\.message)
+        }
         let directories = report.directoryIDs.isEmpty ? [report.id] : report.directoryIDs
         // SeaweedFS would treat two empty ids as a duplicate directory.
         message.locationUuids = isSeaweedFS ? directories.filter { !$0.isEmpty } : directories
@@ -117,11 +121,13 @@ struct HeartbeatComposer {
             || report.stateVersion != sentState || report.heldVolumes != sentHeld
             || report.closedDirectories != sentClosed || report.peerFailures != sentPeerFailures
             || report.keyMarks != sentKeyMarks || report.hasFailedReload != sentFailedReload
+            || report.seaweedFSShards != sentSeaweedFSShards
     }
 
     /// Returns a heartbeat with the full volume list.
     mutating func full(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat {
         let replicas = report.replicas.all
+        sentSeaweedFSShards = []
         noteReplicas(report)
         var message = summary(report, topologyID: topologyID)
         message.volumes = replicas.map(\.entry)
@@ -227,6 +233,7 @@ struct HeartbeatComposer {
     func finalHeartbeat(_ report: ServerReport) -> MasterPb_Heartbeat {
         var message = head(report)
         message.hasNoVolumes_p = true
+        message.hasNoEcShards_p = true
         message.isStopping = true
         return message
     }

@@ -49,6 +49,7 @@ public struct ServerReport: Sendable, Equatable {
     /// Whether the server can store shards and thin replicas.
     package var storesShards = false
     package var shards = ShardTable()
+    package var seaweedFSShards: [SeaweedFSShardEntry] = []
     /// Why each volume that is or was on the server is missing from ``volumes``.
     package var absences: [VolumeID: Absence] = [:]
     /// Why the server cannot replicate writes to other servers, by their `host:port`.

@@ -40,16 +40,18 @@ struct LocalChunkFetcher: ChunkFetcher {
     private let store: VolumeStore
     private let replicas: ReplicaHost
     private let directories: Directories
+    private let seaweedFS: SeaweedFSService
     private let remote: PeerReader?
 
     /// Creates a fetcher; without `remote`, only local chunks are found.
     init(
         store: VolumeStore, replicas: ReplicaHost, directories: Directories,
-        remote: PeerReader?
+        seaweedFS: SeaweedFSService, remote: PeerReader?
     ) {
         self.store = store
         self.replicas = replicas
         self.directories = directories
+        self.seaweedFS = seaweedFS
         self.remote = remote
     }
 
@@ -58,6 +60,9 @@ struct LocalChunkFetcher: ChunkFetcher {
         then: @escaping (Result<any ContentReader, any Error>) -> Void
     ) {
         guard let volume = store.volume(chunk.volume) else {
+            if let shards = seaweedFS.host.volume(chunk.volume) {
+                return open(chunk, in: shards, loop, then)
+            }
             guard let remote else { return then(.failure(absence(of: chunk))) }
             return remote.open(chunk, on: loop, then: then)
         }
@@ -77,6 +82,29 @@ struct LocalChunkFetcher: ChunkFetcher {
                 let fallback = isMember ? unconfirmed : nil
                 then(
                     .success(remote.reader(of: chunk, at: witnesses, on: loop, fallback: fallback)))
+            }
+        }
+    }
+
+    private func open(
+        _ chunk: FileID, in shards: SeaweedFSVolume, _ loop: Loop,
+        _ then: @escaping (Result<any ContentReader, any Error>) -> Void
+    ) {
+        let pool = seaweedFS.pool
+        let find = { @Sendable in
+            try Self.find(chunk) { try shards.read(chunk.key, cookie: chunk.cookie) }
+        }
+        loop.run(find, on: pool) { result in
+            switch result {
+            case .success((let body, isGzip: true)):
+                then(.success(InflateReader(body, pool: pool, on: loop)))
+            case .success((let body, isGzip: false)):
+                then(.success(StoredReader(body, pool: pool, on: loop)))
+            case .failure(let error):
+                guard let remote, (error as? ChunkError)?.status != 404 else {
+                    return then(.failure(error))
+                }
+                remote.open(chunk, on: loop) { then($0.mapError { _ in error }) }
             }
         }
     }
@@ -194,7 +222,8 @@ struct LocalChunkFetcher: ChunkFetcher {
     /// Returns `true` if the chunk exists locally, or if only the actual read can tell.
     private func isHere(_ chunk: FileID) -> Bool? {
         switch store.lookup(chunk.volume) {
-        case .absent, .outOfReach: return nil
+        case .absent, .outOfReach:
+            return (try? seaweedFS.host.volume(chunk.volume)?.lists(chunk.key)) == true ? true : nil
         // The index is unavailable, so leave any error to the read.
         case .opening, .failed: return true
         case .open(let volume):
@@ -231,8 +260,14 @@ struct LocalChunkFetcher: ChunkFetcher {
         guard !volume.mayBeOutdated(chunk.key) else {
             throw ChunkError(status: 500, fileID: chunk, reason: volume.gapRefusal)
         }
+        return try find(chunk) { try volume.read(chunk.key, cookie: chunk.cookie) }
+    }
+
+    private static func find(
+        _ chunk: FileID, _ read: () throws -> StoredNeedle?
+    ) throws(ChunkError) -> (body: StoredNeedle.Body, isGzip: Bool) {
         do {
-            guard let needle = try volume.read(chunk.key, cookie: chunk.cookie) else {
+            guard let needle = try read() else {
                 throw ChunkError(status: 404, fileID: chunk)
             }
             // Reject nested manifests: clients do not write them, and they could form a cycle.

@@ -26,9 +26,7 @@ extension VolumeRPCService {
     ) async throws {
         let id = request.volumeID
         if request.isEcVolume {
-            // SeaweedFS's tools cannot copy shards from this server.
-            if request.ignoreSourceFileNotFound { return }
-            throw RPCError(code: .notFound, message: "CopyFile not found ec volume id \(id)")
+            return try await SeaweedFSRPCService(server: self).copyFile(request, to: response)
         }
         let volume = try VolumeRPCService.volume(
             id, service.store,
@@ -310,7 +308,7 @@ extension VolumeRPCService {
 }
 
 extension VolumePlace {
-    fileprivate var address: PeerAddress? {
+    var address: PeerAddress? {
         PeerAddress(url).map { PeerAddress(host: $0.host, port: $0.port, grpcPort: grpcPort) }
     }
 }

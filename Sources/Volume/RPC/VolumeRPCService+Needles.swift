@@ -62,13 +62,16 @@ extension VolumeRPCService {
                     status: 500,
                     text: "volume \(id.volume) has just moved to another server; try again later")
             }
-            guard let volume = service.store.volume(id.volume) else {
+            if let volume = service.store.volume(id.volume) {
+                result.size = try await delete(id, volume, skipsCookie: skipsCookie)
+            } else if let size = try await deleteInSeaweedFSShards(id, skipsCookie: skipsCookie) {
+                result.size = size
+            } else {
                 let absence = await service.writePath.forwarder.confirmedAbsence(of: id.volume)
                 let isAbsent = if case .local = absence { true } else { false }
                 throw DeleteRefusal(
                     status: isAbsent && !skipsCookie ? 404 : 500, text: "\(absence)")
             }
-            result.size = try await delete(id, volume, skipsCookie: skipsCookie)
             result.status = 202
             service.counters.count(service.counters.deletes)
         } catch {
@@ -152,6 +155,18 @@ extension VolumeRPCService {
             // error.
             throw notFound(id, isError: !skipsCookie && !file.isKnown)
         }
+        return UInt32(clamping: size)
+    }
+
+    /// Deletes one file and returns its size, or `nil` unless SeaweedFS's shards serve it here.
+    private func deleteInSeaweedFSShards(_ id: FileID, skipsCookie: Bool) async throws -> UInt32? {
+        let mutation = Mutation(.delete, id)
+        let outcome = try await service.seaweedFS.delete(mutation, skipsCookie: skipsCookie) { _ in
+            if skipsCookie { return nil }
+            throw DeleteRefusal(status: 406, text: WriteHandler.manifestInBatch)
+        }
+        guard let receipt = try outcome?.mapError(refusal).get() else { return nil }
+        guard let size = receipt.deletedSize else { throw notFound(id, isError: !skipsCookie) }
         return UInt32(clamping: size)
     }
 

@@ -68,10 +68,7 @@ extension VolumeRPCService {
         let id = info.volumeID
         guard !info.isEcVolume else {
             throw RPCError(
-                code: .unimplemented,
-                message:
-                    "volume \(id): erasure-coded shards are not supported: use SeaweedFS volume "
-                    + "servers for erasure coding")
+                code: .unimplemented, message: "volume \(id): \(SeaweedFSRPCService.refusal)")
         }
         let directories = service.configuration.store.directories.count
         guard info.diskID < directories else {

@@ -26,6 +26,7 @@ final class ReadContext: Sendable {
     let locationCache: LocationCache?
     /// Proxies reads to other servers; if `nil`, a read that needs proxying gets a 404.
     let forwarder: PeerReader?
+    let seaweedFS: SeaweedFSService
     /// Resizes images; `nil` if that is disabled.
     let images: ImageProcessor?
     let failures: ReadFailureLog
@@ -35,7 +36,7 @@ final class ReadContext: Sendable {
         readMode: ReadMode,
         serverHeader: String, locationCache: LocationCache?, logger: Logger,
         chunks: any ChunkFetcher,
-        forwarder: PeerReader?, imageWorkers: Int
+        forwarder: PeerReader?, seaweedFS: SeaweedFSService, imageWorkers: Int
     ) {
         self.store = store
         self.replicas = replicas
@@ -49,6 +50,7 @@ final class ReadContext: Sendable {
         self.chunks = chunks
         self.locationCache = locationCache
         self.forwarder = forwarder
+        self.seaweedFS = seaweedFS
         images = imageWorkers > 0 ? ImageProcessor(workers: imageWorkers, logger: logger) : nil
         failures = ReadFailureLog(logger)
     }

@@ -20,6 +20,7 @@ struct ReadJob: Sendable {
 
     /// Whether the local replica is known to be up to date, so that a miss can be reported as 404.
     var isConfirmed = true
+    var isInSeaweedFSShards = false
 
     /// A copy of this job for a local replica that may be stale.
     var unconfirmed: ReadJob {
@@ -29,7 +30,10 @@ struct ReadJob: Sendable {
     }
 
     /// The worker threads for blocking reads of the local replica.
-    var pool: WorkerPool { context.directories.readers(of: fileID.volume) }
+    var pool: WorkerPool {
+        isInSeaweedFSShards
+            ? context.seaweedFS.pool : context.directories.readers(of: fileID.volume)
+    }
 
     var includesDeleted: Bool { ask.query?.includesDeleted ?? false }
 

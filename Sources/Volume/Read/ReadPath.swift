@@ -18,8 +18,13 @@ enum ReadPath {
         context: ReadContext
     ) {
         guard let volume = context.store.volume(fileID.volume) else {
-            RemoteRead.serve(request, exchange, fileID: fileID, context: context)
-            return
+            guard let shards = context.seaweedFS.host.volume(fileID.volume) else {
+                return RemoteRead.serve(request, exchange, fileID: fileID, context: context)
+            }
+            let job = ReadJob(
+                request: request, ask: ReadRequest(request, urlName: urlName), exchange: exchange,
+                fileID: fileID, context: context, isInSeaweedFSShards: true)
+            return context.seaweedFS.read(job, from: shards)
         }
         let job = ReadJob(
             request: request, ask: ReadRequest(request, urlName: urlName), exchange: exchange,

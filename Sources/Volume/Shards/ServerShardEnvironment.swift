@@ -113,7 +113,7 @@ struct ServerShardEnvironment: ShardEnvironment {
             isDraining: store.closedDirectories.contains(store.directoryIDs[directory]))
     }
 
-    private var maintenanceRefusal: String? {
+    var maintenanceRefusal: String? {
         state.value.maintenance ? "volume server \(address.url) is in maintenance mode" : nil
     }
 

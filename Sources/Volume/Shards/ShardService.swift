@@ -16,6 +16,7 @@ final class ShardService: Sendable {
     static let uploadLimit = 128
 
     let host: ShardHost
+    private let seaweedFS: SeaweedFSHost
     /// Threads for writing, verifying and extracting, which may take hours.
     let operations = WorkerPool(
         name: "shards", upTo: 16, waitingLimit: DirectoryQueues.waitingLimit)
@@ -41,9 +42,11 @@ final class ShardService: Sendable {
     }
 
     init(
-        _ environment: ServerShardEnvironment, bases: BaseSources, scrubPeriod: Int, logger: Logger
+        _ environment: ServerShardEnvironment, bases: BaseSources, seaweedFS: SeaweedFSHost,
+        scrubPeriod: Int, logger: Logger
     ) {
         (self.bases, directories) = (bases, environment.directories)
+        self.seaweedFS = seaweedFS
         host = ShardHost(
             environment, scrubPeriod: UInt64(clamping: scrubPeriod),
             maintenance: directories.store.maintenance, logger: logger)
@@ -113,7 +116,7 @@ final class ShardService: Sendable {
             for (directory, count) in slots.update(to: shards) {
                 directories.store.setShardSlots(count, inDirectory: directory)
             }
-            return shards
+            return seaweedFS.sealedShards.reduce(into: shards) { $0[$1.id] = $1 }
         }
     }
 
@@ -123,8 +126,11 @@ final class ShardService: Sendable {
     ) async -> Result<ShardReply, StepError> {
         let pool = if case .remove = operation { directories.shared } else { operations }
         return await withTaskCancellationHandler {
-            await pool.attempt { [host] in
+            await pool.attempt { [host, seaweedFS] in
                 try progress.advance(to: 0)
+                if seaweedFS.handles(operation) {
+                    return try seaweedFS.perform(operation, progress: progress.advance)
+                }
                 return try host.perform(operation, progress: progress.advance)
             }
         } onCancel: {
@@ -141,6 +147,7 @@ final class ShardService: Sendable {
 
     /// Deletes the shards of every volume of a collection; blocks.
     func deleteCollection(_ name: String) throws(StepError) {
+        try seaweedFS.deleteCollection(name)
         for shard in host.shards.all where shard.collection.isExactly(name) {
             _ = try host.perform(.remove(shard.id, token: shard.token))
         }

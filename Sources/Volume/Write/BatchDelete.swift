@@ -60,7 +60,16 @@ extension WriteHandler {
         }
         var mutation = Mutation(.delete, id)
         mutation.client = client
-        switch await path.submit(mutation) {
+        let outcome: Mutation.Outcome
+        do {
+            let inShards = try await path.seaweedFS.delete(mutation) { _ in
+                throw ChangeError.refused(WriteHandler.manifestInBatch)
+            }
+            outcome = if let inShards { inShards } else { await path.submit(mutation) }
+        } catch {
+            return (text, 0, "\(error)")
+        }
+        switch outcome {
         case .success(let receipt):
             guard let size = receipt.deletedSize else {
                 return (text, 0, NeedleError.notFound(id.volume, id.key).description)

@@ -13,7 +13,9 @@ extension WriteHandler {
     /// first.
     func delete(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         guard let volume = store.volume(id.volume) else {
-            return forwardDelete(request, exchange, id)
+            return path.seaweedFS.host.volume(id.volume) == nil
+                ? forwardDelete(request, exchange, id)
+                : deleteInSeaweedFSShards(request, exchange, id)
         }
         var mutation = Mutation(.delete, id, request, request.hasQuery ? request.query : nil)
         mutation.keepsChunks =

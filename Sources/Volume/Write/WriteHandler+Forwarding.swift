@@ -14,6 +14,11 @@ extension WriteHandler {
     func forwardWrite(_ request: HTTPRequest, _ exchange: Exchange, _ volume: VolumeID) {
         var missing = "volume \(volume) not found on \(url)"
         if case .outOfReach(let reason) = store.lookup(volume) { missing += ": \(reason)" }
+        if path.seaweedFS.host.hasShards(of: volume) {
+            missing =
+                "volume \(volume) is read only: it is in SeaweedFS's shards; to convert it, run: "
+                + "weed volume encode \(volume)"
+        }
         guard path.forwarder.hasMaster, locationCache.mayForward(request, for: volume) else {
             return respond(exchange, to: request, 500, error: missing)
         }

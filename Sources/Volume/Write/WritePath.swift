@@ -22,12 +22,13 @@ final class WritePath: Sendable {
     let compatibility: CompatibilityReplicator
     let forwarder: ChangeForwarder
     let peers: PeerClient
+    let seaweedFS: SeaweedFSService
     let instruments: Instruments
 
     init(
         store: VolumeStore, directories: Directories, replicas: ReplicaHost,
         compatibility: CompatibilityReplicator, forwarder: ChangeForwarder, peers: PeerClient,
-        instruments: Instruments
+        seaweedFS: SeaweedFSService, instruments: Instruments
     ) {
         self.store = store
         self.directories = directories
@@ -35,6 +36,7 @@ final class WritePath: Sendable {
         self.compatibility = compatibility
         self.forwarder = forwarder
         self.peers = peers
+        self.seaweedFS = seaweedFS
         self.instruments = instruments
     }
 
@@ -85,6 +87,9 @@ final class WritePath: Sendable {
                 }
             }
         case .absent where mutation.isFromClient, .outOfReach where mutation.isFromClient:
+            if let outcome = await seaweedFS.delete(mutation, beforeManifest: { _ in nil }) {
+                return outcome
+            }
             return await forwarder.forward(mutation, to: [])
         default: return .failure(forwarder.absence(of: id))
         }

@@ -102,6 +102,15 @@ public enum VolumeServerPb_VolumeServer {
     public static let ping = UnaryMethod<
         VolumeServerPb_PingRequest, VolumeServerPb_PingResponse
     >("/volume_server_pb.VolumeServer/Ping")
+    public static let volumeEcShardRead = ServerStreamingMethod<
+        VolumeServerPb_VolumeEcShardReadRequest, VolumeServerPb_VolumeEcShardReadResponse
+    >("/volume_server_pb.VolumeServer/VolumeEcShardRead")
+    public static let volumeEcBlobDelete = UnaryMethod<
+        VolumeServerPb_VolumeEcBlobDeleteRequest, VolumeServerPb_VolumeEcBlobDeleteResponse
+    >("/volume_server_pb.VolumeServer/VolumeEcBlobDelete")
+    public static let readSealedIndex = UnaryMethod<
+        VolumeServerPb_ReadSealedIndexRequest, VolumeServerPb_ReadSealedIndexResponse
+    >("/volume_server_pb.VolumeServer/ReadSealedIndex")
     public static let volumeHold = UnaryMethod<
         VolumeServerPb_VolumeHoldRequest, VolumeServerPb_VolumeHoldResponse
     >("/volume_server_pb.VolumeServer/VolumeHold")

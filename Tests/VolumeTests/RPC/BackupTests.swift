@@ -228,7 +228,7 @@ import WireMessages
                 ([info("/../x")], "cannot overwrite"),
                 ([info(".notes") { $0.volumeID = 9 }], "volume 9"),
                 ([info(".notes") { $0.diskID = 7 }], "invalid disk_id 7"),
-                ([info(".ec00") { $0.isEcVolume = true }], "shards are not supported"),
+                ([info(".ec00") { $0.isEcVolume = true }], "weed volume encode"),
             ]
             for (requests, text) in refused {
                 let response = try await receive(requests, at: remote)

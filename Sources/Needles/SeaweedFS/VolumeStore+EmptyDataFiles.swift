@@ -1,0 +1,27 @@
+internal import Log
+internal import Model
+internal import Platform
+
+extension VolumeStore {
+    /// Removes the data files without records that would hide SeaweedFS's shards of their volumes.
+    ///
+    /// `files` has the file names of each directory. The result is the rest of `found`.
+    func removingEmptyDataFiles(
+        of found: [(Int, VolumeName)], files: [[String]?]
+    ) -> [(Int, VolumeName)] {
+        let names = files.flatMap { $0 ?? [] }.compactMap { SeaweedFSFileName($0) }
+        // Beside sealed shards, an empty file is the result of converting a volume without files.
+        let encoded = Set(names.filter { $0.kind.shard != nil }.map(\.volume))
+            .subtracting(names.filter { $0.kind.seal != nil }.map(\.volume))
+        return found.filter { number, name in
+            guard encoded.contains(name) else { return true }
+            let (paths, disk) = (configuration.paths(number, name), configuration.disk)
+            guard let length = try? disk.open(paths.data, .read).length(),
+                length <= SuperBlock.length
+            else { return true }
+            logger.notice("removing \(paths.data), which is empty and would hide its shards")
+            for path in [paths.data] + paths.derived { try? disk.remove(path) }
+            return false
+        }
+    }
+}

@@ -1,0 +1,35 @@
+package import Model
+package import ReplicaControl
+internal import WireMessages
+
+extension SeaweedFSShardEntry {
+    var message: MasterPb_VolumeEcShardInformationMessage {
+        .with {
+            ($0.id, $0.collection) = (volume.id, volume.collection)
+            ($0.diskID, $0.diskType) = (diskID, diskType)
+            ($0.ecIndexBits, $0.shardSizes) = (numbers, sizes.map { Int64(clamping: $0) })
+            ($0.expireAtSec, $0.encodeTsNs) = (expiresAt, Int64(clamping: encodedAt))
+            ($0.fileCount, $0.deleteCount) = (fileCount, deleteCount)
+        }
+    }
+}
+
+extension RemoteMaster: SeaweedFSShardLocator {
+    package func seaweedFSLocations(of volume: VolumeID) async throws(PeerError) -> [ShardLocation]
+    {
+        guard let leader = heartbeat.membership?.master else {
+            throw PeerError(.unreachable, heartbeat.problem)
+        }
+        let response = try await channels.call(
+            leader, timeout: RemoteMaster.leaderCallTimeout, MasterPb_Seaweed.lookupEcVolume,
+            .with { $0.volumeID = volume })
+        return response.shardIDLocations.flatMap { shard in
+            shard.locations.compactMap { place -> ShardLocation? in
+                guard let http = PeerAddress(place.url) else { return nil }
+                let server = PeerAddress(
+                    host: http.host, port: http.port, grpcPort: Int(place.grpcPort))
+                return ShardLocation(number: Int(shard.shardID), server: server)
+            }
+        }
+    }
+}
