@@ -127,6 +127,7 @@ import Testing
         bases.isUnreachable = true
         let errors = [
             failure { try volume.get(1) }, failure { try volume.storedRecord(1) },
+            failure { try volume.rebase(to: nil, acceptsLoss: true) },
             failure { try volume.rebase(to: nil) },
             failure { try volume.snapshot.read(at: 0, count: 99) },
         ]

@@ -55,7 +55,7 @@ struct CompactionCopier {
     /// The number of bytes after which writeback is started, to keep the final sync short.
     static let writeback: UInt64 = 8 << 20
     /// The append time of a record that only hides an older version; it has long expired.
-    static let placeholderTime = RecordScanner.earliestTime + 1
+    static let expiredTime = RecordScanner.earliestTime + 1
 
     let source: DataFile
     let target: DataFile
@@ -155,7 +155,7 @@ struct CompactionCopier {
     /// undelete would restore an older version.
     mutating func delete(_ row: BaseRow, at time: UInt64, isLastVersion: Bool) throws(NeedleError) {
         let (key, cookie) = (row.key, row.header.cookie)
-        var written = Self.placeholderTime
+        var written = Self.expiredTime
         if !isLastVersion {
             var content = NeedleContent(body: .bytes(ByteBuffer(bytes: [UInt8(1)])))
             content.ttl = TimeToLive(minutes: 1)
@@ -176,7 +176,7 @@ struct CompactionCopier {
     mutating func giveUp(_ key: NeedleKey, _ entry: IndexEntry, cookie: UInt32?) throws(NeedleError)
     {
         var summary = entry.summary ?? .init(fingerprint: KeyState.unknownFingerprint, stamp: 0)
-        summary.stamp = max(summary.stamp, Self.placeholderTime)
+        summary.stamp = max(summary.stamp, Self.expiredTime)
         if damagedFiles.count < Volume.listedDamagedFiles {
             damagedFiles[key] = .init(cookie: cookie, offset: end, found: Recovery.DamagedFile.lost)
         }

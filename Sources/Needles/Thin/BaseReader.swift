@@ -5,15 +5,6 @@ internal import Synchronization
 
 /// Reads a ``BaseSource``, and decides what its failures mean.
 final class BaseReader: Sendable {
-    /// Which pages read as filler bytes, so that their records fail like any damaged record.
-    ///
-    /// Every other failure becomes ``NeedleError/baseUnreachable(_:)``.
-    enum Tolerance {
-        case nothing
-        case damaged
-        case damagedOrUnreachable
-    }
-
     /// The largest read of the source.
     static let piece = 4 << 20
     /// The number of loaded ranges that are kept, because a scan goes back within a record.
@@ -22,17 +13,21 @@ final class BaseReader: Sendable {
 
     let volume: VolumeID
     let encoding: Encoding
-    private let tolerance: Tolerance
+    /// Whether pages beyond repair read as filler, so that their records fail like damaged ones.
+    ///
+    /// Every other failure becomes ``NeedleError/baseUnreachable(_:)``.
+    private let fillsDamage: Bool
+    private let wasOutage = Atomic(false)
     private let readsAhead: Bool
     private let origin: (any BaseSource)?
     private let loaded = Mutex<[(start: UInt64, bytes: [UInt8])]>([])
 
     /// Creates a reader; `source` is `nil` outside a server.
     init(
-        _ encoding: Encoding, of volume: VolumeID, tolerating tolerance: Tolerance = .damaged,
+        _ encoding: Encoding, of volume: VolumeID, fillsDamage: Bool = true,
         readsAhead: Bool = false, source: (any BaseSource)?
     ) {
-        (self.encoding, self.volume, self.tolerance) = (encoding, volume, tolerance)
+        (self.encoding, self.volume, self.fillsDamage) = (encoding, volume, fillsDamage)
         self.readsAhead = readsAhead
         origin = source
     }
@@ -40,8 +35,11 @@ final class BaseReader: Sendable {
     /// Returns another reader of the same base, which tolerates no failure.
     func strict(readsAhead: Bool) -> BaseReader {
         BaseReader(
-            encoding, of: volume, tolerating: .nothing, readsAhead: readsAhead, source: origin)
+            encoding, of: volume, fillsDamage: false, readsAhead: readsAhead, source: origin)
     }
+
+    /// Whether the last failure came from a place that did not answer, and so may pass.
+    var isInOutage: Bool { wasOutage.load(ordering: .relaxed) }
 
     /// Checks the whole base against its redundancy.
     func verify(isCancelled: () -> Bool) throws(NeedleError) {
@@ -92,10 +90,9 @@ final class BaseReader: Sendable {
         do throws(BaseError) {
             return try unsafe source().read(into: buffer, at: offset)
         } catch {
-            switch (error, tolerance) {
-            case (.damaged, .damaged), (_, .damagedOrUnreachable): break
-            default: throw failure(error)
-            }
+            let isOutage = if case .unreachable = error { true } else { false }
+            wasOutage.store(isOutage, ordering: .relaxed)
+            guard fillsDamage, case .damaged = error else { throw failure(error) }
         }
         // The range is halved until single pages fail, so that no intact page is given up.
         let page = UInt64(encoding.pageSize)

@@ -16,12 +16,14 @@ package protocol BaseSource: Sendable {
 package enum BaseError: Error, Sendable, Equatable, CustomStringConvertible {
     /// The bytes may be intact in a place that did not answer.
     case unreachable(String)
+    /// Every place that is known now has answered, but too few hold the range; others may return.
+    case missing(String)
     /// Every place has answered, and a part of the range is beyond repair.
     case damaged(String)
 
     package var description: String {
         switch self {
-        case .unreachable(let text), .damaged(let text): text
+        case .unreachable(let text), .missing(let text), .damaged(let text): text
         }
     }
 }

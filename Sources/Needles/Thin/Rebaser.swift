@@ -194,7 +194,7 @@ struct Rebaser {
                     try progress.copier.drop(key, entry)
                     continue
                 }
-                guard request.acceptsLoss else { throw error }
+                guard request.acceptsLoss, view.thin?.base.isInOutage == false else { throw error }
                 try progress.copier.giveUp(key, entry, cookie: row?.header.cookie)
             }
         }

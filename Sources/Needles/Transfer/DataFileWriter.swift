@@ -97,8 +97,7 @@ package struct DataFileWriter {
         let id = data.volume
         guard encoding.isBase else { throw .invalid("volume \(id): its encoding is incomplete") }
         let reader = BaseReader(
-            encoding, of: id, tolerating: acceptsLoss ? .damagedOrUnreachable : .nothing,
-            readsAhead: true, source: source)
+            encoding, of: id, fillsDamage: acceptsLoss, readsAhead: true, source: source)
         var first = [UInt8](repeating: 0, count: SuperBlock.length)
         try disk { () throws(DiskError) in
             try unsafe first.withUnsafeMutableBufferPointer { (bytes) throws(DiskError) in

@@ -92,6 +92,7 @@ struct ShardBase: BaseSource {
             let failure = failure(error, pages.diagnosis)
             // A request has only the shards that it lists, so repeating it would not help.
             if case .listed = origin, pages.isExhaustive { throw .damaged(failure.description) }
+            if case .unreachable(let text) = failure, pages.isExhaustive { throw .missing(text) }
             throw failure
         }
     }
