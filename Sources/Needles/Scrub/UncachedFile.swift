@@ -113,8 +113,7 @@ package final class UncachedFile: DiskFile {
                 bytes = unsafe Array(UnsafeRawBufferPointer(rebasing: part[..<min(read, count)]))
             }
         } catch {
-            // File systems with their own checksums report a bad block with codes other than EIO.
-            guard [EIO, EBADMSG, ENODATA, EILSEQ, EUCLEAN].contains(error.code) else { throw error }
+            guard error.isMediaError else { throw error }
             return nil
         }
         return bytes.count == count ? bytes : bytes + repeatElement(0, count: count - bytes.count)
