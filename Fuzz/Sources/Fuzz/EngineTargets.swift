@@ -3,6 +3,7 @@ import Log
 import Model
 import Bytes
 import Platform
+import Replication
 import Synchronization
 
 @testable import Needles
@@ -188,7 +189,8 @@ final class Box {
         VolumeEnvironment(
             disk: disk, sync: .always, committers: inline, maintainers: inline,
             logger: .silent,
-            compactionBytesPerSecond: 0, onChange: {}, now: { WallClock.nanoseconds })
+            compactionBytesPerSecond: 0, bases: { ShardHost.base($1, of: $0.id, files: []) },
+            onChange: {}, now: { WallClock.nanoseconds })
     }
 
     func create() -> Volume? {

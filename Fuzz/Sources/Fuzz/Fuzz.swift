@@ -10,9 +10,10 @@ struct FuzzTarget: Sendable {
 
 /// Every target, and the one that `FUZZ_TARGET` names.
 enum Fuzz {
-    static let targets =
-        EngineTargets.all + IndexTargets.all + HTTPTargets.all + UploadTargets.all
-        + PeerTargets.all + TokenTargets.all
+    static let targets: [FuzzTarget] = [
+        EngineTargets.all, ErasureTargets.all, IndexTargets.all, HTTPTargets.all, UploadTargets.all,
+        PeerTargets.all, TokenTargets.all,
+    ].flatMap { $0 }
 
     static let chosen: FuzzTarget? = {
         let wanted = getenv("FUZZ_TARGET").map { String(cString: $0) } ?? ""

@@ -28,12 +28,15 @@ enum PeerTargets {
     /// A message of gRPC: what is written of it reads as the same message.
     static func message(_ input: ByteInput) {
         var input = input
-        switch input.byte() % 6 {
+        switch input.byte() % 9 {
         case 0: check(MasterPb_Heartbeat.self, input.all)
         case 1: check(MasterPb_VolumeListResponse.self, input.all)
         case 2: check(VolumeServerPb_BatchDeleteResponse.self, input.all)
         case 3: check(VolumeServerPb_VolumeTailSenderResponse.self, input.all)
         case 4: check(VolumeServerPb_ReceiveFileRequest.self, input.all)
+        case 5: check(VolumeServerPb_ShardOperation.self, input.all)
+        case 6: check(VolumeServerPb_ReadShardsRequest.self, input.all)
+        case 7: check(VolumeServerPb_ReceiveShardRequest.self, input.all)
         default: check(VolumeServerPb_VolumeServerStatusResponse.self, input.all)
         }
     }
