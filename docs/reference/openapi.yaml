@@ -720,7 +720,7 @@ paths:
           in: query
           description: >-
             Selects the volumes with encodings or shards. Only this listing has the volumes that consist of shards alone; their
-            replication, time to live, stage and mode are placeholders.
+            replication, time to live, stage and mode have no meaning.
           schema: {type: boolean}
         - name: issue
           in: query
