@@ -57,18 +57,23 @@ struct ShardBase: BaseSource {
         case .leader(let known, let access):
             let old = known.all
             if let result = try? attempt(work, at: old, access) { return result }
-            var lookupError: StepError?
-            do throws(StepError) { try known.refresh(access.store.environment) } catch {
-                lookupError = error
+            let answer = Result { () throws(StepError) in
+                try known.refresh(access.store.environment)
             }
             let fresh = known.all
             if fresh != old, let result = try? attempt(work, at: fresh, access) { return result }
             do throws(BaseError) {
                 return try attempt(work, at: fresh, access, isPatient: true)
             } catch {
-                // Damage is not certain while rebuilt shards may lie in unknown places.
-                guard let lookupError else { throw error }
-                throw .unreachable("\(error); the leader did not list the shards: \(lookupError)")
+                switch answer {
+                case .failure(let cause):
+                    // Damage is not certain while rebuilt shards may lie in unknown places.
+                    throw .unreachable("\(error); the leader did not list the shards: \(cause)")
+                case .success(let listed):
+                    guard case .unreachable = error, listed != fresh else { throw error }
+                    // A holder that the leader has lost too makes its shards missing.
+                    return try attempt(work, at: listed, access, isPatient: true)
+                }
             }
         }
     }

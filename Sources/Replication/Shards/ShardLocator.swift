@@ -33,7 +33,8 @@ final class KnownLocations: Sendable {
     /// Asks the leader, and keeps the old locations of the shards that it does not list.
     ///
     /// A new leader, or one that is cut off from a server, knows less than the last one did.
-    func refresh(_ environment: any ShardEnvironment) throws(StepError) {
+    /// - Returns: The leader's answer.
+    func refresh(_ environment: any ShardEnvironment) throws(StepError) -> [ShardLocation] {
         let found = try environment.locate(format.encoding.id, of: format.volume)
         let (numbers, now) = (Set(found.map(\.number)), environment.now)
         state.withLock { state in
@@ -45,6 +46,7 @@ final class KnownLocations: Sendable {
             let isComplete = Set(merged.map(\.number)).count >= format.encoding.ratio.total
             state.expiry = isComplete ? now + Self.lifetime : state.retry
         }
+        return found
     }
 }
 
