@@ -257,7 +257,13 @@ struct Recovery {
         let legacy = try LegacyIndex(
             opening: paths.foundLegacyIndex(disk), on: disk, data: data, declared: info?.bytesOffset
         )
-        try data.thin?.repairTable(paths: paths, on: disk)
+        do throws(NeedleError) {
+            try data.thin?.repairTable(paths: paths, on: disk)
+        } catch {
+            throw .invalid(
+                "its index is lost, and its damaged table was not restored (\(error)): mount it "
+                    + "again, or delete this replica, so that it is copied from another one")
+        }
         for old in generations where old != outdated?.number { paths.removeIndex(old) }
         var index = try NeedleIndex(volume: volume, path: paths.index(number))
         var builder = IndexBuilder(index: index, data: data, from: nil)

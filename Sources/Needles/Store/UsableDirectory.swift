@@ -23,9 +23,16 @@ struct UsableDirectory {
             ? UsableDirectory.lock(readOnly: directory.path) : DirectoryLock.engine(directory.path)
         id = try UsableDirectory.identity(in: directory.path, isReadOnly: isReadOnly)
         files = try Needles.disk { () throws(DiskError) in try disk.list(directory.path) }
-        guard !isReadOnly || files.contains(where: { $0.hasSuffix(".dat") }) else {
+        guard !isReadOnly || files.contains(where: UsableDirectory.holdsData) else {
             throw .invalid("\(directory.path) is on a read-only file system and holds no volumes")
         }
+    }
+
+    /// Returns whether a name is that of a data file, a shard, or a shard that SeaweedFS wrote.
+    private static func holdsData(_ name: String) -> Bool {
+        let isNumbered = name.suffix(2).allSatisfy(\.isNumber)
+        return name.hasSuffix(".dat")
+            || isNumbered && [".s", ".ec"].contains { name.dropLast(2).hasSuffix($0) }
     }
 
     private static func lock(readOnly directory: String) throws(NeedleError) -> DirectoryLock {
