@@ -19,6 +19,11 @@ import Testing
         unsafe getenv(name).flatMap { unsafe UInt64(String(cString: $0)) }
     }
 
+    /// Every tenth seed has erasure coding, unless `CLUSTER_ERASURE` is 1 for all or 0 for none.
+    static func hasErasure(_ seed: UInt64) -> Bool {
+        number("CLUSTER_ERASURE").map { $0 != 0 } ?? (seed % 10 == 9)
+    }
+
     /// Runs seeds in order, each on one of some threads, until `failureLimit` have failed.
     static func run(
         _ seeds: Range<UInt64>, plant: Plant? = nil, failureLimit: Int = 1,
@@ -35,7 +40,8 @@ import Testing
                     return state.next - 1
                 }
                 guard let seed else { return }
-                let world = World(seed: seed, plant: plant)
+                let world = World(
+                    seed: seed, plant: plant, hasErasure: plant == nil && hasErasure(seed))
                 try? world.run()
                 if plant == nil, let violation = world.violation {
                     print("seed \(seed): \(violation)")
@@ -66,14 +72,22 @@ import Testing
             first..<first + count, failureLimit: Int(Self.number("CLUSTER_FAILURES") ?? 1),
             until: deadline)
         print("seeds \(first) to \(outcome.lastSeed): \(outcome.coverage)")
-        print("never met: \(outcome.coverage.unmet.count) pairs of a fault and a step")
+        let (unmet, unmetByErasure) = (
+            outcome.coverage.unmet(inErasure: false), outcome.coverage.unmet(inErasure: true)
+        )
+        print(
+            "never met: \(unmet.count) pairs of a fault and a step, and \(unmetByErasure.count) "
+                + "in erasure coding")
         print("trace \(String(outcome.trace, radix: 16))")
         #expect(outcome.failures.map(\.seed) == [])
-        if outcome.lastSeed - first + 1 >= 200 { #expect(outcome.coverage.unmet == []) }
+        let seeds = first..<max(first, outcome.lastSeed + 1)
+        let erasureSeeds = seeds.count(where: Self.hasErasure)
+        if seeds.count - erasureSeeds >= 180 { #expect(unmet == []) }
+        if erasureSeeds >= 400 { #expect(unmetByErasure == []) }
     }
 
     @Test func theSameSeedGivesTheSameRun() {
-        for seed in UInt64(1)...4 {
+        for seed in [UInt64(1), 2, 4, 9] {
             #expect(
                 Self.run(seed..<seed + 1).trace == Self.run(seed..<seed + 1).trace, "seed \(seed)")
         }

@@ -22,10 +22,12 @@ struct Coverage: Sendable, CustomStringConvertible {
     }
 
     /// The pairs of a fault and a step that could have met, and never did.
-    var unmet: [String] {
-        Disturbance.faults.flatMap { fault in
-            steps.filter {
-                meetings[fault]?[$0] == nil && StepKind(rawValue: $0).map(fault.canMeet) ?? true
+    func unmet(inErasure: Bool) -> [String] {
+        (Disturbance.faults + (inErasure ? Disturbance.shardFaults : [])).flatMap { fault in
+            steps.filter { name in
+                let step = StepKind(rawValue: name)
+                return meetings[fault]?[name] == nil && (step?.isErasure == true) == inErasure
+                    && step.map(fault.canMeet) ?? true
             }.map { "\(fault) during \($0)" }
         }
     }

@@ -30,7 +30,8 @@ struct HeartbeatLists {
         var list = told ?? ReplicaList()
         let listed = report.replicas.keys.sorted().compactMap { report.replicas[$0]?.listed }
         let message = Heartbeat(
-            report: report, delta: list.update(to: listed, absences: report.absences),
+            report: report,
+            delta: list.update(to: listed, absences: report.absences, shards: report.shards),
             isWholeList: told == nil)
         told = list
         guard isLossy, !message.isWholeList else { return [message] }
@@ -51,6 +52,7 @@ extension Report.Entry {
 extension Report {
     var digest: UInt64 {
         (replicas.values.map(\.listed.digest) + absences.map { $1.digest(of: $0) }).reduce(0, &+)
+            &+ shards.all.map(\.digest).reduce(0, &+)
     }
 
     /// The digest leaves out what replica files say, so that masters of 0.2 can check it.
@@ -78,7 +80,10 @@ extension Report {
         for (id, absence) in message.delta.absences where report.replicas[id] == nil {
             report.absences[id] = absence
         }
+        for shard in message.delta.changedShards { report.shards[shard.id] = shard }
+        for id in message.delta.removedShards { report.shards[id] = nil }
         for (id, entry) in message.report.replicas { report.replicas[id]?.isHeld = entry.isHeld }
+        report.seaweedFSShards = message.report.seaweedFSShards
         (report.isFull, report.peerFailures) = (message.report.isFull, message.report.peerFailures)
         return report
     }

@@ -321,7 +321,7 @@ extension World {
     }
 
     /// Runs the commands that status prints until the volume is in order on the servers that are up.
-    fileprivate func followAdvice(for id: VolumeID, line: Int = #line) throws {
+    func followAdvice(for id: VolumeID, line: Int = #line) throws {
         for _ in 0..<20 {
             try run(for: 5 * second)
             if problem(of: id) == nil { return }
@@ -341,7 +341,7 @@ extension World {
         return contents(id, on: 0)?[0]
     }
 
-    fileprivate func restoreSnapshot(on number: Int) throws {
+    func restoreSnapshot(on number: Int) throws {
         guard let backup = machines[number].backup else { throw Unmet(description: "no snapshot") }
         machines[number].restore(backup)
         machines[number].start()

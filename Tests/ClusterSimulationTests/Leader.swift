@@ -16,6 +16,9 @@ struct Report: Equatable {
 
     var replicas: [VolumeID: Entry] = [:]
     var absences: [VolumeID: Absence] = [:]
+    var shards = ShardTable()
+    /// A bit for each shard in SeaweedFS's format.
+    var seaweedFSShards: [VolumeID: UInt32] = [:]
     var isFull = false
     var peerFailures: [String: String] = [:]
 }
@@ -34,7 +37,8 @@ final class Connection: @unchecked Sendable {
     var new: Set<VolumeID> = []
     var lastHeard: Ticks?
     var isClosed = false
-    private var lastDelivery: Ticks = 0
+    /// No later message arrives before this time.
+    var lastDelivery: Ticks = 0
 
     init(_ leader: Leader, _ machine: Machine, key: ServerKey) {
         self.leader = leader
@@ -58,6 +62,7 @@ final class Connection: @unchecked Sendable {
         ConnectedServer(
             key: key, id: directories[0].name, address: machine.address, location: machine.location,
             directories: directories.map { ($0.name, $0.path) }, takesDirectives: true,
+            storesShards: machine.world.hasErasure,
             isSilent: isSilent, peerFailures: peerFailures)
     }
 
@@ -87,7 +92,9 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     private(set) var connections: [Connection] = []
     /// When it last asked for each volume's members to be read.
     private var verifications: [VolumeID: Ticks] = [:]
-    private let began: Ticks
+    /// When it last asked for each shard to be read.
+    private(set) var shardVerifications: [ShardID: Ticks] = [:]
+    let began: Ticks
     private var stateVersion: UInt64 = 0
     private var waiters: [Completion<Void>] = []
     private var task: Task<Void, Never>?
@@ -160,12 +167,15 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         }
         let changed = world.oracle.ids.filter {
             before.replicas[$0] != report.replicas[$0] || before.absences[$0] != report.absences[$0]
+                || before.seaweedFSShards[$0] != report.seaweedFSShards[$0]
         }
         for id in changed where before.replicas[id] == nil && before.absences[id] == nil {
             connection.new.insert(id)
         }
-        guard !changed.isEmpty else { return true }
-        markDirty(changed)
+        let shards = report.shards.changes(since: before.shards)
+        let shardVolumes = Set((shards.changed.map(\.id) + shards.removed).map(\.volume))
+        guard !changed.isEmpty || !shardVolumes.isEmpty else { return true }
+        markDirty(shardVolumes.union(changed).sorted())
         notifyStateChanged()
         return true
     }
@@ -179,7 +189,11 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
 
     private func markDirty(_ connection: Connection) {
         let report = connection.report
-        markDirty(Set(report.replicas.keys).union(report.absences.keys).sorted())
+        markDirty(
+            Set(report.replicas.keys).union(report.absences.keys).union(report.seaweedFSShards.keys)
+                .union(
+                    report.shards.all.map(\.id.volume)
+                ).sorted())
         notifyStateChanged()
     }
 
@@ -192,7 +206,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     // MARK: ClusterMap
 
     var acceptedVolumeID: VolumeID { 1000 }
-    var volumeSizeLimit: UInt64 { 4096 }
+    var volumeSizeLimit: UInt64 { world.settings.encodeAfter == nil ? 4096 : 1024 }
     var connectedServers: [ConnectedServer] { connections.map(\.facts).sorted { $0.key < $1.key } }
 
     private func connection(_ key: ServerKey) -> Connection? { connections.first { $0.key == key } }
@@ -210,7 +224,10 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         capacity.isClosed = isDrained(connection.facts)
         capacity.maxVolumes = 24
         capacity.freeVolumes = report.isFull || capacity.isClosed ? 0 : 24 - report.replicas.count
-        capacity.usedBytes = report.replicas.values.reduce(0) { $0 + $1.info.size }
+        capacity.usedBytes = report.replicas.values.reduce(0) {
+            $0 + ($1.status.base == nil ? $1.info.size : $1.status.localSize)
+        }
+        capacity.usedBytes += report.shards.all.reduce(0) { $0 + $1.size }
         capacity.freeBytes = report.isFull ? 0 : (1 << 24) - capacity.usedBytes
         return capacity
     }
@@ -234,7 +251,39 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         connection(server)?.report.absences[id]
     }
 
+    func shards(of id: VolumeID) -> [ObservedShard] {
+        guard world.hasErasure else { return [] }
+        return connections.flatMap { connection in
+            connection.report.shards.shards(of: id).map {
+                let server = connection.facts
+                return ObservedShard(
+                    server: server, directory: server.directories[Int($0.diskID)].id, status: $0)
+            }
+        }
+    }
+
+    func seaweedFSHolders(of id: VolumeID) -> [SeaweedFSHolder] {
+        connections.compactMap { connection in
+            connection.report.seaweedFSShards[id].map {
+                SeaweedFSHolder(
+                    server: connection.facts, numbers: $0, collection: "", diskType: "",
+                    shardSize: 0)
+            }
+        }
+    }
+
+    func shardVolumes(on server: ServerKey) -> [VolumeID] {
+        Set(connection(server)?.report.shards.all.map(\.id.volume) ?? []).sorted()
+    }
+
     // MARK: ClusterEnvironment
+
+    func newEncoding(_ ratio: ShardRatio) -> Encoding {
+        let error = world.oracle.haveClocksStepped ? Oracle.clockError : 0
+        let time = World.origin + world.now + world.pick(-error...error)
+        return Encoding(
+            id: world.generator.next() | 1, ratio: ratio, startedAt: UInt64(time) * 1000)
+    }
 
     private func requireTerm() throws(StepError) {
         if hasEnded { throw StepError(.cancelled, "this master leads no more") }
@@ -289,6 +338,9 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         try requireTerm()
         let (machine, id) = (world.machine(at: server.url), directive.volume)
         if case .heal(_, readsAll: true) = directive.action { verifications[id] = world.now }
+        if case .rebase(let rebase) = directive.action, let target = rebase.target {
+            world.shards.checkVerified(target, of: id, by: self)
+        }
         let permit = directive.action == .remove ? permit(id) : nil
         world.disturbJob(of: id, on: machine)
         let task = Box<Task<Void, Never>?>(nil)
@@ -310,12 +362,42 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(StepError) -> CallResult {
         try requireTerm()
+        if case .shards(let operation) = call {
+            return try await perform(operation, on: world.machine(at: server.url))
+        }
         let (machine, permit) = (world.machine(at: server.url), permit(call.volume))
         world.disturbJob(of: call.volume, on: machine)
         return try await world.timeline.suspend(timeout: 60 * second) {
             (respond: @escaping Completion<CallResult>) in
             world.request(
                 from: node, to: machine, mayRepeat: false, { $0.handle(call, permit, $1) }, respond)
+        }
+    }
+
+    private func perform(_ operation: ShardOperation, on machine: Machine)
+        async throws(StepError) -> CallResult
+    {
+        let id = operation.volume
+        let step = scheduler.running[id]?.step
+        var permit = permit(id)
+        permit.isForced = permit.isForced || step == .erasure(.removeUnlisted)
+        permit.verifiedAt = nil
+        if case .erasure(.removeCopy(let shard, _, _)) = step {
+            permit.verifiedAt = shardVerifications[shard] ?? .max
+        }
+        if case .verify(let shard) = operation { shardVerifications[shard] = world.now }
+        world.disturbJob(of: id, on: machine)
+        return try await world.timeline.suspend(timeout: 60 * second) {
+            [permit] (respond: @escaping Completion<CallResult>) in
+            world.send(operation) { [world, node] in
+                world.request(
+                    from: node, to: machine,
+                    { server, reply in
+                        machine.shardOperations =
+                            machine.shardOperations.suffix(5) + [(operation, permit)]
+                        server.handle(operation, permit, reply)
+                    }, respond)
+            }
         }
     }
 
@@ -348,6 +430,7 @@ extension ServerOperation {
     var volume: VolumeID {
         switch self {
         case .create(let info, _, _): info.id
+        case .shards(let operation): operation.volume
         case .countUniqueFiles(let comparison): comparison.volume.id
         case .copy(let id, _, _), .delete(let id, _), .configure(let id, _), .resume(let id),
             .measureGarbage(let id), .compact(let id),

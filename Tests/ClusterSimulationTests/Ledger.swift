@@ -26,6 +26,8 @@ final class Ledger {
     struct Record: Equatable {
         var content: Content
         var isTombstone = false
+        /// Where the file is in a base; the disk has it only while the shards do.
+        var place: BasePlace?
     }
 
     /// What made the content of a disk change.
@@ -127,6 +129,10 @@ final class Ledger {
 
     func records(on disk: DiskNumber) -> [VolumeID: [Record]] {
         volumes.compactMapValues { $0.disks[disk] }
+    }
+
+    func records(of id: VolumeID) -> [(disk: DiskNumber, records: [Record])] {
+        (volumes[id]?.disks ?? [:]).map { ($0, $1) }.sorted { $0.disk < $1.disk }
     }
 
     /// Replaces what is known of a whole disk; it has acknowledged nothing of its new content.

@@ -83,6 +83,38 @@ final class LossChecker {
         ledger.observe(nil, on: server.machine.diskNumber, of: id, .outside)
     }
 
+    /// Reads the files in bases again after shards have changed, also for replicas that are away.
+    ///
+    /// `verifiedAt` is when the product checked that it may make the change, or `nil` for a fault.
+    func rereadBases(of id: VolumeID, verifiedAt: Ticks?) {
+        for (disk, var records) in ledger.records(of: id) {
+            for key in records.indices {
+                guard let place = records[key].place else { continue }
+                records[key].content = world.shards.content(at: place, of: id)
+            }
+            let cause: Ledger.Cause = verifiedAt == nil ? .outside : .product(isMerge: false)
+            for loss in ledger.observe(records, on: disk, of: id, cause) {
+                var limit = limit(for: loss.promise, loss.record, of: id, on: disk)
+                if loss.promise.lastFault ?? -1 >= verifiedAt ?? 0 {
+                    limit = .faultAfterVerification
+                }
+                guard let limit = loss.wasHolder ? limit : .unfinishedCopy else {
+                    return world.fail(
+                        7,
+                        "the shards with the last copy of \(loss.promise.change.text) are deleted: "
+                            + world.describe(id))
+                }
+                count(limit)
+                ledger.release(loss.key, of: id)
+            }
+            if let file = foreignFiles[id]?[disk], verifiedAt == nil,
+                records[file.key].content == .damaged
+            {
+                foreignFiles[id]?[disk] = nil
+            }
+        }
+    }
+
     private func check(
         _ records: [Ledger.Record]?, of id: VolumeID, on server: Server, isMerge: Bool
     ) {
@@ -211,7 +243,8 @@ extension Server {
         contents(id).map { contents in
             contents.enumerated().map {
                 Ledger.Record(
-                    content: $1, isTombstone: readings[id]?.tombstones.contains($0) == true)
+                    content: $1, isTombstone: readings[id]?.tombstones.contains($0) == true,
+                    place: readings[id]?.places[$0])
             }
         }
     }

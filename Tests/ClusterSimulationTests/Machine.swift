@@ -63,6 +63,7 @@ final class Machine: @unchecked Sendable {
     var backup: Backup?
     /// The last directives that arrived, which the network may deliver again.
     var directives: [(directive: Directive, permit: Permit?)] = []
+    var shardOperations: [(ShardOperation, Permit)] = []
     private var startAt: Ticks = 0
 
     init(_ world: World, number: Int, location: Location, directories count: Int) {
@@ -139,6 +140,7 @@ final class Machine: @unchecked Sendable {
         (server, hasPower) = (nil, false)
         var losses = SimulatedDisk.Losses()
         disk = disk.afterPowerCut(&world.generator, counting: &losses)
+        world.shards.noteFault()
         if world.syncMode != .always { world.noteRollback(of: self) }
     }
 
@@ -192,6 +194,7 @@ final class Machine: @unchecked Sendable {
         crash()
         world.noteRollback(of: self)
         world.losses.noteNewContent(backup.records, on: self)
+        for takeover in world.takeovers.values { takeover.isExcused = true }
         load(backup)
     }
 
@@ -202,6 +205,7 @@ final class Machine: @unchecked Sendable {
             state.durableNames = state.names
         }
         replaceIndexes(world.copyDirectory(backup.indexes))
+        world.shards.noteFault()
         world.noteRollback(of: self)
     }
 
@@ -231,6 +235,7 @@ final class Machine: @unchecked Sendable {
     private func insertEmptyDisk() {
         (disk, diskNumber) = (SimulatedDisk(), world.nextNumber())
         replaceIndexes(world.makeDirectory())
+        world.shards.noteFault()
         for slot in directories.indices { rename(slot) }
     }
 
@@ -286,12 +291,13 @@ final class Machine: @unchecked Sendable {
         world.losses.ledger.noteRestored(diskNumber, of: id)
     }
 
-    private func editNames(_ edit: (inout [String: Inode]) -> Void) {
+    func editNames(_ edit: (inout [String: Inode]) -> Void) {
         for directory in directories { try? disk.syncDirectory(directory.path) }
         disk.state.withLock { state in
             edit(&state.names)
             state.durableNames = state.names
         }
+        world.shards.noteFault()
     }
 
     /// An empty directory gets a new id.

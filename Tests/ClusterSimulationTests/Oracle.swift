@@ -16,22 +16,50 @@ enum Content: Equatable {
 
 /// The contents of an open replica, and by what a change of them would show.
 struct Reading {
-    var contents: [Content]
+    var contents: [Content] = []
     /// The keys whose newest record is a delete.
-    var tombstones: Set<Int>
+    var tombstones: Set<Int> = []
+    /// The keys whose file is in a base.
+    var places: [Int: BasePlace] = [:]
     var generation: UInt64
     var end: UInt64
+
+    /// Reads so that the engine notices no damage, and takes a base from the disks that hold it.
+    init(_ volume: Volume, in world: World) {
+        (generation, end) = volume.state.withLock { ($0.generation.number, $0.end) }
+        for key in 0..<History.keyCount {
+            contents.append((try? read(key, of: volume, in: world)) ?? .damaged)
+        }
+    }
+
+    private mutating func read(_ key: Int, of volume: Volume, in world: World) throws -> Content {
+        guard let (generation, entry) = try volume.locate(NeedleKey(key + 1)) else {
+            return .absent
+        }
+        guard !entry.isDeleted else {
+            tombstones.insert(key)
+            return .absent
+        }
+        if generation.data.isInBase(entry), let base = volume.base {
+            let place = BasePlace(encoding: base, key: key, offset: entry.offset, size: entry.size)
+            places[key] = place
+            return world.shards.content(at: place, of: volume.id)
+        }
+        let needle = try generation.data.read(NeedleKey(key + 1), entry)
+        guard needle.cookie == Oracle.cookie else { return .damaged }
+        return world.checked(Content(needle), key: key, of: volume.id)
+    }
 
     func isCurrent(_ volume: Volume) -> Bool {
         volume.state.withLock { $0.generation.number == generation && $0.end == end }
     }
 }
 
-/// What a leader had to show when it asked for a replica to be deleted.
+/// What a leader had to show when it asked for a replica or a shard to be deleted.
 struct Permit {
     /// An operator forced it, or deleted the volume.
     var isForced: Bool
-    /// When it last asked for the members to be read.
+    /// When it last asked for the members, or another copy of the shard, to be read.
     var verifiedAt: Ticks?
     var authority: UInt64
 }
@@ -237,32 +265,12 @@ extension Content {
 }
 
 extension Server {
-    /// What an open replica has under each key, read so that the engine notices no damage.
+    /// What an open replica has under each key.
     func contents(_ id: VolumeID) -> [Content]? {
         guard isAlive, let volume = volumes[id] else { return nil }
         if let known = readings[id], known.isCurrent(volume) { return known.contents }
-        var tombstones: Set<Int> = []
-        let contents = (0..<History.keyCount).map { key -> Content in
-            do {
-                guard let (generation, entry) = try volume.locate(NeedleKey(key + 1)) else {
-                    return .absent
-                }
-                guard !entry.isDeleted else {
-                    tombstones.insert(key)
-                    return .absent
-                }
-                let needle = try generation.data.read(NeedleKey(key + 1), entry)
-                guard needle.cookie == Oracle.cookie else { return .damaged }
-                return world.checked(Content(needle), key: key, of: id)
-            } catch {
-                return .damaged
-            }
-        }
-        readings[id] = volume.state.withLock {
-            Reading(
-                contents: contents, tombstones: tombstones, generation: $0.generation.number,
-                end: $0.end)
-        }
-        return contents
+        let reading = Reading(volume, in: world)
+        readings[id] = reading
+        return reading.contents
     }
 }

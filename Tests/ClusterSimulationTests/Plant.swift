@@ -89,7 +89,36 @@ enum Plant: String, CaseIterable, Sendable {
     /// Members do not store an epoch before it is committed.
     case storeEpoch
 
-    /// What brings the rule into play; empty if only a script in ``IdentityTests`` does.
+    /// A rebase leaves out the tombstones for deleted files of the base.
+    case tombstone
+    /// A rebase takes any record of the base with the same key for the replica's file.
+    case fingerprint
+    /// An identical record from after the encoding began points into the base.
+    case appendTime
+    /// The table describes the source's data file, and not what the shards hold.
+    case tableScan
+    /// An encoding becomes ready whatever its holders have found.
+    case shardVerification
+    /// A shard with another checksum counts as one of the encoding.
+    case shardChecksum
+    /// A shard is removed although it was verified since the leader saw it.
+    case shardToken
+    /// A base that cannot be reached counts as damaged.
+    case unreachableBase
+    /// A rebase of an earlier epoch is carried out.
+    case rebaseEpoch
+    /// A retirement overlooks the bases that fence replies name.
+    case fenceReply
+    /// A replica on a retired base stays a member.
+    case retiredBase
+    /// A forced recovery of the masters keeps the retired encodings.
+    case recoveredRetirement
+    /// Giving up a member retires its base.
+    case acceptedLoss
+    /// A conversion overlooks the deletes that only other holders know.
+    case journals
+
+    /// What brings the rule into play; empty if only a script does.
     var disturbances: [Disturbance] {
         switch self {
         case .stopAtFence: [.move, .move, .delay, .repetition, .slowDisk]
@@ -117,8 +146,7 @@ enum Plant: String, CaseIterable, Sendable {
         case .gate: [.foreignDisk, .lateDisk]
         case .roles: [.restoreMembers, .crash, .move]
         case .probe: [.crash]
-        case .uniqueDeletes, .outdatedCatalog, .notice, .peerHealth, .rememberedPeers, .storeEpoch:
-            []
+        default: []
         }
     }
 
@@ -143,6 +171,12 @@ enum Plant: String, CaseIterable, Sendable {
         case .successor, .gate: [7]
         case .roles: [5, 7]
         case .probe: [8]
+        case .acceptedLoss: [7]
+        case .shardVerification, .shardChecksum, .shardToken, .rebaseEpoch, .fenceReply,
+            .retiredBase, .recoveredRetirement:
+            [9]
+        case .tombstone, .fingerprint, .tableScan: [10]
+        case .unreachableBase: [11]
         default: [1, 2]
         }
     }
@@ -151,6 +185,7 @@ enum Plant: String, CaseIterable, Sendable {
 extension World {
     func planted(_ status: ReplicaStatus, of id: VolumeID, at server: Server) -> ReplicaStatus {
         var status = status
+        status.base = plantedBase(status, of: id)
         if plant == .witness { status.isWitness = true }
         if plant == .health { status.hasUnreplicatedChanges = false }
         if plant == .outdatedCatalog { (status.storedEpoch, status.wasActive) = (0, false) }
@@ -213,6 +248,9 @@ extension World {
         var directive = directive
         plantRepair(directive, at: server)
         if plant == .openID { directive.openID = server.status(directive.volume)?.openID ?? 0 }
+        if plant == .rebaseEpoch, case .rebase = directive.action {
+            directive.epoch = server.status(directive.volume)?.epoch ?? 0
+        }
         if plant == .overwrite || plant == .partialChanges, case .fence = directive.action,
             let replica = server.volumes[directive.volume].flatMap(server.host.replica)
         {
@@ -276,6 +314,7 @@ extension World {
             }
             return nil
         }
+        plantRetirement(in: &row, by: proposer)
         if plant == .membership, row.stage == .established {
             let current = row.members.first.flatMap(machine(with:))?.server?.contents(row.id)
             for machine in machines where row[machine.directory] == .joining {

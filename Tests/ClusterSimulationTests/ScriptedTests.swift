@@ -323,7 +323,7 @@ import Testing
 
 extension World {
     func health(of id: VolumeID) -> VolumeHealth? {
-        guard let leader, let set = ReplicaSet(id, in: leader) else { return nil }
+        guard let leader, let set = ReplicaSet(includingShards: id, in: leader) else { return nil }
         return VolumeHealth(set, leader, leader.scheduler, leader.conditions)
     }
 

@@ -19,7 +19,7 @@ struct VolumeImage: Sendable {
 
     init(_ volume: Volume) throws(NeedleError) {
         let snapshot = volume.snapshot
-        data = try snapshot.read(at: 0, count: Int(snapshot.length))
+        data = try snapshot.local.read(at: 0, count: Int(snapshot.local.length))
         var rows = try volume.legacyIndex()
         while let piece = try rows.next() { index += piece }
         info = try volume.infoFile()
@@ -108,7 +108,7 @@ extension Server {
             try volume(id).commitCompaction()
             world.coverage.count("compactions")
         case .discardCompaction(let id): try volume(id).discardCompaction()
-        case .copy: break
+        case .copy, .shards: break
         }
         return CallResult()
     }
@@ -174,7 +174,8 @@ extension Server {
         try unsafe file.write(image.data.span.bytes, at: 0)
         try unsafe rows.write(image.index.span.bytes, at: 0)
         var check = try CopyCheck(
-            file, rows: rows, paths: paths, origin: image.origin, now: wallClock)
+            file, rows: rows, paths: paths, origin: image.origin, now: wallClock,
+            bases: engine.bases, on: disk)
         try check?.complete()
         try file.sync()
         try disk.replaceFile(
@@ -202,6 +203,8 @@ extension Directive {
             case .activate(let activation): "activate \(activation.mode) \(activation.peers)"
             case .standBy(let notice):
                 "stand by \(notice.isMember) \(notice.witnesses) \(notice.reason)"
+            case .rebase(let rebase):
+                "rebase to \(rebase.target?.id.short ?? "none")" + (rebase.acceptsLoss ? "!" : "")
             default: "\(action)"
             }
         return "volume \(volume) epoch \(epoch) \(what)"
@@ -210,7 +213,8 @@ extension Directive {
 
 extension ReplicaStatus {
     var text: String {
-        "\(phase) in \(epoch)" + (isWitness ? " witness" : "") + (isIncomplete ? " incomplete" : "")
+        "\(phase) in \(epoch)\(base.map { " on \($0.id.short)" } ?? "")"
+            + (isWitness ? " witness" : "") + (isIncomplete ? " incomplete" : "")
             + (hasUnreplicatedChanges ? " unreplicated" : "")
             + (storedEpoch == 0 ? "" : " stored …\(storedEpoch % 1000)")
             + (movedFrom == 0 ? "" : " moved")

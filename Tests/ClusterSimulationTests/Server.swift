@@ -1,4 +1,5 @@
 import Allocation
+import Erasure
 import Log
 import Model
 import Platform
@@ -37,6 +38,11 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     private var isHeartbeatScheduled = false
     private var lastHeartbeat: Ticks = 0
     private var replicaHost: ReplicaHost?
+    /// `nil` in a world without erasure coding.
+    private(set) var shards: ShardHost?
+    private(set) var seaweedFS: SeaweedFSHost?
+    /// Whether a shard has been deleted since the server last looked at its files.
+    var hasUnnoticedLoss = false
 
     init(_ machine: Machine) {
         self.machine = machine
@@ -54,18 +60,49 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         return host
     }
 
-    var engine: VolumeEnvironment {
-        VolumeEnvironment(
-            disk: machine.disk, sync: world.syncMode, committers: Server.inline,
+    private var logger: Logger {
+        World.isTelling ? Logger(level: .notice) { [name] in print("    \(name): \($0)") } : .silent
+    }
+
+    var engine: VolumeEnvironment { engine(on: machine.disk) }
+
+    func engine(on disk: SimulatedDisk) -> VolumeEnvironment {
+        var engine = VolumeEnvironment(
+            disk: disk, sync: world.syncMode, committers: Server.inline,
             maintainers: Server.inline,
-            logger: World.isTelling ? Logger(level: .notice) { print("    \($0)") } : .silent,
+            logger: logger,
             compactionBytesPerSecond: 0,
             preallocation: Preallocation.Policy(bytes: 1 << 10, groupsBefore: 8),
             space: space, onChange: { [weak self] in self?.statusChanged() },
             now: { [machine] in machine.wallClock })
+        guard let shards else { return engine }
+        engine.rebaseRules = world.plantedRules
+        engine.bases = { [machine] name, encoding in
+            machine.world.planted(shards.base(encoding, of: name.id), of: name.id, on: machine)
+        }
+        return engine
+    }
+
+    private func openShards() {
+        shards = ShardHost(
+            ShardNetwork(server: self), geometry: ShardGeometry(pageSize: 128, blockLimit: 256),
+            scrubPeriod: world.scrubsAmongFaults == nil ? 0 : World.scrubPeriod, logger: logger)
+        for (number, directory) in machine.directories.enumerated() {
+            shards?.open(
+                ShardDirectory(
+                    number: number, path: directory.path, diskType: "", disk: machine.disk))
+        }
+        seaweedFS = SeaweedFSHost(ShardNetwork(server: self), logger: logger)
+        seaweedFS?.open(
+            machine.directories.enumerated().map {
+                SeaweedFSDirectory(number: $0, path: $1.path, disk: machine.disk)
+            })
+        guard world.isFaulty, world.chance(25) else { return }
+        for (operation, permit) in machine.shardOperations { handle(operation, permit) { _ in } }
     }
 
     func start() {
+        if world.hasErasure { openShards() }
         for directory in machine.directories {
             for name in (try? machine.disk.list(directory.path)) ?? [] {
                 if name.hasSuffix(VolumePaths.incomingSuffix) {
@@ -121,7 +158,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         world.tell("\(name) ends")
         (isAlive, machine.endedAt) = (false, world.now)
         closeIndexes()
-        (volumes, replicaHost) = ([:], nil)
+        (volumes, replicaHost, shards, seaweedFS) = ([:], nil, nil, nil)
         if closesConnections, let connection,
             world.isOpen(from: machine.number, to: connection.leader.node)
         {
@@ -169,6 +206,9 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         }
         if world.chance(10) { for volume in openVolumes { volume.checkpointIfStale() } }
         if world.chance(20) { for volume in openVolumes { host.claim(volume) } }
+        shards?.refreshLocations()
+        for number in machine.directories.indices { shards?.tick(directory: number) }
+        hasUnnoticedLoss = false
         if isHeartbeatDue || connection?.isUsable != true || world.now >= lastHeartbeat + 5 * second
         {
             statusChanged()
@@ -185,10 +225,21 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
                 + seconds
     }
 
+    var shardTable: ShardTable {
+        var table = shards?.shards ?? ShardTable()
+        for shard in seaweedFS?.sealedShards ?? [] { table[shard.id] = shard }
+        if world.plant != nil { for shard in table.all { table[shard.id] = world.planted(shard) } }
+        return table
+    }
+
     /// What a heartbeat would say now.
     var report: Report {
         var report = Report(absences: absences, isFull: space.reason != nil)
         if world.plant != .peerHealth { report.peerFailures = host.peerFailures }
+        if world.hasErasure { report.shards = shardTable }
+        for entry in seaweedFS?.entries ?? [] {
+            report.seaweedFSShards[entry.volume.id, default: 0] |= entry.numbers
+        }
         let open = openVolumes
         let statuses = open.map { host.status(of: $0) }
         for id in host.knownVolumes { host.forgetIfClosed(id) }
@@ -291,7 +342,9 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             let delay =
                 diskTime + (isLong && world.chance(10) ? world.pick(1...800) * millisecond : 0)
             after(delay, orElse: { respond(.failure(StepError(.cancelled, "killed"))) }) { [self] in
+                let rebase = RebaseCheck(id, on: self)
                 respond(Result { try work() }.mapError { StepError($0) })
+                rebase?.finish()
                 for volume in volumes.values where readings[volume.id]?.isCurrent(volume) != true {
                     world.touch(volume.id)
                 }

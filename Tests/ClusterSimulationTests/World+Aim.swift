@@ -10,6 +10,9 @@ import ReplicaControl
 enum StepKind: String, CaseIterable {
     case record, create, copy, catchUp, reconfigure, notify, prepare, heal, compare, verify, remove
     case compact, configure, resume, pause, audit
+    case writeShards, verifyShards, rebase, rebuildShards, removeShards, plan, seal, extract
+
+    var isErasure: Bool { StepKind.allCases.drop { $0 != .writeShards }.contains(self) }
 
     /// Whether only replicas that take no directives need it, as before the catalog is on.
     var isLegacy: Bool { self == .configure || self == .resume }
@@ -19,8 +22,7 @@ enum StepKind: String, CaseIterable {
 ///
 /// Most steps are rare or take milliseconds, so faults at random moments would miss them.
 struct Aim {
-    /// In each round of seeds, one for each step and these many more, which have no aim.
-    private static let unaimedSeeds = 3
+    private static let roundLength: UInt64 = 19
 
     let step: StepKind
     /// Those that have not met it yet.
@@ -29,15 +31,16 @@ struct Aim {
     /// Volumes with a TTL that clients leave empty.
     var idle: [VolumeID] = []
 
-    init?(seed: UInt64) {
-        let steps = StepKind.allCases
+    /// Each round of seeds has one for each step, and the rest without an aim.
+    init?(seed: UInt64, inErasure: Bool) {
+        let steps = StepKind.allCases.filter { $0.isErasure == inErasure }
         let (round, index) = seed.quotientAndRemainder(
-            dividingBy: UInt64(steps.count + Aim.unaimedSeeds))
+            dividingBy: Aim.roundLength)
         guard index < steps.count else { return nil }
         let step = steps[Int(index)]
         self.step = step
         // Half of them: some faults void guarantees, which would otherwise never be checked.
-        faults = Disturbance.faults.enumerated()
+        faults = (Disturbance.faults + (inErasure ? Disturbance.shardFaults : [])).enumerated()
             .filter { ($0.offset + Int(round % 2)) % 2 == 0 && $0.element.canMeet(step) }
             .map(\.element)
     }
@@ -45,8 +48,10 @@ struct Aim {
 
 extension Disturbance {
     func canMeet(_ step: StepKind) -> Bool {
-        // No file id of a volume is handed out before it is created, so it has no record to damage or change.
-        step != .create || ![.damage, .damageWithoutIndex, .changeWithoutEpoch].contains(self)
+        // No file id of a volume is handed out before it is created, and shards are sealed or
+        // extracted only if there is no replica, so there is no record to damage or change.
+        ![.create, .seal, .extract].contains(step)
+            || ![.damage, .damageWithoutIndex, .changeWithoutEpoch, .tableDamage].contains(self)
     }
 }
 
@@ -80,9 +85,13 @@ extension World {
     /// Does the next thing that leads to a step; `false` if the volume does not lend itself to that.
     private func provoke(_ step: StepKind, _ id: VolumeID, _ leader: Leader) -> Bool {
         if step == .create { return createVolume(limit: 16) }
+        if step == .seal || step == .extract && chance(50) {
+            erasure.provokeConversion()
+            return true
+        }
         if step == .pause { return provokeExpiry(leader) }
         guard let set = ReplicaSet(id, in: leader), let member = pick(from: set.members) else {
-            return false
+            return step == .extract && steps(of: id).isEmpty && submit(.decode(force: true), id)
         }
         guard leader.scheduler.running[id] == nil,
             !leader.scheduler.waiting.contains(where: { $0.volume == id })
@@ -92,6 +101,7 @@ extension World {
         leader.scheduler.markDirty([id])
         let machine = machine(at: member.server.url)
         switch step {
+        case _ where step.isErasure: return erasure.provoke(step, set, machine)
         case .compact: return set.isWhole && command(.vacuum, id, machine)
         case .audit: return set.isAuditable && submit(.audit, id)
         case .configure:

@@ -190,7 +190,10 @@ extension World {
 
     /// A few requests at about the same time, often for one key.
     func sendRequests(to id: VolumeID) {
-        if let leader, let set = ReplicaSet(id, in: leader), set.isAssignable,
+        if let takeover = takeovers[id], chance(25), let machine = pick(from: machines) {
+            takeover.delete(pick(0...2), on: machine)
+        }
+        if let leader, let set = ReplicaSet(id, in: leader), set.isAssignable || set.isEncoded,
             leader.scheduler.running[id]?.kind != .create
         {
             oracle.volumes[id]?.isPublished = true
@@ -326,8 +329,11 @@ extension World {
                 var content = Content.damaged
                 do {
                     content = Content(try volume.read(NeedleKey(key + 1), cookie: Oracle.cookie))
+                } catch let error as NeedleError where error.isBaseUnreachable {
+                    return coverage.count("reads without a base")
                 } catch {
                     coverage.count("reads of damaged files")
+                    shards.checkDamage(of: id)
                 }
                 content = checked(content, key: key, of: id)
                 if rule == .local { checkRead(content, key: key, of: id, on: server) }

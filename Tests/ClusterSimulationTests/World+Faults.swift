@@ -18,17 +18,23 @@ enum Disturbance: CaseIterable, Sendable {
     case delete, merge, accept, forget, vacuum, drain, drainRack, drainDirectory
     case handMove, balance, stop, lock
 
+    case encode, decode, forceDecode, reencode, verifyShards, discardShards
+    case shardDamage, shardLoss, shardClone, tableDamage
+
     case restoreWithCatalog, restoreMembers, clone, foreignDisk, lateDisk, retireDirectory
     case gracefulStop, wrongKey
 
     /// Those that have to meet every kind of step.
     static let faults = Array(allCases.prefix { $0 != .create })
     static let operatorFaults = Array(allCases.drop { $0 != .restoreWithCatalog })
+    /// Those that have to meet every step of erasure coding as well.
+    static let shardFaults: [Disturbance] = [.shardDamage, .shardLoss, .shardClone, .tableDamage]
+    static let erasure = Array(allCases.drop { $0 != .encode }.prefix { $0 != .restoreWithCatalog })
     /// Those that leave every disk as the product wrote it, and the work that they may interrupt.
     static let crashes: [Disturbance] = [
         .loss, .delay, .repetition, .partition, .oneWayPartition, .freeze, .slowDisk, .restart,
         .crash, .powerCut, .outage, .election, .mastersDown, .gracefulStop, .move, .vacuum,
-        .balance, .stop,
+        .balance, .stop, .encode, .decode, .reencode, .verifyShards,
     ]
 
     var weight: Int {
@@ -37,6 +43,7 @@ enum Disturbance: CaseIterable, Sendable {
         case .crash, .restore, .setReplication, .election, .damage: 4
         case .recovery, .delete, .forceRemove, .forget, .accept, .handCopy, .changeWithoutEpoch: 1
         case .restoreWithCatalog, .restoreMembers, .foreignDisk, .clone: 1
+        case .reencode, .shardDamage, .shardLoss, .decode: 4
         default: 2
         }
     }
@@ -49,6 +56,8 @@ extension World {
         // Operators' faults end many guarantees, so most runs with an aim go without them.
         let hasOperatorFaults = aim == nil || chance(25)
         let chosen = (hasOnlyCrashes ? Disturbance.crashes : Disturbance.allCases).filter {
+            hasErasure || !Disturbance.erasure.contains($0)
+        }.filter {
             $0 == .move
                 || chance(share) && (hasOperatorFaults || !Disturbance.operatorFaults.contains($0))
         }
@@ -103,12 +112,15 @@ extension World {
     func disturb(
         _ disturbance: Disturbance, _ id: VolumeID, on target: Machine?, isAimed: Bool = false
     ) -> Bool {
-        let holders = machines.filter { $0.has(id) }
+        let shardFiles = erasure.files(of: id)
+        let holders = machines.filter { machine in
+            machine.has(id) || shardFiles.contains { $0.machine === machine }
+        }
         let isElsewhere = holders.isEmpty || !isAimed && chance(15)
         guard let machine = target ?? pick(from: isElsewhere ? machines : holders) else {
             return false
         }
-        let isInvolved = target != nil || machine.has(id)
+        let isInvolved = target != nil || holders.contains { $0 === machine }
         guard isInvolved || !isAimed else { return false }
         var steps = steps(of: id)
         tell("* \(disturbance), volume \(id), \(machine.address.host), during \(steps)")
@@ -121,6 +133,8 @@ extension World {
             }
         } else if Disturbance.faults.contains(disturbance) {
             hasHappened = inject(disturbance, id, machine)
+        } else if Disturbance.erasure.contains(disturbance) {
+            hasHappened = erasure.inject(disturbance, id, on: machine)
         } else if Disturbance.operatorFaults.contains(disturbance) {
             hasHappened = OperatorFaults(world: self).inject(disturbance, id, on: machine)
         } else {
@@ -258,6 +272,12 @@ extension World {
     /// A second loss ends a volume's guarantees, so it is left out of most runs.
     private func isTolerable(_ machine: Machine, only: VolumeID? = nil) -> Bool {
         let isSecond = oracle.ids.contains { id in
+            let losesBase =
+                hasErasure
+                && shards.basesInUse(of: id).contains {
+                    shards[id].intact($0, without: machine).count < $0.ratio.data
+                }
+            if only == nil, losesBase { return true }
             guard only ?? id == id, let row = oracle.volumes[id]?.row, row.mode == .epochs,
                 row[machine.directory] == .member
             else { return false }
@@ -286,7 +306,8 @@ extension World {
                 }),
             (try? volume.checkpoint()) != nil, server.isAlive,
             let (generation, entry) = try? volume.locate(NeedleKey(key + 1)),
-            let file = generation.data.file as? SimulatedFile
+            !generation.data.isInBase(entry),
+            let file = (generation.data.thin?.local ?? generation.data.file) as? SimulatedFile
         else { return false }
         // Without a full seal nothing shows a changed cookie or key, which is a stated limit.
         let padding =
@@ -294,7 +315,8 @@ extension World {
             - Record.footerLength(generation.data.version)
         let first = padding >= 4 ? 0 : RecordHeader.length - 4
         let place = isAnywhere ? pick(first...RecordHeader.length + 5) : RecordHeader.length + 4
-        file.inode.rot(at: Int(entry.offset) + place)
+        file.inode.rot(
+            at: Int(generation.data.thin?.localOffset(entry.offset) ?? entry.offset) + place)
         tell("byte \(place) of key \(key), \(contents[key]), is damaged")
         server.readings[id] = nil
         losses.noteFault(of: id, on: server.machine)

@@ -17,6 +17,10 @@ extension World {
         guard !touched.isEmpty else { return }
         for id in touched.sorted() {
             review(id)
+            if hasErasure {
+                shards.checkBases(of: id)
+                shards.checkDamage(of: id)
+            }
             checkMembers(of: id, invariant: 1)
             losses.checkReplicas(of: id)
         }
@@ -67,7 +71,7 @@ extension World {
 
     func noteCommit(of id: VolumeID) {
         guard let history = oracle.volumes[id] else { return }
-        let before = history.row?.members ?? []
+        let (earlier, before) = (history.row, history.row?.members ?? [])
         history.row = register.catalog[id].map(folded)
         // The operator has accepted a stale replica, and with it the loss of what that lacks.
         if leader?.scheduler.running[id]?.kind == .accept {
@@ -75,6 +79,7 @@ extension World {
                 (history.row?.members ?? []).filter { !before.contains($0) })
         }
         review(id)
+        shards.noteCommit(of: id, after: earlier)
         checkMembers(of: id, invariant: history.row?.members == before ? 1 : 2)
     }
 
@@ -219,7 +224,9 @@ extension World {
         coverage.count("checked rebuilds")
         for (key, content) in contents.enumerated() {
             guard plant == .gap || !volume.mayBeOutdated(NeedleKey(key + 1)), content != .damaged,
-                content != before.contents[key]
+                content != before.contents[key],
+                // Shards may have come back meanwhile.
+                before.contents[key] != .damaged || before.places[key] == nil
             else { continue }
             fail(
                 4,
@@ -258,6 +265,9 @@ extension World {
                 else { return false }
                 let said = connection.report.replicas[id]?.status
                 return said == server.status(id).map { planted($0, of: id, at: server) }
+                    && (!hasErasure
+                        || connection.report.shards.shards(of: id)
+                            == server.shardTable.shards(of: id))
             }
     }
 
@@ -270,6 +280,7 @@ extension World {
         let connected = leader.connections.filter { $0.report.replicas[id] != nil }.map(\.machine)
         losses.checkHealthy(id, named: lookup(id), connected: connected)
         checkKeys(of: id)
+        shards.checkHealthy(set, leader)
         let members = folded(set.row).members.compactMap { machine(with: $0)?.server?.contents(id) }
         guard members.count >= set.wanted else {
             return fail(5, "volume \(id) is healthy with \(members.count) replicas")
@@ -308,6 +319,10 @@ extension World {
             let reason = server.volumes[id]?.info.readOnlyReason ?? ""
             lines.append(
                 "\(server.name): \(server.status(id)?.text ?? "not open"); \(contents) \(reason)")
+        }
+        if hasErasure {
+            lines.append("shards: \(shards.describe(id))")
+            lines.append("issues: \(health(of: id)?.issues.map { "\($0.kind)" } ?? [])")
         }
         if let job = leader?.scheduler.running[id] {
             lines.append("job: \(job.kind) \(job.step?.name ?? "")")

@@ -10,6 +10,9 @@ struct Network {
     var lossUntil: Ticks = 0
     var delayUntil: Ticks = 0
     var repetitionUntil: Ticks = 0
+    /// The shard operations that a script delays, and the actions that deliver them.
+    var holds: (ShardOperation) -> Bool = { _ in false }
+    var held: [Action] = []
     private var blockedUntil = [Ticks](repeating: 0, count: nodes * nodes)
 
     /// From when on every message arrives in time.
@@ -36,6 +39,10 @@ extension World {
         }
         guard now < network.delayUntil, chance(25) else { return pick(100...2000) }
         return pick(1...[20, 300, 3000, 12_000][pick(0...3)]) * millisecond
+    }
+
+    func send(_ operation: ShardOperation, _ deliver: @escaping Action) {
+        if network.holds(operation) { network.held.append(deliver) } else { deliver() }
     }
 
     /// Sends a request to whichever process runs on a machine when it arrives.

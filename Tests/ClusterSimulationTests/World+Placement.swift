@@ -7,7 +7,7 @@ import Model
 extension World {
     /// Checks a job at the moment in which the scheduler starts it.
     func checkRoute(of job: Job, _ leader: Leader) {
-        guard job.kind.isMove || job.kind == .repair else { return }
+        guard job.kind.isMove || job.kind == .repair, job.shards.isEmpty else { return }
         if !job.remark.isEmpty { coverage.count("\(job.kind) beyond its place") }
         guard job.kind == .balance || job.kind == .drain, let source = job.source,
             let center = job.target?.location.dataCenter, center != source.location.dataCenter,

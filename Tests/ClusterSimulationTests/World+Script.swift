@@ -16,12 +16,12 @@ extension World {
     /// Runs a script with a few seeds, which vary the order of messages; with each of `plants` it has to fail.
     static func play(
         racks: [Int], directories: Int = 1, seeds: ClosedRange<UInt64> = 1...3,
-        repairDelay: Duration? = nil, catching plants: [Plant] = [],
+        repairDelay: Duration? = nil, hasErasure: Bool = false, catching plants: [Plant] = [],
         sourceLocation: SourceLocation = #_sourceLocation,
         _ script: @escaping @Sendable (World) throws -> Void
     ) {
         @Sendable func failure(_ seed: UInt64, _ plant: Plant?) -> String? {
-            let world = World(seed: seed, plant: plant)
+            let world = World(seed: seed, plant: plant, hasErasure: hasErasure)
             (world.isFaulty, world.settings.repairDelay) = (false, repairDelay)
             do {
                 try world.inDirectory {
@@ -34,6 +34,12 @@ extension World {
                 }
                 return nil
             } catch {
+                if hasErasure, let plant,
+                    !plant.invariants.contains(world.violation?.invariant ?? 0)
+                {
+                    print("planted bug \(plant) has another effect: \(error)")
+                    return nil
+                }
                 return "seed \(seed): \(error)"
             }
         }

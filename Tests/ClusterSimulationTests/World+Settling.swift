@@ -34,10 +34,16 @@ extension World {
             if !isDrainPossible { drain([]) }
             let problems = oracle.ids.compactMap { id in problem(of: id).map { (id, $0) } }
             guard let (id, text) = problems.first else { break }
-            if now - began > World.settlingLimit { fail(6, "\(text): \(describe(id))") }
+            if now - began > World.settlingLimit {
+                fail(replicaProblem(of: id) == nil ? 12 : 6, "\(text): \(describe(id))")
+            }
             for (id, text) in problems {
                 tell("volume \(id) has not settled: \(text)")
-                if !hasOnlyCrashes { assist(id) }
+                if takeovers[id]?.isUnconverted == true, steps(of: id).isEmpty {
+                    erasure.convert(id)
+                } else if !hasOnlyCrashes {
+                    assist(id)
+                }
             }
         }
         coverage.count(
@@ -45,7 +51,22 @@ extension World {
                 ? "seeds with crashes only"
                 : needsOperator ? "seeds with an operator" : "seeds without an operator")
         coverage.count("seconds to settle", (now - began) / second)
+        for id in oracle.ids { readBases(of: id) }
         try writeOnceMore()
+    }
+
+    /// Every member of a settled volume reads the files in its base.
+    func readBases(of id: VolumeID) {
+        for server in servers(with: id) where oracle.volumes[id]?.ttl == 0 {
+            for (key, content) in (server.contents(id) ?? []).enumerated()
+            where server.readings[id]?.places[key] != nil {
+                let read = Result {
+                    Content(try server.volumes[id]?.read(NeedleKey(key + 1), cookie: Oracle.cookie))
+                }
+                guard (try? read.get()) != content else { continue }
+                fail(12, "\(server.name) reads \(read) under key \(key): \(describe(id))")
+            }
+        }
     }
 
     /// Whether the other servers can hold every volume, beside those of its members that stay.
@@ -53,6 +74,7 @@ extension World {
         let others = machines.filter { !isDrained($0) }
         return oracle.ids.allSatisfy { id in
             guard let row = oracle.volumes[id]?.row, row.stage != .deleted else { return true }
+            guard shards.fit(row, on: others) else { return false }
             let staying = others.filter { $0.has(id) && !isLeaving(id, $0) }.map(\.location)
             let free = others.filter { !$0.has(id) }.map(\.location)
             return machines.contains { isLeaving(id, $0) }
@@ -62,7 +84,9 @@ extension World {
     }
 
     /// What keeps a volume from being in order.
-    func problem(of id: VolumeID) -> String? {
+    func problem(of id: VolumeID) -> String? { replicaProblem(of: id) ?? shards.problem(of: id) }
+
+    private func replicaProblem(of id: VolumeID) -> String? {
         guard let leader, let history = oracle.volumes[id] else { return "there is no leader" }
         let holders = machines.filter { $0.has(id) }
         guard let row = history.row, row.stage != .deleted else {

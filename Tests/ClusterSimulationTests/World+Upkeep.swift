@@ -17,7 +17,7 @@ struct Restoration {
 
 /// Scrubs, audits and undeletes.
 extension World {
-    private static let scrubPeriod: UInt64 = 30
+    static let scrubPeriod: UInt64 = 30
 
     /// Some runs scrub only after the faults, so that faults also meet damage that nobody knows of.
     func beginUpkeep() {
@@ -41,6 +41,9 @@ extension World {
             let before = scrubber.bytesRead
             pause = scrubber.step(changed: server.openVolumes) { server.openVolumes }.ticks
             if scrubber.bytesRead > before { coverage.count("scrubs") }
+            for number in server.machine.directories.indices where server.isAlive {
+                pause = min(pause, server.shards?.scrub(directory: number).ticks ?? pause)
+            }
         }
         server.after(max(pause, server.diskTime)) { self.scrubRepeatedly(on: server, scrubber) }
     }

@@ -26,10 +26,12 @@ final class World: @unchecked Sendable {
 
     let seed: UInt64
     let plant: Plant?
+    let hasErasure: Bool
     let root: String
     let timeline = Timeline()
     let oracle = Oracle()
     private(set) lazy var losses = LossChecker(self)
+    private(set) lazy var shards = ShardChecker(self)
     var generator: SeededGenerator
     var network = Network()
     var coverage = Coverage()
@@ -42,6 +44,7 @@ final class World: @unchecked Sendable {
     /// The disturbances of this run, each as often as it is likely.
     var disturbances: [Disturbance] = []
     var aim: Aim?
+    var takeovers: [VolumeID: Takeover] = [:]
     /// Only processes, machines and the network fail, so no volume may need an operator.
     private(set) var hasOnlyCrashes = false
     var needsOperator = false
@@ -65,7 +68,8 @@ final class World: @unchecked Sendable {
     /// Volumes to check after this event.
     var touched: [VolumeID] = []
 
-    init(seed: UInt64, plant: Plant? = nil) {
+    init(seed: UInt64, plant: Plant? = nil, hasErasure: Bool = false) {
+        self.hasErasure = hasErasure
         self.seed = seed
         self.plant = plant
         generator = SeededGenerator(seed: seed)
@@ -73,6 +77,7 @@ final class World: @unchecked Sendable {
         root = "\(base)/cluster-simulation-\(getpid())-\(UInt64.random(in: .min ... .max))"
     }
 
+    var erasure: ErasureDisturbances { ErasureDisturbances(world: self) }
     var now: Ticks { timeline.now }
     /// Long enough for the pause before an expiry to end among faults.
     var faultTime: Ticks { (aim?.step == .pause ? 80 : 40) * second }
@@ -142,8 +147,13 @@ final class World: @unchecked Sendable {
 
     private func setUp() {
         // Odd seeds have one to three servers, which leave no room for most kinds of step.
-        let isSmall = plant == nil && seed % 2 == 1
-        if plant == nil, !isSmall { aim = Aim(seed: seed / 2) }
+        var isSmall = plant == nil && seed % 2 == 1
+        if hasErasure {
+            aim = Aim(seed: seed, inErasure: true)
+            isSmall = aim == nil && chance(40)
+        } else if plant == nil, !isSmall {
+            aim = Aim(seed: seed / 2, inErasure: false)
+        }
         hasOnlyCrashes = plant == nil && aim == nil && chance(25)
         if plant == nil, !hasOnlyCrashes, chance(15) { syncMode = .none }
         if chance(40) { rememberedVersions = pick(1...3) }
@@ -153,10 +163,10 @@ final class World: @unchecked Sendable {
         settings.vacuumInterval = chance(25) ? .seconds(12) : nil
         if seed / 2 % 4 == 2 { settings.eagerSweepLimit = 0 }
         beginUpkeep()
-        let hasSecondCenter = plant == nil && chance(35)
+        let hasSecondCenter = plant == nil && chance(hasErasure ? 15 : 35)
         let small = [[1], [2], [2], [1, 1], [3], [3], [2, 1]][pick(0...6)]
         addMachines(
-            isSmall ? small : hasSecondCenter ? [3, 3, 3] : [3, pick(3...4)],
+            isSmall ? small : hasSecondCenter ? [3, 3, 3] : [3, pick(hasErasure ? 1...3 : 3...4)],
             directories: plant == nil && chance(35) ? 2 : 1)
         if aim?.step.isLegacy == true {
             timeline.after(faultTime - 5 * second) { self.enableCatalog() }
@@ -174,6 +184,11 @@ final class World: @unchecked Sendable {
             self.checkRepeatedly()
             self.provokeRepeatedly()
         }
+        guard hasErasure else { return }
+        if chance(25) { timeline.after(2 * second) { self.erasure.addTakeover() } }
+        settings.encodeRatio = erasure.anyRatio
+        if chance(25) { settings.encodeAfter = .seconds(1) }
+        timeline.after(pick(3...10) * second) { self.erasure.encodeRepeatedly() }
     }
 
     /// Starts this many servers in each rack: `a` and `b` of the data center `one`, then `c` of `two`.
@@ -199,7 +214,7 @@ final class World: @unchecked Sendable {
         for leader in leaders { leader.end() }
         for machine in machines { machine.crash() }
         while timeline.step() {}
-        (leader, leaders) = (nil, [])
+        (leader, leaders, network) = (nil, [], Network())
         World.removeTree(root)
     }
 
@@ -280,11 +295,13 @@ final class World: @unchecked Sendable {
     }
 
     /// The masters start over from an outdated log, or from none.
-    func recoverMasters() {
+    func recoverMasters(from log: MasterState? = nil) {
         let wasEnabled = register.catalog.isEnabled
         for leader in leaders { leader.end() }
-        register = chance(25) ? MasterState() : chance(50) ? earlierRegister : register
+        register = log ?? (chance(25) ? MasterState() : chance(50) ? earlierRegister : register)
+        let recovered = register.catalog
         if wasEnabled { propose(.enableCatalog(authority: generator.next() | 1)) }
+        plantRecovery(from: recovered)
         for id in oracle.ids { noteCommit(of: id) }
         elect(after: pick(100...3000) * millisecond)
     }
@@ -295,8 +312,12 @@ extension VolumeRow {
         let roles = replicas.map {
             "\(world.machine(with: $0.directory)?.address.host ?? "gone") \($0.role)"
         }
+        let listed = encodings.listed.map {
+            "\($0.encoding.id.short) \($0.encoding.ratio) \($0.isReady ? "ready" : "pending")"
+        }
+        let parts = roles + listed + encodings.retired.map { "\($0.short) retired" }
         return "volume \(id) \(replication) \(stage) \(mode) epoch \(memberEpoch)/\(epoch) "
             + (hasDiverged ? "diverged " : "") + (isResizing ? "resizing " : "")
-            + roles.joined(separator: ", ")
+            + parts.joined(separator: ", ")
     }
 }

@@ -1,0 +1,274 @@
+import Allocation
+import Erasure
+import Model
+import Platform
+import ReplicaControl
+import Synchronization
+import Testing
+
+@testable import Cluster
+@testable import DiskSupport
+@testable import Needles
+@testable import Replication
+
+/// Sequences in which erasure coding could lose a file, and the planted bugs that each catches.
+@Suite(.serialized) struct EncodingTests {
+    private static let encode = JobRequest.encode(ShardRatio(data: 2, parity: 1), force: false)
+
+    /// Runs a script on volume 1, which has a replica on each of the first `copies` servers.
+    private func play(
+        servers: Int = 3, copies: Int = 1, catching plants: [Plant] = [],
+        sourceLocation: SourceLocation = #_sourceLocation,
+        _ script: @escaping @Sendable (World, VolumeID) throws -> Void
+    ) {
+        World.play(
+            racks: [servers], seeds: 1...1, repairDelay: .seconds(10), hasErasure: true,
+            catching: plants, sourceLocation: sourceLocation
+        ) { world in
+            let id = try world.makeVolume(UInt8(copies - 1), on: Array(0..<copies))
+            try script(world, id)
+            try world.run(for: second)
+            try world.waitForOrder(id)
+            world.readBases(of: id)
+            try world.run(for: millisecond)
+        }
+    }
+
+    @Test func changesDuringAnEncodeAreKept() {
+        play(copies: 2, catching: [.tombstone, .fingerprint]) { world, id in
+            try world.begin(Self.encode, for: id, holding: \.isVerification)
+            try world.put(0, in: id, on: 0)
+            try world.delete(1, in: id, on: 1)
+            try world.finishEncode(of: id)
+        }
+    }
+
+    @Test func aFileThatIsStoredAgainDuringAnEncodeWinsAMergeAgainstItsDelete() {
+        play(copies: 3, catching: [.appendTime]) { world, id in
+            try world.begin(Self.encode, for: id, holding: \.isVerification)
+            try world.delete(0, in: id, on: 0)
+            world.machines[2].takeBackup()
+            let file = Restoration(number: 0, content: world.oracle.operations[0].content)
+            world.change(
+                0, of: id, on: world.servers(with: id)[0], isDelete: false, restoring: file
+            ) { _ in }
+            try world.run(for: second)
+            try world.finishEncode(of: id)
+            for machine in world.machines { machine.stop() }
+            try world.restoreSnapshot(on: 2)
+            for machine in world.machines { machine.start() }
+        }
+    }
+
+    @Test func aRecordThatIsMisreadIntoTheShardsStaysInTheTail() {
+        play(catching: [.tableScan]) { world, id in
+            try world.begin(Self.encode, for: id) { _ in true }
+            guard let (generation, entry) = try world.volume(id, on: 0).locate(2),
+                let file = generation.data.file as? SimulatedFile
+            else { throw World.Unmet(description: "the file has no record") }
+            let place = Int(entry.offset) + RecordHeader.length + 4
+            file.inode.rot(at: place)
+            world.release()
+            try world.wait(for: "the shards") { !world.shards[id].files.isEmpty }
+            file.inode.rot(at: place)
+            try world.finishEncode(of: id)
+        }
+    }
+
+    @Test func aShardThatIsDamagedAsItIsWrittenFailsTheEncode() {
+        play(catching: [.shardVerification]) { world, id in
+            world.submit(Self.encode, id)
+            try world.wait(for: "the shards") { !world.shards[id].files.isEmpty }
+            world.erasure.damage(try world.shard(2, of: id), at: ShardHeader.length)
+            try world.expectUndoneEncode(of: id)
+        }
+    }
+
+    @Test func aFullDiskFailsTheEncode() {
+        play { world, id in
+            try world.begin(Self.encode, for: id) { _ in true }
+            world.machines[2].disk.state.withLock { $0.isFull = true }
+            world.release()
+            try world.expectUndoneEncode(of: id)
+        }
+    }
+
+    @Test func shardsOfARepeatedRequestAreNotMixedWithTheFirst() {
+        play(catching: [.shardChecksum]) { world, id in
+            world.submit(Self.encode, id)
+            try world.wait(for: "the shards") { !world.shards[id].files.isEmpty }
+            let shard = try world.shard(0, of: id)
+            // The leader verifies the shards once it has heard of all.
+            shard.machine.server?.connection?.lastDelivery = world.now + 6 * second
+            world.erasure.lose(shard)
+            try world.put(0, in: id, on: 0)
+            try world.run(for: 2 * second)
+            let (write, permit) = world.machines[0].shardOperations[0]
+            world.machines[0].server?.handle(write, permit) { _ in }
+            try world.wait(for: "another shard") { world.shards[id].files.count == 3 }
+            try world.expectUndoneEncode(of: id)
+        }
+    }
+
+    @Test func twoLeadersDoNotEachRemoveTheCopyThatTheOtherKeeps() {
+        play(servers: 4, catching: [.shardToken]) { world, id in
+            try world.complete(Self.encode, for: id)
+            let shard = try world.shard(0, of: id)
+            var copies: [Machine] {
+                world.shards[id].files.filter { $0.id == shard.id }.map(\.machine)
+            }
+            world.network.holds = \.isRemoval
+            world.drain([shard.machine])
+            try world.wait(for: "the removal") { !world.network.held.isEmpty }
+            world.network.holds = { _ in false }
+            world.elect(after: millisecond)
+            world.drain(copies.filter { $0 !== shard.machine })
+            try world.wait(for: "the other removal") { copies.count == 1 }
+            world.drain([])
+            world.release()
+        }
+    }
+
+    @Test func aBaseThatCannotBeReachedIsNotDamaged() {
+        play(catching: [.unreachableBase]) { world, id in
+            try world.complete(Self.encode, for: id)
+            for machine in world.machines[1...] { machine.stop() }
+            for key in 0..<History.keyCount {
+                world.read(key, of: id, on: world.servers(with: id)[0])
+            }
+            try world.run(for: second)
+            try world.expect(world.coverage.counts["reads without a base"] != nil, "a failed read")
+            try world.expect(world.health(of: id)?.has(.shardsLost) == true, "a report")
+            for machine in world.machines { machine.start() }
+        }
+    }
+
+    /// An election leaves a ready encoding without a user, and a rebase on its way to the member.
+    @Test(arguments: [Plant.fenceReply, .rebaseEpoch])
+    func aLateRebaseEitherStopsTheRetirementOrIsRefused(_ plant: Plant) {
+        play(catching: [plant]) { world, id in
+            var encodings: VolumeEncodings? { world.register.catalog[id]?.encodings }
+            world.submit(Self.encode, id)
+            try world.wait(for: "the encoding") { encodings?.listed.first?.isReady == true }
+            let (server, isBeforeFence) = (world.servers(with: id)[0], plant == .fenceReply)
+            let rebase = Directive(
+                volume: id, openID: server.status(id)?.openID ?? 0,
+                epoch: server.status(id)?.epoch ?? 0,
+                action: .rebase(Rebase(to: encodings?.listed.first?.encoding)))
+            world.network.holds = \.isRemoval
+            world.elect(after: millisecond)
+            try world.wait(for: "the retirement") { world.steps(of: id) == ["verify"] }
+            if isBeforeFence { world.leader?.lockHolder = "a tool" }
+            try world.run(for: 2 * second)
+            server.connection?.lastDelivery = world.now + 5 * second
+            server.perform(rebase, nil) { _ in }
+            try world.run(for: 2 * second)
+            world.leader?.lockHolder = nil
+            world.release()
+            try world.waitForOrder(id)
+            try world.expect(world.shards[id].files.isEmpty != isBeforeFence, "shards only in use")
+        }
+    }
+
+    @Test func aReplicaFromBeforeAVacuumIsCopiedAnew() {
+        play(catching: [.retiredBase]) { world, id in
+            try world.complete(Self.encode, for: id)
+            try world.delete(0, in: id, on: 0)
+            world.machines[2].takeBackup()
+            try world.complete(.vacuum(threshold: 0, isAutomatic: false), for: id)
+            try world.restoreSnapshot(on: 2)
+        }
+    }
+
+    @Test func aRecoveryVoidsARetirementThatNeverCommitted() {
+        play(catching: [.recoveredRetirement]) { world, id in
+            try world.complete(Self.encode, for: id)
+            var log = world.register
+            guard var row = log.catalog[id] else { throw World.Unmet(description: "no row") }
+            row.encodings.retire(row.encodings.listed.map(\.encoding.id))
+            _ = log.apply(.changeCatalog([.put(row)]))
+            world.recoverMasters(from: log)
+        }
+    }
+
+    @Test func aMemberThatIsGivenUpKeepsItsBase() {
+        play(servers: 6, copies: 3, catching: [.acceptedLoss]) { world, id in
+            world.machines[0].takeBackup()
+            try world.put(0, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)
+            try world.complete(Self.encode, for: id)
+            for machine in world.machines[1...2] { machine.stop() }
+            try world.restoreSnapshot(on: 0)
+            try world.run(for: 3 * second)
+            try world.perform(.accept(nil), for: id)
+            try world.run(for: 3 * second)
+            for machine in world.machines { machine.start() }
+            try world.followAdvice(for: id)
+            try world.expect(world.servers(with: id).first?.contents(id) == wanted, "the file")
+        }
+    }
+
+    @Test func lostServersAndDamagedParityAreRepairedAndADecodeKeepsDeletes() {
+        play(servers: 5) { world, id in
+            try world.complete(Self.encode, for: id)
+            try world.delete(0, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)
+            for number in 0..<2 {
+                try world.shard(number, of: id).machine.wipe()
+                try world.waitForOrder(id)
+            }
+            world.erasure.damage(try world.shard(2, of: id), at: ShardHeader.length)
+            try world.complete(.verifyShards, for: id)
+            world.erasure.damage(try world.shard(0, of: id), at: ShardHeader.length + 100)
+            try world.complete(.decode(force: false), for: id)
+            try world.expect(
+                world.servers(with: id).map { $0.contents(id) } == [wanted], "the files")
+        }
+    }
+}
+
+extension ShardOperation {
+    fileprivate var isVerification: Bool { if case .verify = self { true } else { false } }
+    fileprivate var isRemoval: Bool { if case .remove = self { true } else { false } }
+}
+
+extension World {
+    /// Submits a request, and runs until the network holds back one of its shard operations.
+    fileprivate func begin(
+        _ request: JobRequest, for id: VolumeID, line: Int = #line,
+        holding: @escaping (ShardOperation) -> Bool
+    ) throws {
+        network.holds = holding
+        submit(request, id)
+        try wait(for: "a shard operation", line: line) { !network.held.isEmpty }
+    }
+
+    fileprivate func release() {
+        network.holds = { _ in false }
+        for deliver in exchange(&network.held, with: []) { deliver() }
+    }
+
+    fileprivate func complete(_ request: JobRequest, for id: VolumeID, line: Int = #line) throws {
+        let job = try perform(request, for: id, line: line)
+        try expect(job.state == .done, "success, not \(job.error)", line: line)
+        try waitForOrder(id, line: line)
+    }
+
+    fileprivate func finishEncode(of id: VolumeID, line: Int = #line) throws {
+        release()
+        try waitForOrder(id, line: line)
+        try expect(shards.basesInUse(of: id).count == 3, "three thin members", line: line)
+    }
+
+    fileprivate func expectUndoneEncode(of id: VolumeID, line: Int = #line) throws {
+        try waitForOrder(id, on: [0], line: line)
+        try expect(shards[id].files.isEmpty, "a plain volume", line: line)
+    }
+
+    fileprivate func shard(_ number: Int, of id: VolumeID) throws -> ShardCensus.File {
+        guard let file = shards[id].files.first(where: { $0.id.number == number }) else {
+            throw Unmet(description: "volume \(id) has no shard \(number)")
+        }
+        return file
+    }
+}

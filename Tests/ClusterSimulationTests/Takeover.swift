@@ -1,0 +1,208 @@
+import Allocation
+import Erasure
+import Model
+import Platform
+import ReplicaControl
+import Synchronization
+
+@testable import Cluster
+@testable import DiskSupport
+@testable import Needles
+@testable import Replication
+
+/// A volume that SeaweedFS has erasure-coded: its files, its clients, and the check of its conversion.
+final class Takeover {
+    private static let ratio = ShardRatio.standard
+
+    private unowned let world: World
+    let id: VolumeID
+    /// The last acknowledged change of each key.
+    private var acknowledged: [Operation] = []
+    /// The keys that a failed request may have deleted.
+    private var attempted: Set<Int> = []
+    /// What the first conversion has built.
+    private var converted: [Content]?
+    /// Whether a restored disk or a forced command may have undone changes.
+    var isExcused = false
+    /// The number of faults in the shards, which have only their parity to show damage.
+    var faults = 0
+
+    /// Spreads the shards over all servers, which restart for that; only the last knows of a delete.
+    init?(in world: World) {
+        let servers = world.machines.compactMap(\.server).filter(\.isAlive)
+        guard let last = servers.last else { return nil }
+        self.world = world
+        id = world.oracle.addVolume(ttl: .none)
+        acknowledged = (0..<History.keyCount).map { change($0, isDelete: false, on: last) }
+        guard let (data, index) = try? plainFiles(on: last) else {
+            preconditionFailure("cannot write a volume to an empty disk")
+        }
+        acknowledged[1] = change(1, isDelete: true, on: last)
+        let shards = Takeover.split(data)
+        let settings =
+            #"{"version":3,"ecShardConfig":{"dataShards":10,"parityShards":4,"#
+            + #""blockSize":"\#(shards[0].count)","encodeTsNs":"1"}}"#
+        for (position, machine) in servers.map(\.machine).enumerated() {
+            var files = ["ecx": index, "vif": Array(settings.utf8)]
+            if machine === last.machine { files["ecj"] = [0, 0, 0, 0, 0, 0, 0, 2] }
+            for number in shards.indices where number % servers.count == position {
+                files[Takeover.suffix(number)] = shards[number]
+            }
+            machine.stop()
+            machine.editNames { names in
+                for (suffix, bytes) in files {
+                    names["/disk0/\(id).\(suffix)"] = Inode(durable: bytes)
+                }
+            }
+            machine.start()
+        }
+    }
+
+    private static func suffix(_ number: Int) -> String { "ec\(number / 10)\(number % 10)" }
+
+    private static func split(_ data: [UInt8]) -> [[UInt8]] {
+        let size = (data.count + ratio.data - 1) / ratio.data
+        let padded = data + Array(repeating: 0, count: size * ratio.total - data.count)
+        var shards = (0..<ratio.total).map { Array(padded[$0 * size..<($0 + 1) * size]) }
+        ShardCodec.shared(ratio).compute(
+            Array(ratio.data..<ratio.total), from: Array(0..<ratio.data), in: &shards)
+        return shards
+    }
+
+    private func change(_ key: Int, isDelete: Bool, on server: Server) -> Operation {
+        let operation = world.oracle.begin(id, key: key, isDelete: isDelete, on: server)
+        operation.hasEffect = true
+        world.oracle.end(operation)
+        return operation
+    }
+
+    private func plainFiles(on server: Server) throws -> (data: [UInt8], index: [UInt8]) {
+        let paths = VolumePaths(
+            directory: "/plain", indexDirectory: world.makeDirectory(),
+            name: VolumeName(collection: "", id: id))
+        let volume = try Volume.create(
+            paths: paths, environment: server.engine(on: SimulatedDisk()), diskID: 0, diskType: "",
+            replication: .single, ttl: .none, preallocate: 0)
+        defer { volume.release() }
+        for file in acknowledged {
+            volume.write(NeedleKey(file.key + 1), cookie: Oracle.cookie, file.content) { _ in }
+        }
+        let image = try VolumeImage(volume)
+        return (image.data, image.index)
+    }
+
+    /// The shards on all disks, sealed or not.
+    var files: [ShardCensus.File] {
+        var files: [ShardCensus.File] = []
+        for machine in world.machines {
+            let names = machine.disk.state.withLock { $0.names }
+            for number in 0..<Takeover.ratio.total {
+                for path in machine.directories.map({
+                    "\($0.path)/\(id).\(Takeover.suffix(number))"
+                }) {
+                    guard let inode = names[path] else { continue }
+                    let shard = ShardID(volume: id, encoding: 0, number: number)
+                    files.append(.init(machine: machine, path: path, id: shard, inode: inode))
+                }
+            }
+        }
+        return files
+    }
+
+    /// Whether status asks for a conversion.
+    var isUnconverted: Bool {
+        guard let leader = world.leader else { return false }
+        return ReplicaSet(id, in: leader)?.row.mayBeginConversion != false
+            && !leader.seaweedFSHolders(of: id).isEmpty
+    }
+
+    /// Sends a delete to a holder, and returns whether it was acknowledged.
+    @discardableResult
+    func delete(_ key: Int, on machine: Machine) -> Bool {
+        guard let server = machine.server, server.isAlive,
+            let volume = server.seaweedFS?.volume(id),
+            let deletion = try? volume.prepareDelete(NeedleKey(key + 1))
+        else { return false }
+        let operation = change(key, isDelete: true, on: server)
+        attempted.insert(key)
+        guard (try? volume.delete(deletion)) != nil, server.isAlive else { return false }
+        world.tell("\(server.name): \(operation.text) is in SeaweedFS's journals")
+        world.coverage.count("deletes in SeaweedFS's shards")
+        acknowledged[key] = operation
+        converted.map(check)
+        return true
+    }
+
+    /// Checks the replica that a conversion has built.
+    func checkExtraction(on server: Server) {
+        guard let contents = server.contents(id) else { return }
+        check(contents)
+        converted = converted ?? contents
+        world.coverage.count("conversions")
+    }
+
+    private func check(_ contents: [Content]) {
+        guard !isExcused, faults <= 1 else { return }
+        for (key, change) in acknowledged.enumerated()
+        where contents[key] != (change.isDelete ? .absent : .file(change.number))
+            && !(contents[key] == .absent && attempted.contains(key))
+        {
+            world.fail(2, "a conversion has \(contents[key]) instead of \(change.text)")
+        }
+    }
+
+    /// Hands the acknowledged changes to the ledger once a member has them.
+    func noteCommit(_ row: VolumeRow) {
+        guard let machine = row.members.first.flatMap(world.machine(with:)),
+            let contents = machine.server?.contents(id),
+            world.oracle.volumes[id]?.isPublished == false
+        else { return }
+        world.oracle.volumes[id]?.isPublished = true
+        for change in acknowledged
+        where contents[change.key] == (change.isDelete ? .absent : .file(change.number)) {
+            change.disks = [machine.diskNumber]
+            world.losses.ledger.acknowledge(change)
+        }
+    }
+
+    func checkRemoval(by server: Server, _ permit: Permit) {
+        isExcused = isExcused || permit.isForced
+        guard !isExcused, world.oracle.volumes[id]?.isPublished == false else { return }
+        world.fail(3, "\(server.name) deletes SeaweedFS's shards of volume \(id) without a member")
+    }
+}
+
+extension ShardNetwork: SeaweedFSEnvironment {
+    func hasReplica(of id: VolumeID) -> Bool { server.machine.has(id) }
+
+    func servers(of id: VolumeID) throws(StepError) -> [PeerAddress] {
+        let leader = try reachLeader()
+        if let row = ReplicaSet(id, in: leader)?.row, row.stage != .converting,
+            !row.mayBeginConversion
+        {
+            return world.lookup(id).map(\.address)
+        }
+        return leader.seaweedFSHolders(of: id).map(\.server.address)
+    }
+
+    func seaweedFSLocations(of id: VolumeID) throws(StepError) -> [ShardLocation] {
+        try reachLeader().seaweedFSHolders(of: id).flatMap { holder in
+            (0..<ShardRatio.totalLimit).filter { holder.numbers >> $0 & 1 == 1 }
+                .map { ShardLocation(number: $0, server: holder.server.address) }
+        }
+    }
+
+    func send(_ calls: [SeaweedFSCall], isPatient: Bool) -> [Result<SeaweedFSReply, StepError>] {
+        calls.map { call in
+            Result { () throws(StepError) in
+                guard let host = try reach(call.server, isPatient: isPatient).seaweedFS else {
+                    throw StepError(.unreachable, "killed")
+                }
+                if world.plant == .journals, case .journal = call.request.query {
+                    return SeaweedFSReply()
+                }
+                return try host.answer(call.request)
+            }
+        }
+    }
+}
