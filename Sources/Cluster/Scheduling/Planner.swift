@@ -384,7 +384,10 @@ struct Planner<Map: ClusterMap> {
         }
         let capacity = map.capacity(of: server.key, diskType: type)
         let incoming = incoming(server.key, type)
-        guard capacity.freeVolumes > incoming.count else {
+        // A thin replica takes no slot.
+        let isThin = !set.members.isEmpty && set.members.allSatisfy { $0.base != nil }
+        let isOpen = !capacity.isClosed && capacity.maxVolumes > 0
+        guard capacity.freeVolumes > incoming.count || isThin && isOpen else {
             return "\(url) has no room for another \(type.isEmpty ? "hdd" : type) volume"
         }
         let bytes = incoming.reduce(set.members.map(\.localSize).max() ?? 0) { $0 &+ $1.bytes }
