@@ -58,9 +58,13 @@ package final class SeaweedFSVolume: Sendable {
         guard let row = try shards.row(of: key), try !shards.isDeleted(row),
             var needle = try needle(row, from: .direct)
         else { return nil }
-        // The record's checksum does not cover the cookie.
-        if !needle.accepts(cookie), checkedCookie(of: row) == cookie {
-            needle = try self.needle(row, from: .checked) ?? needle
+        // The record's checksum does not cover the cookie, so the parity has to confirm a mismatch.
+        if !needle.accepts(cookie) {
+            let shard = search.reader(.direct).layout.extents(at: row.offset, length: 1)[0].shard
+            for method in [SeaweedFSReader.Method.checked, .without(shard)]
+            where !needle.accepts(cookie) && self.cookie(of: row, by: method) == cookie {
+                needle = try self.needle(row, from: method) ?? needle
+            }
         }
         let isExpired = needle.isExpired(at: environment.wallClock / 1_000_000_000)
         return needle.accepts(cookie) && !isExpired ? needle : nil
@@ -78,7 +82,9 @@ package final class SeaweedFSVolume: Sendable {
             deletion.cookie = deletion.needle?.cookie
         } catch {
             // A damaged file can still be deleted.
-            guard error.kind == .failed, let cookie = checkedCookie(of: row) else { throw error }
+            guard error.kind == .failed, let cookie = cookie(of: row, by: .checked) else {
+                throw error
+            }
             deletion.cookie = cookie
         }
         return deletion
@@ -97,8 +103,8 @@ package final class SeaweedFSVolume: Sendable {
         _ = peers.ask(others.map { ($0, query) }, isPatient: false)
     }
 
-    private func checkedCookie(of row: IndexRow) -> UInt32? {
-        try? search.run(from: .checked) {
+    private func cookie(of row: IndexRow, by method: SeaweedFSReader.Method) -> UInt32? {
+        try? search.run(from: method) {
             let header = try $0.read(at: row.offset, count: DetachedRecord.headerLength)
             return DetachedRecord.cookie(in: header, of: row)
         }
