@@ -15,9 +15,8 @@ struct UnservedReadTests {
         try await ServiceFixture.run(
             { configuration in
                 let directory = configuration.store.directories[0].path
-                for file in ["cold_40.ec00", "cold_40.ec07", "cold_40.ecx"] {
-                    try? Data([1]).write(to: URL(filePath: "\(directory)/\(file)"))
-                }
+                try? Data(#"{"files":[{}]}"#.utf8).write(
+                    to: URL(filePath: "\(directory)/cold_40.vif"))
                 configuration.readMode = .proxy
             }, master: master, body)
     }
@@ -27,25 +26,24 @@ struct UnservedReadTests {
         try await run { server in
             let read = try await server.send("GET", "/40,01637037d6")
             #expect(read.status == 501)
-            #expect(read.text.hasPrefix("volume 40 is not served here: it is erasure-coded"))
-            #expect(read.text.contains("ec.decode -volumeId=40 -collection=cold"))
+            #expect(read.text.hasPrefix("volume 40 is not served here: its data is in a remote"))
+            #expect(read.text.contains("tier.download -volumeId=40 -collection=cold"))
             let written = try await server.post("/40,01637037d6", [1])
-            #expect(written.status == 500 && written.text.contains("ec.decode"))
+            #expect(written.status == 500 && written.text.contains("tier.download"))
             let deleted = try await server.send("DELETE", "/40,01637037d6")
-            #expect(deleted.status == 500 && deleted.text.contains("ec.decode"))
+            #expect(deleted.status == 500 && deleted.text.contains("tier.download"))
             let status = try await server.send("GET", "/status")
             #expect(status.text.contains(#""UnservedVolumes":[{"Id":40,"Collection":"cold","#))
-            #expect(status.text.contains(#""Shards":2,"#))
             let problems = server.service.makeReport().directoryProblems
             #expect(
                 problems[server.directory]?.hasSuffix("tier: volumes 40") == true, "\(problems)")
             let page = try await server.send("GET", "/ui/index.html")
-            #expect(page.text.contains("<li>volume 40: it is erasure-coded"))
+            #expect(page.text.contains("<li>volume 40: its data is in a remote"))
             #expect(try await server.send("GET", "/41,01637037d6").status == 404)
         }
     }
 
-    @Test("Servers of the original that have enough shards are asked")
+    @Test("Servers of the original that have the volume are asked")
     func elsewhere() async throws {
         let respond: @Sendable (HTTPRequest, Exchange) -> Void = { request, exchange in
             exchange.respond(request.path.hasPrefix("/40,01") ? 200 : 404, body: .empty)

@@ -1,5 +1,6 @@
 import Model
 import Bytes
+import Erasure
 import Platform
 import Synchronization
 
@@ -14,6 +15,7 @@ enum IndexTargets {
 
     /// An index of the original beside a small sound data file.
     static func legacyIndex(_ input: ByteInput) {
+        shardIndex(input)
         let sound = MemoryDisk()
         let maker = Box(sound)
         guard let volume = maker.create() else { return }
@@ -35,6 +37,20 @@ enum IndexTargets {
         let disk = MemoryDisk()
         disk.put("/1.vif", input.all)
         _ = VolumeInfoFile(reading: "/1.vif", on: disk)
+        for layout in SeaweedFSSettings(input.all).layouts(shardSize: 1 << 30) {
+            _ = layout.extents(at: 1 << 42, length: 64)
+        }
+    }
+
+    /// Reads the input as the index and as the journal of SeaweedFS's shards.
+    private static func shardIndex(_ input: ByteInput) {
+        let disk = MemoryDisk()
+        disk.put("/1.ecx", input.all)
+        guard let file = try? disk.open("/1.ecx", .read) else { return }
+        for key in SeaweedFSJournal.keys(in: input.all).prefix(8) {
+            let row = try? SeaweedFSIndex(file).find(key, in: file)
+            precondition(row == nil || row?.key == key, "the row is that of another key")
+        }
     }
 
     static func fileID(_ input: ByteInput) {

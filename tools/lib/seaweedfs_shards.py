@@ -1,0 +1,133 @@
+"""Volumes that SeaweedFS has erasure-coded, and the migration of their cluster to weed and back."""
+
+import contextlib
+import random
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from cells import check, run
+from checked_files import DELETED, Files, digest
+from erasure_cluster import Cluster, Node
+from harness import say
+from takeover_cluster import known_flags
+
+
+class SeaweedFSCluster(Cluster):
+    """A master and four volume servers that begin as SeaweedFS, and keep their flags when they are exchanged."""
+
+    def __init__(self, weed: str, original: str, base: Path) -> None:
+        super().__init__(weed, base, timeout=90)
+        self.original = original
+        self.masters = [self.node("master", self.free_port(), "-peers=none", "-telemetry=false", "-volumeSizeLimitMB=100")]
+        self.exchange(original, self.masters[0])
+        flags = known_flags(original, "volume", "-volume.allowUntrustedRemoteEndpoints")
+        self.exchange(original, *(self.new_server("-max=400", *flags) for _ in range(4)))
+
+    def await_servers(self) -> None:
+        def listed() -> set[str]:
+            centers = self.ask("/dir/status")["Topology"].get("DataCenters") or []
+            return {node["Url"] for center in centers for rack in center.get("Racks") or [] for node in rack.get("DataNodes") or []}
+        self.wait("the list of servers", lambda: listed() == {server.address for server in self.servers})
+        self.wait("the servers", lambda: all(self.request(server.port, "/status").status == 200 for server in self.servers))
+
+    def exchange(self, binary: str, *nodes: Node) -> None:
+        self.servers = [server for server in self.servers if server not in nodes]
+        for node in nodes:
+            if node.is_running():
+                node.terminate()
+            node.start([binary, *node.words[1:]])
+        self.wait("the new processes", lambda: all(self.request(node.port, "/status") for node in nodes))
+        self.servers = self.servers + [node for node in nodes if node not in self.masters]
+        self.await_servers()
+
+    def shell(self, command: str) -> str:
+        return str(run([self.original, "shell", self.master_flag], words=f"lock\n{command}\nunlock\n"))
+
+    def encode(self, files: Files, collection: str, sizes: list[int]) -> int:
+        """Has SeaweedFS fill and encode a volume, with deletes before and after the encoding."""
+        self.ask(f"/vol/grow?count=1&collection={collection}")
+        fids = [files.add(f"collection={collection}", files.random.randbytes(size)) for size in sizes]
+        (volume,) = {int(fid.split(",")[0]) for fid in fids}
+        for fid in fids[1::10]:
+            files.change(fid, None)
+        self.shell(f"ec.encode -volumeId={volume} -collection={collection} -force")
+        self.wait("four holders", lambda: len(self.ask(f"/dir/lookup?volumeId={volume}")["locations"]) == 4)
+        for fid in fids[2::10]:
+            files.change(fid, None)
+        return volume
+
+    def check_everywhere(self, files: Files) -> None:
+        """Reads every file from every server."""
+        for fid in files.contents:
+            for server in self.servers:
+                with files.locks[fid]:
+                    answer = files.send(server.port, "GET", f"/{fid}")
+                    found = {200: digest(answer.body), 404: DELETED}.get(answer.status, f"{answer.status} {answer.body[:200]!r}")
+                    check(found in files.contents[fid], f"GET {fid} on {server.name}: expected {files.contents[fid]}, got {found}")
+
+
+@contextlib.contextmanager
+def load(files: Files, deletes: bool = True) -> Iterator[None]:
+    """Reads at random, and deletes a few files."""
+    done = threading.Event()
+
+    def read() -> None:
+        while not done.wait(0.01):
+            files.read(files.random.choice(list(files.contents)))
+
+    def delete() -> None:
+        for fid in files.random.sample(files.live(), 4 if deletes else 0):
+            files.change(fid, None)
+            done.wait(0.2)
+
+    with ThreadPoolExecutor(2) as pool:
+        workers = [pool.submit(read), pool.submit(delete)]
+        try:
+            yield
+        finally:
+            done.set()
+    for worker in workers:
+        worker.result()
+
+
+class EncodedTrial:
+    """Migrates erasure-coded volumes to weed, decodes one of them, and migrates back."""
+
+    name = "encoded"
+
+    def __init__(self, seed: int, weed: str, original: str, base: str) -> None:
+        self.random, self.weed, self.original, self.base = random.Random(seed), weed, original, Path(base)
+        self.wrong: list[str] = []
+
+    def run(self) -> None:
+        say(f"\n{self.name}")
+        with contextlib.closing(SeaweedFSCluster(self.weed, self.original, self.base / "cluster")) as cluster:
+            files = Files(cluster, self.random)
+            # The striped and the uniform layout differ only above 10 MiB.
+            cluster.encode(files, "kept", [3 << 20] + [self.random.randint(1, 200_000) for _ in range(100)])
+            decoded = cluster.encode(files, "decoded", [self.random.randint(1, 20_000) for _ in range(60)])
+            self.migrate(cluster, files, self.weed)
+            cluster.run("status", code=None, says="weed volume encode")
+            with files.excusing("changes"), load(files):
+                cluster.wait("the conversion", lambda: cluster.run("volume decode", decoded))
+            cluster.check_everywhere(files)
+            self.migrate(cluster, files, self.original)
+
+    def migrate(self, cluster: SeaweedFSCluster, files: Files, binary: str) -> None:
+        for node in [*cluster.servers, *cluster.masters]:
+            began = time.monotonic()
+            # SeaweedFS keeps a delete on one holder, and serves the file again while that holder is down.
+            live = Files(cluster, self.random)
+            for fid in files.live():
+                live.expect(fid, files.contents[fid])
+            live.counts = files.counts
+            with live.excusing("reads"), load(live, deletes=False):
+                cluster.exchange(binary, node)
+                cluster.wait("all holders", lambda: len(cluster.ask("/dir/lookup?volumeId=1")["locations"]) == 4)
+            with load(files):
+                cluster.check_everywhere(files)
+            counts = ", ".join(f"{count} {kind}" for kind, count in files.counts.items())
+            say(f"{node.name} runs {'weed' if binary == self.weed else 'SeaweedFS'}: {time.monotonic() - began:.1f} s; so far {counts}")
