@@ -260,6 +260,20 @@ import Testing
         #expect(try volume.get(1) == nil && volume.get(2) == pattern(9, 100))
     }
 
+    @Test func aPostponedChangeNeverUndoesALaterOne() throws {
+        try encode()
+        let (gate, done) = (Completion<Bool>(), Completion<Result<WriteReceipt, NeedleError>>())
+        volume.baseReaders.submit { _ = gate.wait() }
+        volume.write(
+            1, cookie: 0xc0ffee, NeedleContent(seed: 9), condition: { _ in true },
+            completion: { done.complete($0) })
+        try volume.drop(1)
+        #expect(done.result == nil)
+        gate.complete(true)
+        #expect(failure { try done.wait().get() } == .overloaded(7))
+        #expect(try volume.get(1) == nil)
+    }
+
     @Test func aDamagedHeaderOrTableIsRestoredOrRefused() throws {
         try encode()
         let pages = try #require(data.thin?.table.header.pages)

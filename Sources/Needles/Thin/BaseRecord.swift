@@ -4,6 +4,8 @@ internal import Platform
 /// A record of a base that was read for a change, because commit threads never read a base.
 final class BaseRecord: Sendable {
     let data: DataFile
+    /// The key's entry when the change was postponed.
+    let entry: IndexEntry
     let row: BaseRow
     let needle: StoredNeedle
 
@@ -11,6 +13,7 @@ final class BaseRecord: Sendable {
         self.data = data
         needle = try data.read(key, entry)
         row = BaseRow(needle, entry, data.summary(of: needle))
+        self.entry = entry
     }
 }
 
@@ -46,6 +49,13 @@ extension CommitBatch {
         return nil
     }
 
+    /// Refuses a postponed change if another change of its key, possibly a later one, has passed it.
+    func checkOrder(_ fetched: BaseRecord, _ current: IndexEntry?) throws(NeedleError) {
+        guard fetched.data === data, current?.isSameRecord(as: fetched.entry) == true else {
+            throw .overloaded(volume.id)
+        }
+    }
+
     private struct Change {
         let key: NeedleKey
         let cookie: UInt32
@@ -57,8 +67,7 @@ extension CommitBatch {
     private func check(_ change: Change, over entry: IndexEntry, isDelete: Bool)
         throws(NeedleError) -> BaseRow?
     {
-        let key = change.key
-        let old = change.old?.data === data ? change.old : nil
+        let (key, old) = (change.key, change.old)
         guard let row = old?.row ?? data.baseRow(key, entry) else { return nil }
         if let cookie = row.header.knownCookie, cookie != change.cookie {
             throw .cookieMismatch(volume.id, key, change.cookie)

@@ -110,6 +110,7 @@ struct CommitBatch: ~Copyable {
         if let readOnly { throw .readOnly(volume.id, reason: readOnly.reason) }
         if write.key == 0, write.cookie == 0 { throw .invalid(Volume.zeroIDRefusal) }
         let old = try existing(write.key, forWriting: true)
+        if let fetched = write.baseRecord { try checkOrder(fetched, old?.entry) }
         if let old, data.isInBase(old.entry) {
             guard try admit(write, over: old.entry) else { return }
         } else {
@@ -200,6 +201,7 @@ struct CommitBatch: ~Copyable {
         guard let old = try existing(delete.key), !old.entry.isDeleted else {
             throw .notFound(volume.id, delete.key)
         }
+        if let fetched = delete.baseRecord { try checkOrder(fetched, old.entry) }
         if data.isInBase(old.entry) {
             guard let size = try admit(delete, over: old.entry) else { return }
             try appendDelete(delete.key, cookie: delete.cookie, of: old.entry)
