@@ -55,17 +55,23 @@ import WireMessages
         await pair.end()
     }
 
-    @Test("A server without volumes follows its masters into another cluster")
-    func emptyServer() async throws {
+    @Test(
+        "A server follows its masters into another cluster only if it stores nothing",
+        arguments: [false, true])
+    func emptyServer(hasShard: Bool) async throws {
         let pair = try await HeartbeatPair(topologyID: "theirs", isOrphan: true) { _ in
             Issue.record("it is not refused")
         }
         var hearing = Hearing(pair.master)
         var empty = report([])
         empty.directoryProblems = [:]
+        let shard = ShardID(volume: 1, encoding: 1, number: 0)
+        if hasShard { empty.shards[shard] = ShardStatus(shard) }
+        empty.takesDirectives = true
         pair.client.update(empty)
         let first = await hearing.heartbeat()
-        #expect(first.topologyID != "mine" && !first.isOrphaned)
+        #expect((first.topologyID == "mine") == hasShard && first.isOrphaned == hasShard)
+        #expect(first.shards.isEmpty)
         await pair.end()
     }
 

@@ -94,7 +94,7 @@ extension HeartbeatClient {
         guard let report = state.withLock({ $0.report }), report.replicas.count == 0,
             report.openingVolumes.isEmpty, report.heldVolumes.isEmpty,
             report.directoryProblems.isEmpty, report.closedDirectories.isEmpty,
-            report.seaweedFSShards.isEmpty
+            report.shards.count == 0, report.seaweedFSShards.isEmpty
         else { return false }
         logger.notice(
             """
@@ -163,7 +163,7 @@ extension HeartbeatClient {
         let master = look.leader ?? found.master
         // Do not disclose volumes or disks to a foreign cluster.
         (report.volumes, report.diskSpace, report.directoryProblems) = ([], [:], [:])
-        report.seaweedFSShards = []
+        (report.shards, report.seaweedFSShards) = (ShardTable(), [])
         let id = memory.topologyID
         var composer = HeartbeatComposer(
             id: configuration.id, leader: FoundLeader(address: master, topologyID: id))
