@@ -1,4 +1,5 @@
 internal import Glibc
+internal import Platform
 internal import Synchronization
 
 /// A value that one thread waits for and another provides.
@@ -24,11 +25,11 @@ final class Completion<Value: Sendable>: Sendable {
 }
 
 /// A POSIX semaphore.
-@safe private final class Semaphore: @unchecked Sendable {
+@safe package final class Semaphore: @unchecked Sendable {
     // `@unchecked`: a POSIX semaphore may be used by any thread; the pointer never changes.
     private let raw: UnsafeMutablePointer<sem_t>
 
-    init() {
+    package init() {
         unsafe raw = .allocate(capacity: 1)
         unsafe sem_init(raw, 0, 0)
     }
@@ -38,9 +39,19 @@ final class Completion<Value: Sendable>: Sendable {
         unsafe raw.deallocate()
     }
 
-    func signal() { unsafe sem_post(raw) }
+    package func signal() { unsafe sem_post(raw) }
 
     func wait() {
         while unsafe sem_wait(raw) != 0 {}
+    }
+
+    /// Blocks for at most `limit`, and returns whether the semaphore was signaled.
+    package func wait(_ limit: Duration) -> Bool {
+        let (seconds, attoseconds) = (.nanoseconds(WallClock.nanoseconds) + limit).components
+        var deadline = timespec(tv_sec: Int(seconds), tv_nsec: Int(attoseconds / 1_000_000_000))
+        while unsafe sem_timedwait(raw, &deadline) != 0 {
+            guard errno == EINTR else { return false }
+        }
+        return true
     }
 }

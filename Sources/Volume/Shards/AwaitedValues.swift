@@ -1,10 +1,10 @@
-import Dispatch
+import Needles
 import Synchronization
 
 /// Results that a worker thread waits for while event loops, tasks or other threads produce them.
 final class AwaitedValues<Value: Sendable>: Sendable {
     private let state: Mutex<(values: [Value?], missing: Int)>
-    private let completed = DispatchSemaphore(value: 0)
+    private let completed = Semaphore()
 
     init(count: Int = 1) {
         state = Mutex((Array(repeating: nil, count: count), count))
@@ -25,14 +25,5 @@ final class AwaitedValues<Value: Sendable>: Sendable {
     func wait(_ limit: Duration) -> [Value?] {
         _ = completed.wait(limit)
         return state.withLock { $0.values }
-    }
-}
-
-extension DispatchSemaphore {
-    /// Blocks for at most `limit`, and returns whether the semaphore was signaled.
-    func wait(_ limit: Duration) -> Bool {
-        let (seconds, attoseconds) = limit.components
-        let nanoseconds = seconds * 1_000_000_000 + attoseconds / 1_000_000_000
-        return wait(timeout: .now() + .nanoseconds(Int(nanoseconds))) == .success
     }
 }

@@ -1,5 +1,5 @@
-import Dispatch
 import Model
+import Needles
 import RPC
 import ReplicaControl
 import Replication
@@ -18,7 +18,7 @@ final class RemoteShardSink: ShardSink {
     /// What the call's task tells the thread.
     private final class Call: Sendable {
         /// Signaled for each message that may be queued, and at the end.
-        let wakeups = DispatchSemaphore(value: 0)
+        let wakeups = Semaphore()
         let result = Mutex<Result<ShardReply, StepError>?>(nil)
     }
 
