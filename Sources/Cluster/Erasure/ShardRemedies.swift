@@ -25,7 +25,8 @@ struct ShardRemedies<Map: ClusterMap> {
         let extraction = ExtractionPlanner(planner: planner, set: set)
         let isRefused = volume.note?.isBeyondRepair == true
         switch kind {
-        case .shardsLost: return set.members.isEmpty ? [] : [.decode(force: true)]
+        case .shardsLost:
+            return set.members.isEmpty ? [] : [removalOfUnreadable() ?? .decode(force: true)]
         case .shardsMissing, .shardDamaged:
             // With enough intact shards, a refusal has another cause than lost data.
             let hasTooFew = set.bases.contains { $0.lacking.count > $0.encoding.ratio.parity }
@@ -43,6 +44,16 @@ struct ShardRemedies<Map: ClusterMap> {
         case .unlistedShards: return !set.isLive || set.isActive ? [.discardShards] : []
         default: return []
         }
+    }
+
+    /// Returns the command that deletes a member whose base is lost, if the others do not need it.
+    private func removalOfUnreadable() -> JobRequest? {
+        let lost = set.bases.filter { !$0.isReadable }.map(\.encoding.id)
+        let unreadable = set.members.filter { member in lost.contains { $0 == member.base?.id } }
+        guard set.isAuditable, unreadable.count == 1, volume.note?.errors[.remove] == nil else {
+            return nil
+        }
+        return .remove(unreadable[0].server.key, .proof, isTool: false)
     }
 
     /// Returns the command for shards that no move can place well: another ratio, or none.

@@ -45,7 +45,11 @@ package struct ShardSet: Sendable {
     package var isComplete: Bool { lacking.isEmpty }
 
     /// The copies that can supply pages, intact ones first.
-    var sources: [ObservedShard] { intact + damaged.filter { $0.status.belongs(to: encoding) } }
+    ///
+    /// A damaged header hides a copy's checksum, but each of its pages can still be checked.
+    var sources: [ObservedShard] {
+        intact + damaged.filter { $0.status.ratio == nil || $0.status.belongs(to: encoding) }
+    }
     /// The number of different shards among ``sources``.
     var readableCount: Int { encoding.ratio.total - numbers(without: sources).count }
     /// Whether the base can be read, unless too many shards are damaged at the same place.
