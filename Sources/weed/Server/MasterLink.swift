@@ -7,7 +7,7 @@ internal import ReplicaControl
 ///
 /// It suppresses heartbeats (``ServerReport``) until the server's gRPC port is known, and after the
 /// server has left the cluster.
-final class MasterLink: MasterPeer, ShardLocator {
+final class MasterLink: MasterPeer, ShardLocator, SeaweedFSShardLocator {
     let remote: RemoteMaster
     private let state = Mutex(State())
 
@@ -62,6 +62,10 @@ final class MasterLink: MasterPeer, ShardLocator {
         of volume: VolumeID, encoding: EncodingID
     ) async throws(PeerError) -> [ShardLocation] {
         try await remote.shardLocations(of: volume, encoding: encoding)
+    }
+
+    func seaweedFSLocations(of volume: VolumeID) async throws(PeerError) -> [ShardLocation] {
+        try await remote.seaweedFSLocations(of: volume)
     }
 
     func requestReplicaChange(_ change: ReplicaChange) async throws(PeerError) {
