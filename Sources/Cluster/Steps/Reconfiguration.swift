@@ -112,6 +112,15 @@ struct Reconfiguration: Sendable {
         try await storeEpoch(on: members, excludes: !absorbed.isEmpty, in: epoch)
         let mode = try await commit(members, excluding: absorbed, unlisting: unlisted, in: epoch)
         try await activate(members, leaving: responded + absorbed, mode, in: epoch)
+        // Another merge would end the same way. After a failure, status names a command that works.
+        if absorbed.isEmpty, let outsider = change.mergeSource.flatMap(set.replica(on:)),
+            set.hasAbandonedBase(outsider)
+        {
+            throw StepError(
+                .refused,
+                "the newer files on \(outsider.server.url) were merged, but its older versions "
+                    + "cannot be saved without their shards: see weed cluster status")
+        }
     }
 
     /// Returns whether these members include a witness and reach `quorum` after the change.
