@@ -48,6 +48,7 @@ import Testing
             try world.begin(Self.encode, for: id, holding: \.isVerification)
             try world.delete(0, in: id, on: 0)
             world.machines[2].takeBackup()
+            try world.run(for: millisecond)
             let file = Restoration(number: 0, content: world.oracle.operations[0].content)
             world.change(
                 0, of: id, on: world.servers(with: id)[0], isDelete: false, restoring: file

@@ -10,7 +10,10 @@ import ReplicaControl
 /// After crashes alone there is no operator.
 extension World {
     /// The longest back-off of a job that is needed, twice, and some.
-    private static let settlingLimit = 1500 * second
+    ///
+    /// A lower `CLUSTER_SETTLING`, in seconds, makes a run with many failures quicker.
+    private static let settlingLimit =
+        Ticks(ClusterSimulationTests.number("CLUSTER_SETTLING") ?? 1500) * second
 
     func settle() throws(Violation) {
         tell("faults stop")
