@@ -33,6 +33,9 @@ class SeaweedFSCluster(Cluster):
         self.wait("the list of servers", lambda: listed() == {server.address for server in self.servers})
         self.wait("the servers", lambda: all(self.request(server.port, "/status").status == 200 for server in self.servers))
 
+    def await_holders(self, volume: int) -> None:
+        self.wait("four holders", lambda: len({place["url"] for place in self.ask(f"/dir/lookup?volumeId={volume}")["locations"]}) == 4)
+
     def exchange(self, binary: str, *nodes: Node) -> None:
         self.servers = [server for server in self.servers if server not in nodes]
         for node in nodes:
@@ -54,7 +57,7 @@ class SeaweedFSCluster(Cluster):
         for fid in fids[1::10]:
             files.change(fid, None)
         self.shell(f"ec.encode -volumeId={volume} -collection={collection} -force")
-        self.wait("four holders", lambda: len(self.ask(f"/dir/lookup?volumeId={volume}")["locations"]) == 4)
+        self.await_holders(volume)
         for fid in fids[2::10]:
             files.change(fid, None)
         return volume
@@ -126,7 +129,7 @@ class EncodedTrial:
             live.counts = files.counts
             with live.excusing("reads"), load(live, deletes=False):
                 cluster.exchange(binary, node)
-                cluster.wait("all holders", lambda: len(cluster.ask("/dir/lookup?volumeId=1")["locations"]) == 4)
+                cluster.await_holders(1)
             with load(files):
                 cluster.check_everywhere(files)
             counts = ", ".join(f"{count} {kind}" for kind, count in files.counts.items())

@@ -88,7 +88,9 @@ final class SeaweedFSPeers: Sendable {
     /// Shards that outlive their conversion or decoding must not answer in place of the replicas.
     @discardableResult
     func confirmHolders() throws(StepError) -> [PeerAddress] {
-        let servers = try environment.servers(of: name.id)
+        // A SeaweedFS master names a holder once for each of its shards.
+        var seen: Set<PeerAddress> = []
+        let servers = try environment.servers(of: name.id).filter { seen.insert($0).inserted }
         guard !servers.isEmpty else {
             throw StepError(.unreachable, "the master does not list volume \(name.id), try again")
         }
