@@ -245,7 +245,9 @@ struct EncodingPlanner<Map: ClusterMap> {
     /// Plans to rebuild the shards and to add the members that an encoded volume lacks.
     func repair() throws(Obstacle) -> Job {
         var job: Job
-        if let base = set.bases.last(where: { !$0.isComplete && $0.isReadable }) {
+        // A rebuild that cannot succeed must not keep the volume from getting its members.
+        let skipsRebuild = !set.isWhole && planner.scheduler.notes[set.id]?.isBeyondRepair == true
+        if !skipsRebuild, let base = set.bases.last(where: { !$0.isComplete && $0.isReadable }) {
             job = try shardPlanner.rebuild(base.lacking, of: base)
         } else if set.isWhole {
             for base in set.bases { try shardPlanner.requireReadable(base) }

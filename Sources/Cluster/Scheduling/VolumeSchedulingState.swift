@@ -146,6 +146,8 @@ struct BackOff: Sendable {
             case .rejoin, .cleanup, .delete: (.milliseconds(500), .seconds(60))
             case .vacuum, .expire: (.seconds(900), .seconds(86_400))
             case .encode: (.seconds(60), .seconds(21_600))
+            // Merges are not retried, but status needs the failure until an operator looks.
+            case .merge: (.seconds(300), .seconds(600))
             case .heal: (.seconds(10), .seconds(3600))
             default: (.seconds(2), .seconds(600))
             }
