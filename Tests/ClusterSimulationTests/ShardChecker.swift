@@ -199,7 +199,7 @@ final class ShardChecker {
 
     /// What keeps the shards of a volume from being in order.
     func problem(of id: VolumeID) -> String? {
-        if world.takeovers[id]?.files.isEmpty == false { return "it has SeaweedFS's shards" }
+        if world.takeovers[id]?.hasWorkLeft == true { return "it has SeaweedFS's shards" }
         let (files, row) = (self[id].files, world.oracle.volumes[id]?.row)
         guard let row, row.stage != .deleted, let base = basesInUse(of: id).first else {
             guard files.isEmpty else { return "it has shards that no member uses" }

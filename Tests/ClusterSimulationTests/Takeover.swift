@@ -116,6 +116,19 @@ final class Takeover {
             && !leader.seaweedFSHolders(of: id).isEmpty
     }
 
+    /// Whether shards remain to be converted or removed.
+    ///
+    /// Unsealed shards stay beside replicas that the catalog does not know to come from them.
+    var hasWorkLeft: Bool {
+        let row = world.register.catalog[id]
+        let isUnrelated = row.map { $0.stage == .established && !$0.encodings.wasConverted } == true
+        return files.contains { file in
+            !isUnrelated
+                || file.machine.server?.seaweedFS?.sealedShards.contains { $0.id.volume == id }
+                    != false
+        }
+    }
+
     /// Sends a delete to a holder, and returns whether it was acknowledged.
     @discardableResult
     func delete(_ key: Int, on machine: Machine) -> Bool {

@@ -144,7 +144,7 @@ extension World {
         }
     }
 
-    /// Gives the first command that status prints for a volume, and no other.
+    /// Gives the first command that status prints for a volume.
     func assist(_ id: VolumeID) {
         guard let leader, !leader.conditions.isWarmingUp, leader.scheduler.running[id] == nil,
             !leader.scheduler.waiting.contains(where: { $0.volume == id })
@@ -157,6 +157,12 @@ extension World {
             commands += VolumeIssue.Kind.allCases.flatMap { kind in
                 health.issues.filter { $0.kind == kind }
             }.flatMap { remedies.commands(for: $0, of: health).prefix(1) }
+        }
+        // Other repairs may be unable to succeed while status says that a base is beyond repair.
+        if let first = commands.first, leader.scheduler.notes[id]?.errors[first.kind] != nil,
+            commands.contains(.decode(force: true)), chance(50)
+        {
+            commands = [.decode(force: true)]
         }
         // Status says that the leader repairs by itself, unless that is switched off.
         guard let command = commands.first(where: { $0 != .repair || settings.repairDelay == nil }),
