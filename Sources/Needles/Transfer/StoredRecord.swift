@@ -75,8 +75,9 @@ extension Volume {
     ///
     /// Blocks.
     package func hasIntactFile(_ key: NeedleKey) throws(NeedleError) -> Bool {
-        if let record = try unverifiedRecord(key), let row = record.data.baseRow(key, record.entry)
-        {
+        if let record = try unverifiedRecord(key), record.data.isInBase(record.entry) {
+            // A damaged table must not make the answer depend on the base, which may be gone.
+            guard let row = record.data.baseRow(key, record.entry) else { return true }
             return !row.isDamaged && !row.isExpired(at: wallSeconds)
         }
         return try storedRecord(key).intact != nil
