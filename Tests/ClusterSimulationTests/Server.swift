@@ -73,7 +73,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             logger: logger,
             compactionBytesPerSecond: 0,
             preallocation: Preallocation.Policy(bytes: 1 << 10, groupsBefore: 8),
-            space: space, onChange: { [weak self] in self?.statusChanged() },
+            space: disk === machine.disk ? space : SpaceGate(),
+            onChange: { [weak self] in self?.statusChanged() },
             now: { [machine] in machine.wallClock })
         guard let shards else { return engine }
         engine.rebaseRules = world.plantedRules

@@ -76,6 +76,12 @@ extension World {
     private var isDrainPossible: Bool {
         let others = machines.filter { !isDrained($0) }
         return oracle.ids.allSatisfy { id in
+            // Only a holder of SeaweedFS's shards can convert them.
+            if let files = takeovers[id]?.files, !files.isEmpty,
+                files.allSatisfy({ isDrained($0.machine) })
+            {
+                return false
+            }
             guard let row = oracle.volumes[id]?.row, row.stage != .deleted else { return true }
             guard shards.fit(row, on: others) else { return false }
             let staying = others.filter { $0.has(id) && !isLeaving(id, $0) }.map(\.location)
