@@ -9,7 +9,7 @@ final class SeaweedFSPeers: Sendable {
     private static let refreshTime = Duration.seconds(30)
     /// The lifetime of a lookup that failed, or that lacks a shard or this server.
     private static let retryTime = Duration.seconds(1)
-    /// How long reads avoid a server that did not answer.
+    /// How long reads avoid a server that kept a call waiting.
     private static let silentTime = Duration.seconds(5)
 
     private struct State {
@@ -58,8 +58,12 @@ final class SeaweedFSPeers: Sendable {
             return SeaweedFSCall(server: server, request: SeaweedFSRequest(name, query))
         }
         let remote = calls.compactMap(\.self)
+        let start = environment.now
         var replies = remote.isEmpty ? [] : environment.send(remote, isPatient: isPatient)[...]
-        let until = environment.now + SeaweedFSPeers.silentTime
+        // A server that fails at once is asked again by the next read. It may be back by then, and
+        // be the only one that SeaweedFS has told of a delete.
+        let (end, longestQuickFailure) = (environment.now, Duration.milliseconds(400))
+        let until = end - start > longestQuickFailure ? end + SeaweedFSPeers.silentTime : nil
         return zip(calls, queries).map { call, asked in
             guard let call else {
                 guard let local else { return .failure(SeaweedFSHost.absence(of: name.id)) }

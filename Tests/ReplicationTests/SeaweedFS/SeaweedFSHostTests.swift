@@ -71,6 +71,16 @@ import Testing
             SeaweedFSJournal.keys(in: try cluster.disk(0).readFile("/d/cold_1.ecj")) == [5, 1, 2])
     }
 
+    @Test func aHolderThatIsBackIsAskedForItsDeletesAtOnce() throws {
+        let cluster = try HolderCluster()
+        #expect(try cluster.read(1, on: 1) == "file 1")
+        _ = try cluster.host(0).answer(SeaweedFSRequest(HolderCluster.name, .delete(1, version: 3)))
+        cluster.stop(0)
+        #expect(try cluster.read(2, on: 1) == "file 2")
+        cluster.start(0)
+        #expect(try cluster.read(1, on: 1) == nil)
+    }
+
     @Test func aDeleteNeedsEveryHolderAndItsRetryReachesAll() throws {
         let cluster = try HolderCluster()
         cluster.disk(2).state.withLock { $0.isFull = true }
