@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Kills each process at each step of a conversion from SeaweedFS's shards, and checks every file afterwards.
 
+It also converts without one holder, and with TLS and tokens.
 The binary is WEED_BINARY. The servers use free ports on loopback.
 """
 
@@ -17,13 +18,14 @@ from cells import Fault, check
 from checked_files import Files
 from cluster import find_original
 from erasure_cluster import Node
-from harness import Scratch, base_parser, fail, find_weed, say, seeded
+from harness import LOOPBACK, Scratch, base_parser, fail, find_weed, say, seeded
 from seaweedfs_shards import SeaweedFSCluster
 from skips import skip
 
 # The builder makes the first replica; "holder N" are the other volume servers.
 VICTIMS = ("master", "builder", "holder 1", "holder 2", "holder 3", "command", "all")
-STEP_LIMIT = 16
+# Each kill uses up a volume, and is repeated if it came too late.
+VOLUMES_PER_VICTIM = 16
 
 
 def copy_volume(cluster: SeaweedFSCluster, files: Files, volume: int) -> Files:
@@ -89,6 +91,45 @@ def convert(cluster: SeaweedFSCluster, volume: int, files: Files, victim: str = 
     return steps
 
 
+def check_late_holder(cluster: SeaweedFSCluster, volume: int, files: Files) -> None:
+    """A holder that missed a forced conversion never serves its outdated files, even while the members are down."""
+    cluster.check_everywhere(files)
+    late = min(cluster.servers, key=lambda server: len(list(server.directory.glob(f"cold_{volume}.ec*"))))
+    cluster.stop(late)
+    cluster.wait("the refusal", lambda: cluster.run("volume decode", volume, code=1, says="-force"))
+    cluster.run("volume decode -force", volume)
+    deleted, members = files.delete_some(0.5), cluster.members(volume)
+    for member in members:
+        cluster.stop(member)
+    cluster.join(late)
+    for method in ("GET", "DELETE"):
+        statuses = {files.send(late.port, method, f"/{fid}").status for fid in deleted}
+        check(min(statuses) >= 500, f"{method} on the late holder: {statuses}")
+    cluster.join(*members)
+    cluster.wait("the members", lambda: len(cluster.ask(f"/dir/lookup?volumeId={volume}")["locations"]) == 2)
+    cluster.check_everywhere(files)
+    cluster.wait("the report of its shards", lambda: cluster.run("status", code=None, says="-unlistedShards"))
+    cluster.run("volume delete -yes -unlistedShards", volume)
+    check(not list(late.directory.glob(f"cold_{volume}.ec*")), "the late holder still has shards")
+    say("a late holder serves no outdated file")
+
+
+def check_secure(cluster: SeaweedFSCluster, volume: int, files: Files) -> None:
+    """Reads, deletes and the conversion work with TLS and tokens, and a request without a token is refused."""
+    cluster.close()
+    cluster.secure()
+    for node in cluster.nodes:
+        node.start([*cluster.program(f"hosts/{LOOPBACK}"), *node.words[1:]])
+    cluster.await_servers()
+    for method in ("GET", "DELETE"):
+        check(files.send(cluster.servers[0].port, method, f"/{files.live()[0]}").status == 401, f"{method} needs no token")
+    files.delete_some(0.2)
+    files.read_all()
+    cluster.wait("the conversion", lambda: cluster.run("volume encode", volume))
+    files.read_all()
+    say("TLS and tokens work")
+
+
 def main() -> None:
     parser = base_parser(__doc__)
     parser.add_argument("--victims", default=",".join(VICTIMS), help="comma-separated processes (default: %(default)s)")
@@ -107,7 +148,7 @@ def main() -> None:
             cluster.encode(files, "cold", [files.random.randint(1, 250_000) for _ in range(30)])
             for node in cluster.nodes:
                 node.kill()
-            spare = [(volume, copy_volume(cluster, files, volume)) for volume in range(2, 2 + STEP_LIMIT * len(victims))]
+            spare = [(volume, copy_volume(cluster, files, volume)) for volume in range(2, 2 + VOLUMES_PER_VICTIM * len(victims))]
             cluster.exchange(weed, *cluster.nodes)
             steps = convert(cluster, 1, files)
             say(f"steps: {', '.join(steps)}")
@@ -118,6 +159,8 @@ def main() -> None:
                     while step not in convert(cluster, *spare.pop(), victim, step):
                         check(spare, f"the step {step} was missed too often")
                     say(f"{victim} killed in {step}: all files are right after {time.monotonic() - began:.1f} s")
+            check_late_holder(cluster, *spare.pop())
+            check_secure(cluster, *spare.pop())
         except Fault as fault:
             fail(f"{fault}\n" + "\n".join(f"--- {node.name}\n{node.log(6)}" for node in cluster.nodes))
 

@@ -52,8 +52,12 @@ class SeaweedFSCluster(Cluster):
     def encode(self, files: Files, collection: str, sizes: list[int]) -> int:
         """Has SeaweedFS fill and encode a volume, with deletes before and after the encoding."""
         self.ask(f"/vol/grow?count=1&collection={collection}")
-        fids = [files.add(f"collection={collection}", files.random.randbytes(size)) for size in sizes]
-        (volume,) = {int(fid.split(",")[0]) for fid in fids}
+        (volume,) = (int(path.stem.split("_")[1]) for path in self.base.glob(f"*/{collection}_*.dat"))
+        # An assign could make SeaweedFS create more volumes.
+        fids = [f"{volume},{key:02x}637037d6" for key in range(1, len(sizes) + 1)]
+        for fid, size in zip(fids, sizes, strict=True):
+            files.expect(fid, {DELETED})
+            files.change(fid, files.random.randbytes(size))
         for fid in fids[1::10]:
             files.change(fid, None)
         self.shell(f"ec.encode -volumeId={volume} -collection={collection} -force")
@@ -70,6 +74,23 @@ class SeaweedFSCluster(Cluster):
                     answer = files.send(server.port, "GET", f"/{fid}")
                     found = {200: digest(answer.body), 404: DELETED}.get(answer.status, f"{answer.status} {answer.body[:200]!r}")
                     check(found in files.contents[fid], f"GET {fid} on {server.name}: expected {files.contents[fid]}, got {found}")
+
+
+class LiveFilesOnWeed(Files):
+    """The files of volume 1 that must be readable while a holder is down.
+
+    SeaweedFS keeps a delete on one holder only, and its servers fail reads if a second holder stops soon after the first.
+    """
+
+    def __init__(self, files: Files) -> None:
+        super().__init__(files.cluster, files.random)
+        self.counts = files.counts
+        for fid in files.live():
+            if fid.startswith("1,"):
+                self.expect(fid, files.contents[fid])
+
+    def is_up(self, port: int) -> bool:
+        return any(server.port == port and server.words[0] == self.cluster.weed for server in self.cluster.servers)
 
 
 @contextlib.contextmanager
@@ -113,7 +134,7 @@ class EncodedTrial:
             cluster.encode(files, "kept", [3 << 20] + [self.random.randint(1, 200_000) for _ in range(100)])
             decoded = cluster.encode(files, "decoded", [self.random.randint(1, 20_000) for _ in range(60)])
             self.migrate(cluster, files, self.weed)
-            cluster.run("status", code=None, says="weed volume encode")
+            cluster.wait("the advice to convert", lambda: cluster.run("status", code=None, says="weed volume encode"))
             with files.excusing("changes"), load(files):
                 cluster.wait("the conversion", lambda: cluster.run("volume decode", decoded))
             cluster.check_everywhere(files)
@@ -122,12 +143,9 @@ class EncodedTrial:
     def migrate(self, cluster: SeaweedFSCluster, files: Files, binary: str) -> None:
         for node in [*cluster.servers, *cluster.masters]:
             began = time.monotonic()
-            # SeaweedFS keeps a delete on one holder, and serves the file again while that holder is down.
-            live = Files(cluster, self.random)
-            for fid in files.live():
-                live.expect(fid, files.contents[fid])
-            live.counts = files.counts
-            with live.excusing("reads"), load(live, deletes=False):
+            live = LiveFilesOnWeed(files)
+            has_readers = any(live.is_up(server.port) for server in cluster.servers if server is not node)
+            with live.excusing(*[] if has_readers and node in cluster.servers else ["reads"]), load(live, deletes=False):
                 cluster.exchange(binary, node)
                 cluster.await_holders(1)
             with load(files):
