@@ -204,9 +204,11 @@ extension VolumeRow {
 
 extension ReplicaSet {
     /// The shards from which a volume without members can be built, of any encoding.
+    ///
+    /// SeaweedFS's sealed shards, which have no checksum, need a conversion instead.
     var salvageableShards: [ObservedShard] {
         shards.filter {
-            !$0.server.isSilent && $0.status.ratio != nil
+            !$0.server.isSilent && $0.status.ratio != nil && $0.status.checksum != 0
                 && !row.encodings.retired.contains($0.encoding)
                 && row.encodings[$0.encoding]?.isReady != false
         }
