@@ -61,7 +61,10 @@ struct ErasureDisturbances {
             let file = world.pick(from: files.filter { $0.machine === machine })
                 ?? world.pick(from: files)
         else { return false }
-        if file.id.encoding == 0 { world.takeovers[id]?.faults += 1 }
+        if file.id.encoding == 0 {
+            guard let takeover = world.takeovers[id], takeover.faults < 2 else { return false }
+            takeover.faults += 1
+        }
         if disturbance == .shardClone {
             let others = world.machines.filter {
                 $0 !== file.machine && $0.server?.isAlive == true

@@ -18,6 +18,7 @@ final class Takeover {
     let id: VolumeID
     /// The last acknowledged change of each key.
     private var acknowledged: [Operation] = []
+    private var shards: [[UInt8]] = []
     /// The keys that a failed request may have deleted.
     private var attempted: Set<Int> = []
     /// What the first conversion has built.
@@ -38,7 +39,7 @@ final class Takeover {
             preconditionFailure("cannot write a volume to an empty disk")
         }
         acknowledged[1] = change(1, isDelete: true, on: last)
-        let shards = Takeover.split(data)
+        shards = Takeover.split(data)
         let settings =
             #"{"version":3,"ecShardConfig":{"dataShards":10,"parityShards":4,"#
             + #""blockSize":"\#(shards[0].count)","encodeTsNs":"1"}}"#
@@ -144,6 +145,25 @@ final class Takeover {
         acknowledged[key] = operation
         converted.map(check)
         return true
+    }
+
+    /// Prepares for a forced conversion, in which no spare parity may be left to show damage.
+    ///
+    /// The simulation leaves out damage that nothing can detect, so it is undone.
+    func noteForce() {
+        isExcused = true
+        for file in files {
+            for (place, byte) in file.inode.content.enumerated()
+            where byte != shards[file.id.number][place] {
+                file.inode.rot(at: place)
+            }
+        }
+    }
+
+    /// Whether only shards without an index are left, from which nothing can be converted.
+    var hasLostIndex: Bool {
+        world.register.catalog[id]?.stage == .converting
+            && !world.machines.contains { $0.has(id) || $0.server?.seaweedFS?.volume(id) != nil }
     }
 
     /// Checks the replica that a conversion has built.

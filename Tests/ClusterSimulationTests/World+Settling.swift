@@ -44,6 +44,8 @@ extension World {
                 tell("volume \(id) has not settled: \(text)")
                 if takeovers[id]?.isUnconverted == true, steps(of: id).isEmpty {
                     erasure.convert(id)
+                } else if takeovers[id]?.hasLostIndex == true, !hasOnlyCrashes {
+                    submit(.delete, id)
                 } else if !hasOnlyCrashes {
                     assist(id)
                 }
