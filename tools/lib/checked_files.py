@@ -60,7 +60,7 @@ class Files:
 
     def request(self, method: str, fid: str, body: bytes | None = None, headers: dict[str, str] | None = None, query: str = "") -> Answer:
         """Looks a file up and asks one of its servers. A read tries the next one only if its server was stopped."""
-        master = next(master for master in self.cluster.masters if master.is_running())
+        master = next((master for master in self.cluster.masters if master.is_running()), self.cluster.masters[0])
         found = self.send(master.port, "GET", f"/dir/lookup?fileId={fid}&read={'yes' if method == 'GET' else 'no'}")
         if found.status != 200:
             raise OSError(f"lookup: {found.status} {found.body[:200]}")

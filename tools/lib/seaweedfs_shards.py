@@ -145,7 +145,9 @@ class EncodedTrial:
             began = time.monotonic()
             live = LiveFilesOnWeed(files)
             has_readers = any(live.is_up(server.port) for server in cluster.servers if server is not node)
-            with live.excusing(*[] if has_readers and node in cluster.servers else ["reads"]), load(live, deletes=False):
+            # Lookups fail while the only master is down.
+            excused = ["reads"] if node in cluster.masters else []
+            with live.excusing(*excused), load(live, deletes=False) if has_readers else contextlib.nullcontext():
                 cluster.exchange(binary, node)
                 cluster.await_holders(1)
             with load(files):
