@@ -32,7 +32,10 @@ package struct Remedies<Map: ClusterMap> {
             return server.map { [.remove($0, .force, isTool: false)] } ?? []
         case .uniqueFiles: return withAllMembers(set, .merge(including: server))
         case .overReplicated:
-            return resize(set, to: set.row.replication)
+            // An encoded volume cannot be lowered to one replica, so its setting has to follow.
+            let provided = ReplicaPlacement(providedBy: set.members.map(\.server.location))
+            return resize(
+                set, to: set.isEncoded && set.wanted == 1 ? provided : set.row.replication)
         case .misplaced:
             guard set.isWhole, volume.job == nil,
                 case .failure(let obstacle) = Result(catching: { () throws(Obstacle) in
