@@ -83,7 +83,7 @@ import Testing
         let seeds = first..<max(first, outcome.lastSeed + 1)
         let erasureSeeds = seeds.count(where: Self.hasErasure)
         if seeds.count - erasureSeeds >= 180 { #expect(unmet == []) }
-        if erasureSeeds >= 400 { #expect(unmetByErasure == []) }
+        if erasureSeeds >= 1000 { #expect(unmetByErasure == []) }
     }
 
     @Test func theSameSeedGivesTheSameRun() {

@@ -53,7 +53,8 @@ struct ErasureDisturbances {
         case .reencode: return world.command(.vacuum, id, machine)
         case .verifyShards: return world.submit(.verifyShards, id)
         case .discardShards: return world.submit(.discardShards, id)
-        case .tableDamage: return damageTable(of: id, on: machine)
+        case .tableDamage:
+            return ([machine] + world.machines).contains { damageTable(of: id, on: $0) }
         default: break
         }
         let files = files(of: id).filter { $0.machine.server?.isAlive != false }
@@ -143,6 +144,9 @@ struct ErasureDisturbances {
         case .rebuildShards where set.isEncoded: return inject(.shardLoss, id, on: machine)
         case .verifyShards where set.isEncoded && world.chance(50):
             return inject(.verifyShards, id, on: machine)
+        case .plan where set.isEncoded:
+            // Planning takes time only while it measures garbage.
+            return world.submit(.vacuum(threshold: 0.9, isAutomatic: false), id)
         case .extract where set.isEncoded:
             for server in world.servers(with: id) { try? server.remove(id, isForced: true) }
             return true

@@ -8,7 +8,7 @@ import ReplicaControl
 @testable import Needles
 @testable import Replication
 
-/// The planted bugs of erasure coding, each of which a script in ``EncodingTests`` catches.
+/// The planted bugs of erasure coding, which the scripts in ``EncodingTests`` catch.
 extension World {
     var plantedRules: RebaseRules {
         var rules = RebaseRules()
