@@ -75,6 +75,15 @@ extension ReplicaSet {
         }
     }
 
+    /// Returns whether a part of a replica's base may be unreadable, and no rebuild will change that.
+    func hasDoubtfulBase(_ replica: ObservedReplica) -> Bool {
+        guard let base = replica.base, !members.contains(where: { $0.base?.id == base.id }) else {
+            return false
+        }
+        return hasAbandonedBase(replica)
+            || ShardSet(base, among: shards).lacking.count > base.ratio.parity
+    }
+
     /// Returns whether a replica's base cannot be read, and no rebuild will change that.
     func hasAbandonedBase(_ replica: ObservedReplica) -> Bool {
         guard let base = replica.base, !members.contains(where: { $0.base?.id == base.id }) else {

@@ -77,6 +77,6 @@ struct ShardRemedies<Map: ClusterMap> {
 extension ReplicaSet {
     /// Returns whether merging a non-member has failed, and its base is gone for good.
     func isBeyondMerging(_ directory: DirectoryID?, _ note: VolumeSchedulingState?) -> Bool {
-        note?.errors[.merge] != nil && directory.flatMap(replica(in:)).map(hasAbandonedBase) == true
+        note?.errors[.merge] != nil && directory.flatMap(replica(in:)).map(hasDoubtfulBase) == true
     }
 }

@@ -114,7 +114,7 @@ struct Reconfiguration: Sendable {
         try await activate(members, leaving: responded + absorbed, mode, in: epoch)
         // Another merge would end the same way. After a failure, status names a command that works.
         if absorbed.isEmpty, let outsider = change.mergeSource.flatMap(set.replica(on:)),
-            set.hasAbandonedBase(outsider)
+            set.hasDoubtfulBase(outsider)
         {
             throw StepError(
                 .refused,
