@@ -28,6 +28,7 @@ struct RebaseCheck {
         // The server may die just after the switch.
         for key in forfeited {
             server.world.oracle.volumes[id]?.keys[key].damagedAt = server.world.now
+            server.world.losses.ledger.release(key, of: id)
         }
     }
 

@@ -52,9 +52,10 @@ extension World {
     }
 
     /// A copy is as good as its source was, and promises nothing until it is reconciled.
-    func noteCopy(of id: VolumeID, on machine: Machine) {
+    func noteCopy(of id: VolumeID, on machine: Machine, isHeld: Bool) {
         let role = oracle.volumes[id]?.row?[machine.directory]
-        if role != .joining { noteRollback(of: machine, only: id) }
+        // A copy by hand may arrive where the leader has planned one of its own.
+        if role != .joining || !isHeld { noteRollback(of: machine, only: id) }
     }
 
     /// A row with one entry for each machine, which has at most one replica: that of its strongest role.
