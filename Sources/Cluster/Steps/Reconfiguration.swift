@@ -113,13 +113,14 @@ struct Reconfiguration: Sendable {
         let mode = try await commit(members, excluding: absorbed, unlisting: unlisted, in: epoch)
         try await activate(members, leaving: responded + absorbed, mode, in: epoch)
         // Another merge would end the same way. After a failure, status names a command that works.
-        if absorbed.isEmpty, let outsider = change.mergeSource.flatMap(set.replica(on:)),
+        let isUnfinished = absorbed.isEmpty || source.replica.status?.damagedFiles != 0
+        if isUnfinished, let outsider = change.mergeSource.flatMap(set.replica(on:)),
             set.hasDoubtfulBase(outsider)
         {
             throw StepError(
                 .refused,
-                "the newer files on \(outsider.server.url) were merged, but its older versions "
-                    + "cannot be saved without their shards: see weed cluster status")
+                "the newer files on \(outsider.server.url) were merged, but some of its others "
+                    + "cannot be read without their shards: see weed cluster status")
         }
     }
 
