@@ -93,6 +93,9 @@ import Testing
             #expect(volume.digest?.sum == sum)
         }
         #expect(volume.base == nil && volume.localSize == 0)
+        // The last record deletes an unused key, but not 0, where SeaweedFS's index rebuild stops.
+        let last = try bench.scratch.bytes(bench.dataFile).suffix(32)
+        #expect(Array(last.dropFirst(4).prefix(8)) == [0, 0, 0, 0, 0, 0, 0, 8])
     }
 
     @Test func upkeepAndChangesNeedNoBase() throws {
