@@ -73,13 +73,13 @@ import Testing
         let encoding = try bases.encode(volume)
         try volume.put(1, [1])
         try volume.drop(2)
-        let prepared = try volume.prepareRebase(RebaseRequest(to: encoding))
+        var prepared: PreparedRebase? = try volume.prepareRebase(RebaseRequest(to: encoding))
         try volume.put(3, [3])
         try volume.drop(4)
         // A vacuum has not checked the epoch.
         #expect(failure { try volume.commitCompaction() } != nil)
         let (files, sum) = (try volume.liveSet().mapValues(crc), volume.digest?.sum)
-        try prepared.commit()
+        try prepared.take()?.commit()
         #expect(volume.base == encoding && volume.localSize < 2000)
         #expect(try volume.localSize == bench.scratch.bytes(bench.dataFile).count)
         let steps: [() throws -> Void] = [
@@ -227,9 +227,9 @@ import Testing
         clock.advance(seconds: 50)
         try put(7)
         clock.advance(seconds: 50)
-        let prepared = try volume.prepareRebase(RebaseRequest(to: encoding))
+        var prepared: PreparedRebase? = try volume.prepareRebase(RebaseRequest(to: encoding))
         try put(8)
-        try prepared.commit()
+        try prepared.take()?.commit()
         try reopenWithoutIndex()
         #expect(try [1, 6, 7, 8].map { try volume.get($0) } == [nil, nil, [1], [1]])
         #expect(failure { try volume.drop(6) } == .notFound(7, 6))
@@ -407,9 +407,6 @@ import Testing
         try volume.put(3, [3])
         try volume.rebase(to: encoding)
         let (path, bytes) = (Repository.fixtures + "/thin/7.dat", try bench.scratch.bytes("7.dat"))
-        if let copy = unsafe getenv("WEED_SAVE_THIN_FIXTURE") {
-            try Files.write(bytes, to: unsafe String(cString: copy))
-        }
         #expect(Files.read(path) == bytes)
         try reopenWithoutIndex()
         #expect(try volume.liveSet().keys.sorted() == [3, 4, 5, 6, 7])
