@@ -1,7 +1,8 @@
+import Cluster
 import Model
 import RPC
-import Synchronization
 import ReplicaControl
+import Synchronization
 import WireMessages
 
 /// Serves the gRPC calls of admin tools.
@@ -63,10 +64,17 @@ extension MasterRPC {
         request: MasterPb_CollectionStatisticsRequest, context: ServerContext
     ) async throws -> MasterPb_CollectionStatisticsResponse {
         let topology = try core.leaderTopology()
-        let names = ExactName.distinct(topology.shownLayouts.map(\.key.collection))
+        let names = ExactName.distinct(
+            topology.shownLayouts.map(\.key.collection) + topology.shardCollections)
+        let unconverted = Dictionary(
+            grouping: topology.seaweedFSServers.keys.compactMap {
+                topology.servingHolders(of: $0).first
+            }
+        ) { Array($0.collection.utf8) }
         return .with {
             $0.collections = names.map { name in
-                let usage = topology.usage(ofCollection: name, isExact: true)
+                var usage = topology.usage(ofCollection: name, isExact: true)
+                usage.volumes += UInt64(unconverted[Array(name.utf8)]?.count ?? 0)
                 return .with {
                     $0.collection = name
                     $0.fileCount = usage.files
