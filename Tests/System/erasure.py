@@ -224,7 +224,7 @@ def commands(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
 
     for index, path in enumerate(cluster.shards()[:3]):
         damage(path, (index + 1) / 4)
-    check(cluster.run("volume verify", volume, code=1).count("is damaged") == 3, "verify did not name three shards")
+    check(cluster.run("volume verify", volume, code=1, says="3 of 6 shards").count("is damaged") == 3, "verify did not name three shards")
     files.read_all()
     cluster.settle(6)
     check({path.name: path.read_bytes() for path in cluster.shards()} == before, "the shards are not as they were")
@@ -289,9 +289,9 @@ def offline(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     place = [f"-dir={server.directory}", "-collection=cold", f"-volumeId={volume}"]
     cluster.offline("index", "stats", *place)
     cluster.offline("export", *place, "-o=files.tar", code=1, says="erasure-coded")
-    cluster.offline("compare", server.directory, cluster.servers[0].address, code=1, says="erasure-coded")
+    cluster.offline("compare", server.directory, cluster.servers[0].address, code=78, says="erasure-coded")
     for command in ("fix", "compact"):
-        cluster.offline(command, *place, code=None)
+        cluster.offline(command, *place, code=78, says="weed volume decode")
     cluster.join(server)
     cluster.settle(6)
     cluster.offline("compare", server.address, cluster.servers[0].address, says="identical")

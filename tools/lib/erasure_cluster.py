@@ -204,8 +204,9 @@ class Cluster:
         return max(self.servers, key=lambda server: len(server.shards()))
 
     def disk_bytes(self) -> int:
+        """Returns the allocated bytes, without the reserve that even an empty server has."""
         total = 0
-        for path in (path for server in self.servers for path in server.directory.iterdir()):
+        for path in (path for server in self.servers for path in server.directory.iterdir() if path.name != "space.reserve"):
             with contextlib.suppress(FileNotFoundError):
                 total += path.stat().st_blocks * 512
         return total

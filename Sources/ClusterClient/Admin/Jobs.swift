@@ -17,6 +17,8 @@ package struct ListedJob: Sendable, Decodable {
     var cause: Reported<CauseName>?
     /// The leader's value for ``isQueued``; a leader of release 0.2 does not send it.
     var queued: Bool?
+    /// Whether a client asked for the job, as opposed to the leader starting it by itself.
+    var requested: Bool?
     /// The shards that failed a verification.
     package var damagedShards: [PlacedShard]?
     /// The number of files that a forced job has given up.
@@ -34,9 +36,10 @@ package struct ListedJob: Sendable, Decodable {
 
     /// Returns whether `other` is the same job.
     ///
-    /// Comparing ids is not enough, because a new leader reuses job ids.
+    /// Comparing ids is not enough, because a new leader reuses job ids. Its first job often
+    /// cleans up after the interrupted one, on the same volume and within the same second.
     package func isSame(as other: ListedJob) -> Bool {
-        (id, volume, asked) == (other.id, other.volume, other.asked)
+        (id, volume, asked, requested) == (other.id, other.volume, other.asked, other.requested)
     }
 
     /// Whether a waiting job is only queued behind other jobs, and not blocked by a problem.

@@ -19,6 +19,7 @@ package enum MoveReports {
         package var bytes: UInt64
         package var copied: UInt64
         package var asked: UInt64?
+        package var reason: String?
         package var error: String?
     }
 

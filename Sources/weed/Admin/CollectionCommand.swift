@@ -18,7 +18,8 @@ enum CollectionCommand {
                 weed collection list -o json
 
                 The counts are those of each server's last heartbeat, so they lag by a few seconds. \
-                Each chunk of a large file counts as a file.
+                Each chunk of a large file counts as a file. Volumes in SeaweedFS's shards add no \
+                files or bytes until they are converted.
                 """, List.init)
 
         let admin: AdminFlags

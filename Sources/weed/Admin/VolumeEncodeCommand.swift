@@ -128,7 +128,7 @@ extension VolumeAdmin {
             if kind == .decode, let replication = plan.replication {
                 text += " to replication \(replication)"
             }
-            if plan.bytes > 0 { text += " (\(Quantity.size(plan.bytes)))" }
+            if kind == .encode, plan.bytes > 0 { text += " (\(Quantity.size(plan.bytes)))" }
             let holders = Dictionary(grouping: plan.shards ?? [], by: \.node).sorted {
                 $0.key < $1.key
             }
@@ -152,10 +152,14 @@ extension VolumeAdmin {
                     } catch {
                         throw CommandFailure("not \(kind)d: \(error.text)")
                     }
-                    var text = Coding.describe(try await cluster.client.requireVolume(id))
+                    let volume = try await cluster.client.requireVolume(id)
+                    var text = Coding.describe(volume)
                     if let lost = job?.lostFiles, lost > 0 {
                         text +=
                             "; \(Quantity.count(lost, "file")) given up, which `weed volume verify \(id)` lists"
+                    }
+                    guard (volume.ratio != nil) == (kind == .encode) else {
+                        throw CommandFailure("not \(kind)d: it has \(text); see `weed jobs \(id)`")
                     }
                     return Coding.adding(job?.remark, to: text)
                 }

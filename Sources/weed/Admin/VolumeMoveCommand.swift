@@ -140,8 +140,10 @@ extension VolumeAdmin {
             let found = try await client.ask(
                 MoveReports.Moves.self, "GET", "/vol/moves", [("id", "\(move.id)")],
                 retriesUnreachable: true)
-            let key = (move.id, move.volume, move.asked)
-            if let same = found.moves.first(where: { ($0.id, $0.volume, $0.asked) == key }) {
+            let key = (move.id, move.volume, move.asked, move.reason)
+            if let same = found.moves.first(where: {
+                ($0.id, $0.volume, $0.asked, $0.reason) == key
+            }) {
                 return same
             }
             guard try await client.servesJobs() else { return nil }

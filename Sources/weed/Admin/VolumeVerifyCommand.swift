@@ -254,10 +254,14 @@ extension VolumeAdmin {
                 func count(_ findings: [Finding]) -> Int {
                     Set(findings.map { "\($0.volume) \($0.node) \($0.shard ?? -1)" }).count
                 }
-                let replicas = count(findings.filter { $0.shard == nil })
+                let parts = [("replica", false), ("shard", true)].compactMap {
+                    noun, isShard -> String? in
+                    let all = findings.filter { ($0.shard != nil) == isShard }
+                    let failed = count(all.filter { !$0.problems.isEmpty })
+                    return failed == 0 ? nil : "\(failed) of \(Quantity.count(count(all), noun))"
+                }
                 throw CommandFailure(
-                    "\(count(broken)) of \(Quantity.count(replicas, "replica"))\(withShards) are "
-                        + "damaged or could not be read")
+                    "\(parts.joined(separator: " and ")) are damaged or could not be read")
             }
             if let unchecked {
                 throw CommandFailure("not all replicas were verified: \(unchecked)")
