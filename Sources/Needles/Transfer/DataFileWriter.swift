@@ -23,9 +23,10 @@ package struct DataFileWriter {
         var writer = DataFileWriter(file, volume: volume, now: now)
         try fill(&writer)
         if writer.endsDamaged {
-            // Recovery would take a damaged last record for a torn write.
+            // Recovery would take a damaged last record for a torn write. Key 0 is avoided, because
+            // SeaweedFS stops at its delete when it rebuilds an index.
             let keys = writer.keys
-            let key = keys.unused == 0 || keys.largest == .max ? keys.unused : keys.largest + 1
+            let key = keys.largest == .max ? keys.unused : keys.largest + 1
             writer.end = try writer.data.appendDelete(
                 of: key, cookie: Record.replayedCookie, at: writer.end, time: now
             ).end
