@@ -493,7 +493,7 @@ def unconverted(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     files.read_all()
     cluster.run("volume list", says="in SeaweedFS's shards")
     cluster.run("collection list", says="warm")
-    cluster.run("status", code=None, says="weed volume encode")
+    cluster.wait("the advice", lambda: cluster.run("status", code=None, says="weed volume encode"))
     for command in ("backup -dir=backup", "backup -dir=backup -dryRun", "backup -dir=backup -collection=cold", "restore -dir=earlier",
                     "export -o=files.tar", "export -o=files.tar -dryRun", f"export -node={holder.address}", "volume verify -all",
                     "volume verify -collection=cold", "volume files 1", "volume repair 1", "volume vacuum 1", "volume replication 001 1"):
