@@ -1,4 +1,6 @@
-/// Identifies a shard. All intact copies of a shard have the same bytes.
+/// Identifies a shard.
+///
+/// All intact copies of a shard have the same bytes.
 package struct ShardID: Sendable, Hashable, Comparable, CustomStringConvertible {
     package var volume: VolumeID
     package var encoding: EncodingID

@@ -3,6 +3,7 @@
 /// Files 1 to 5 contain `file N`; 4 was deleted before the encoding and 5 after it. File 6 is empty,
 /// 7 is compressed, 8 is a manifest of 2 and 3, and 9 has expired. All lie in shard 0.
 public enum SeaweedFSShardFixture {
+    /// The cookie of every file.
     public static let cookie: UInt32 = 0x6370_37d6
     /// The length to which the shards are cut; the rest of each is zeros.
     private static let shardSize = 1024

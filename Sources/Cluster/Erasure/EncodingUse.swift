@@ -55,7 +55,9 @@ extension ReplicaSet {
         return bases.last(where: \.isReadable) ?? bases.last
     }
 
-    /// The shards that neither the row nor an open replica names. Only an operator deletes them.
+    /// The shards that neither the row nor an open replica names.
+    ///
+    /// Only an operator deletes them.
     package var unlistedShards: [ObservedShard] {
         shards.filter { shard in
             row.encodings[shard.encoding] == nil && !row.encodings.retired.contains(shard.encoding)

@@ -28,7 +28,9 @@ struct ShardPlacement {
         self.domain = domain
     }
 
-    /// Describes existing shards. Of several copies, the best placed one that is not leaving counts.
+    /// Describes existing shards.
+    ///
+    /// Of several copies, the best placed one that is not leaving counts.
     init(
         _ shards: ShardSet, _ domain: VolumeEncodings.FailureDomain,
         isLeaving: (ObservedShard) -> Bool = { _ in false }

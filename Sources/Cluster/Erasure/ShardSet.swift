@@ -26,7 +26,9 @@ package struct ObservedShard: Sendable {
 /// The shards of one encoding: its description joined with the servers' heartbeats.
 package struct ShardSet: Sendable {
     package let encoding: Encoding
-    /// The copies on servers that send heartbeats. A shard has several during a move.
+    /// The copies on servers that send heartbeats.
+    ///
+    /// A shard has several during a move.
     package let copies: [ObservedShard]
     /// The copies that have the encoding's checksum and no known damage.
     package let intact: [ObservedShard]

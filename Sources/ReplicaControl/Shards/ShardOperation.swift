@@ -1,6 +1,8 @@
 package import Model
 
-/// A request from the leader that concerns shards. It may be lost, delayed or duplicated.
+/// A request from the leader that concerns shards.
+///
+/// It may be lost, delayed or duplicated.
 package enum ShardOperation: Sendable, Hashable {
     /// Computes shards and streams them to their targets; replies with the complete encoding.
     case write(ShardWrite)

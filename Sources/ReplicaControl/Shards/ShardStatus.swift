@@ -10,9 +10,13 @@ package struct ShardStatus: Sendable, Hashable {
     package var ratio: ShardRatio?
     /// The size of the file in bytes.
     package var size: UInt64 = 0
-    /// The CRC-32C of the content. A shard is usable only if its encoding lists this checksum.
+    /// The CRC-32C of the content.
+    ///
+    /// A shard is usable only if its encoding lists this checksum.
     package var checksum: UInt32 = 0
-    /// Whether any part of the file is known to be damaged. Its intact pages are still served.
+    /// Whether any part of the file is known to be damaged.
+    ///
+    /// Its intact pages are still served.
     package var isDamaged = false
     /// A random number that changes whenever the shard is opened, written or verified.
     ///

@@ -28,7 +28,9 @@ final class SeaweedFSShards: Sendable {
     private let initialDeletes: UInt64
     private let environment: any SeaweedFSEnvironment
     private let state: Mutex<State>
-    /// All files. The lock is held while they change, so that no delete can overtake a seal.
+    /// All files.
+    ///
+    /// The lock is held while they change, so that no delete can overtake a seal.
     private let files: Mutex<[SeaweedFSFile]>
 
     /// Opens the files that were found of a volume; returns `nil` if none is a usable shard.

@@ -17,7 +17,9 @@ final class ShardAccess: Sendable {
 
 /// Fetches pages from this server's shards and from other holders, for one attempt at a read.
 final class HolderPages: PageSource {
-    /// The wait from which a failure counts as a hang. Quicker failures are cheap to repeat.
+    /// The wait from which a failure counts as a hang.
+    ///
+    /// Quicker failures are cheap to repeat.
     private static let hangTime = Duration.seconds(2)
 
     private let format: ShardFormat

@@ -76,7 +76,9 @@ final class ReadFailureLog: Sendable {
 
     init(_ logger: Logger) { self.logger = logger }
 
-    /// Counts a read that lacked shards. It is not logged, because an outage affects many files.
+    /// Counts a read that lacked shards.
+    ///
+    /// It is not logged, because an outage affects many files.
     func noteUnavailable() { unavailableReads.add(1, ordering: .relaxed) }
 
     /// Records a failed read; logs it and returns `true` only for the file's first failure.

@@ -3,7 +3,9 @@ import ReplicaControl
 
 /// Counts the volume slots that shards take: with k data shards, each takes 1/k of a slot.
 struct ShardSlots {
-    /// The parts of a slot. A shard's share is rounded down, so that k shards fit into one slot.
+    /// The parts of a slot.
+    ///
+    /// A shard's share is rounded down, so that k shards fit into one slot.
     private static let parts = 1 << 30
 
     private var counted = ShardTable()

@@ -9,7 +9,9 @@ import Testing
 
 @testable import Volume
 
-/// Four servers with gRPC ports. Server 0 has volume 3, and the others are to hold its 2+1 shards.
+/// Four servers with gRPC ports.
+///
+/// Server 0 has volume 3, and the others are to hold its 2+1 shards.
 final class ShardFixture {
     let cluster: CopiesFixture
     let channels = PeerChannels(loops: .shared)
