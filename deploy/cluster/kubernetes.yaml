@@ -56,7 +56,7 @@ spec:
                 matchLabels: {app: weed-master}
       containers:
         - name: master
-          image: weed:0.2.0
+          image: weed:0.3.0
           args:
             - master
             - -ip=$(POD).weed-master.$(NAMESPACE).svc
@@ -143,7 +143,7 @@ spec:
                 matchLabels: {app: weed-volume}
       containers:
         - name: volume
-          image: weed:0.2.0
+          image: weed:0.3.0
           args:
             - volume
             - -ip=$(POD).weed-volume.$(NAMESPACE).svc
