@@ -130,6 +130,32 @@ import Testing
         }
     }
 
+    /// The backup has the new epoch, so no replica shows that it is outdated.
+    @Test(arguments: [[0], [0, 1]])
+    func aCatalogFromTheMiddleOfAnExclusionDoesNotTrustTheExcluded(restarted: [Int]) {
+        World.play(racks: [3], seeds: 1...1) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            let epoch = world.register.catalog[id]?.epoch
+            for node in 0..<Network.nodes {
+                world.network.block(from: node, to: 2, until: world.now + 60 * second)
+            }
+            world.machines[0].server?.suspend(id)
+            try world.wait(for: "a new epoch") { world.register.catalog[id]?.epoch != epoch }
+            let backup = world.register
+            try world.wait(for: "the exclusion") { world.register.catalog[id]?.members.count == 2 }
+            try world.put(0, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)
+            world.restoreMasters(backup, after: 3 * second)
+            world.network = Network()
+            for number in restarted {
+                world.machines[number].stop()
+                world.machines[number].start()
+            }
+            try world.waitForOrder(id, on: [0, 1, 2])
+            try world.expect(world.contents(id, on: 2) == wanted, "the file")
+        }
+    }
+
     @Test func aReplicaThatIsNoMemberTakesNoChanges() {
         World.play(racks: [2], catching: [.notice]) { world in
             let id = try world.makeVolume(0, on: [0])

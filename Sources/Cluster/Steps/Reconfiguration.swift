@@ -291,7 +291,8 @@ struct Reconfiguration: Sendable {
     private func chooseContent(
         _ members: [Fenced], _ all: [Fenced], in epoch: Epoch
     ) async throws(StepError) -> (source: Fenced, isMerged: Bool) {
-        let witnesses = members.filter(\.replica.isWitness)
+        let ahead = members.filter(isAheadOfCatalog)
+        let witnesses = (ahead.isEmpty ? members : ahead).filter(\.replica.isWitness)
         if set.row.mode == .epochs, !change.merges,
             let best = witnesses.map(\.replica.sourceRank.2).min()
         {
@@ -306,8 +307,9 @@ struct Reconfiguration: Sendable {
             // Rotate by epoch, so that an unreachable witness is not chosen on every retry.
             return (equals[Int(epoch % UInt64(equals.count))], false)
         }
+        let merged = hasWitness(members) ? members.filter(\.replica.isWitness) + ahead : members
         let complete =
-            members.contains { !$0.isIncomplete } ? members.filter { !$0.isIncomplete } : members
+            merged.contains { !$0.isIncomplete } ? merged.filter { !$0.isIncomplete } : merged
         guard var base = complete.min(by: { $0.replica.sourceRank < $1.replica.sourceRank }) else {
             throw StepError(.unreachable, "no member of volume \(id) has answered")
         }
@@ -322,6 +324,16 @@ struct Reconfiguration: Sendable {
         base.digest = try await job.direct(base.replica, .fence(resetsChanges: false), epoch: epoch)
             .digest
         return (base, true)
+    }
+
+    /// Returns whether a member has stored an epoch whose commit is not in the catalog.
+    ///
+    /// Usually that commit failed. But the catalog may be a backup from just before it, and a
+    /// witness that has not stored the epoch may then have been excluded, and have missed writes.
+    private func isAheadOfCatalog(_ member: Fenced) -> Bool {
+        guard let status = member.replica.status, !status.isIncomplete else { return false }
+        return ReplicaEvidence.storedEpoch(status, authority: set.authority) ?? 0
+            > set.row.memberEpoch
     }
 
     private func report(_ reply: DirectiveReply, of fenced: Fenced) {
