@@ -31,7 +31,17 @@ final class Connection: @unchecked Sendable {
     let key: ServerKey
     private let directories: [Machine.Directory]
     private(set) var facts: ConnectedServer
-    var report = Report()
+    var report = Report() {
+        didSet {
+            guard report.shards != oldValue.shards else { return }
+            let all = report.shards.all
+            shards = Dictionary(grouping: all) { $0.id.volume }
+            shardBytes = all.reduce(0) { $0 + $1.size }
+        }
+    }
+    /// The reported shards and their total size, which the scheduler asks for all the time.
+    private(set) var shards: [VolumeID: [ShardStatus]] = [:]
+    private(set) var shardBytes: UInt64 = 0
     var lists: HeartbeatLists
     /// Replicas that appeared after the first heartbeat.
     var new: Set<VolumeID> = []
@@ -191,9 +201,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         let report = connection.report
         markDirty(
             Set(report.replicas.keys).union(report.absences.keys).union(report.seaweedFSShards.keys)
-                .union(
-                    report.shards.all.map(\.id.volume)
-                ).sorted())
+                .union(connection.shards.keys).sorted())
         notifyStateChanged()
     }
 
@@ -227,7 +235,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         capacity.usedBytes = report.replicas.values.reduce(0) {
             $0 + ($1.status.base == nil ? $1.info.size : $1.status.localSize)
         }
-        capacity.usedBytes += report.shards.all.reduce(0) { $0 + $1.size }
+        capacity.usedBytes += connection.shardBytes
         capacity.freeBytes = report.isFull ? 0 : (1 << 24) - capacity.usedBytes
         return capacity
     }
@@ -253,13 +261,16 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
 
     func shards(of id: VolumeID) -> [ObservedShard] {
         guard world.hasErasure else { return [] }
-        return connections.flatMap { connection in
-            connection.report.shards.shards(of: id).map {
-                let server = connection.facts
-                return ObservedShard(
+        var found: [ObservedShard] = []
+        for connection in connections {
+            guard let shards = connection.shards[id] else { continue }
+            let server = connection.facts
+            found += shards.map {
+                ObservedShard(
                     server: server, directory: server.directories[Int($0.diskID)].id, status: $0)
             }
         }
+        return found
     }
 
     func seaweedFSHolders(of id: VolumeID) -> [SeaweedFSHolder] {
@@ -273,7 +284,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     }
 
     func shardVolumes(on server: ServerKey) -> [VolumeID] {
-        Set(connection(server)?.report.shards.all.map(\.id.volume) ?? []).sorted()
+        connection(server)?.shards.keys.sorted() ?? []
     }
 
     // MARK: ClusterEnvironment
