@@ -164,7 +164,7 @@ extension Server {
             guard case .extract(let extraction) = operation else {
                 return try seaweedFS.perform(operation)
             }
-            if extraction.acceptsLoss { takeover?.noteForce() }
+            if extraction.acceptsLoss { takeover?.noteForce(from: extraction.sources) }
             let reply = try seaweedFS.perform(operation)
             takeover?.checkExtraction(on: self)
             return reply

@@ -149,9 +149,14 @@ final class Takeover {
 
     /// Prepares for a forced conversion, in which no spare parity may be left to show damage.
     ///
-    /// The simulation leaves out damage that nothing can detect, so it is undone.
-    func noteForce() {
+    /// Nothing could then detect a changed cookie or flag, so the damage is undone.
+    func noteForce(from sources: [ShardLocation]) {
         isExcused = true
+        let usable = files.filter {
+            sources.contains(ShardLocation(number: $0.id.number, server: $0.machine.address))
+        }
+        // It takes two spare shards to locate each damaged one.
+        guard Set(usable.map(\.id.number)).count < Takeover.ratio.data + 2 * faults else { return }
         for file in files {
             for (place, byte) in file.inode.content.enumerated()
             where byte != shards[file.id.number][place] {
@@ -175,11 +180,12 @@ final class Takeover {
     }
 
     private func check(_ contents: [Content]) {
-        guard !isExcused, faults <= 1 else { return }
         for (key, change) in acknowledged.enumerated()
         where contents[key] != (change.isDelete ? .absent : .file(change.number))
             && !(contents[key] == .absent && attempted.contains(key))
         {
+            // Even a forced conversion has to record a file that it cannot read as lost.
+            guard !isExcused && faults <= 1 || contents[key] == .absent else { continue }
             world.fail(2, "a conversion has \(contents[key]) instead of \(change.text)")
         }
     }
