@@ -41,6 +41,7 @@ import Testing
         row.encodings.plainReplication = random.next() % 2 == 0 ? nil : row.replication
         row.encodings.domain = VolumeEncodings.FailureDomain.allCases[Int(random.next() % 3)]
         row.encodings.wasConverted = random.next() % 2 == 0
+        row.encodings.decodedAt = random.next() % 2 == 0 ? nil : random.next()
         return row
     }
 

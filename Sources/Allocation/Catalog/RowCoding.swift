@@ -53,9 +53,13 @@ struct RowWriter {
     }
 
     private mutating func put(_ encodings: VolumeEncodings) {
-        put(byte: (encodings.plainReplication == nil ? 0 : 1) | (encodings.wasConverted ? 2 : 0))
+        var flags: UInt8 = encodings.plainReplication == nil ? 0 : 1
+        if encodings.wasConverted { flags |= 2 }
+        if encodings.decodedAt != nil { flags |= 4 }
+        put(byte: flags)
         put(byte: encodings.domain.rawValue)
         if let replication = encodings.plainReplication { put(byte: replication.stored) }
+        if let time = encodings.decodedAt { put(time) }
         put(UInt64(encodings.listed.count))
         for entry in encodings.listed {
             let description = entry.encoding.bytes
@@ -192,10 +196,11 @@ struct RowReader {
     private mutating func encodings() throws(MasterCodingError) -> VolumeEncodings {
         var encodings = VolumeEncodings()
         let (flags, domain) = (try byte(), try byte())
-        guard flags < 4 else { throw .invalidRow(at: position) }
+        guard flags < 8 else { throw .invalidRow(at: position) }
         encodings.domain = try checked(VolumeEncodings.FailureDomain(rawValue: domain))
         encodings.wasConverted = flags & 2 != 0
         if flags & 1 != 0 { encodings.plainReplication = ReplicaPlacement(stored: try byte()) }
+        if flags & 4 != 0 { encodings.decodedAt = try number() }
         for _ in 0..<(try count()) {
             let (state, length) = (try byte(), try count())
             guard state < 2 else { throw .invalidRow(at: position) }

@@ -34,13 +34,15 @@ package struct VolumeEncodings: Sendable, Hashable {
     package var domain = FailureDomain.server
     /// Whether the volume was converted from SeaweedFS's shards, which are obsolete since then.
     package var wasConverted = false
+    /// When the volume was last decoded, in Unix seconds, so that it is not encoded again at once.
+    package var decodedAt: UInt64?
 
     package init() {}
 
     /// Whether there is nothing to store.
     package var isEmpty: Bool {
         listed.isEmpty && retired.isEmpty && plainReplication == nil && domain == .server
-            && !wasConverted
+            && !wasConverted && decodedAt == nil
     }
 
     package subscript(id: EncodingID) -> Entry? { listed.first { $0.encoding.id == id } }
