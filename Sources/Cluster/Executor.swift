@@ -231,9 +231,25 @@ package struct Executor: Sendable {
         }
     }
 
+    private func volumesWithLostShards(in catalog: Catalog) throws(Obstacle) -> [VolumeID] {
+        var (encoded, lost) = ([VolumeID](), [VolumeID]())
+        catalog.forEachRow { if !$0.encodings.listed.isEmpty { encoded.append($0.id) } }
+        for start in stride(from: 0, to: encoded.count, by: Scheduler.pageLimit) {
+            let page = try? environment.withState { _, map, _ -> [VolumeID] in
+                encoded[start...].prefix(Scheduler.pageLimit).filter {
+                    ReplicaSet($0, in: map)?.bases.allSatisfy(\.isReadable) == false
+                }
+            }
+            guard let page else { throw Executor.lostLeadership }
+            lost += page
+        }
+        return lost
+    }
+
     /// Removes a disconnected server from the catalog.
     ///
-    /// Throws if any of the server's replicas is still a member of its volume.
+    /// Throws if any of the server's replicas is still a member of its volume, or if a volume has
+    /// too few shards.
     package func forgetServer(_ url: String) async throws(Obstacle) {
         let found = try? environment.withState { _, map, _ in
             let gone = map.catalog.directories.values
@@ -256,6 +272,12 @@ package struct Executor: Sendable {
                 .refused,
                 "\(url) is still a member of volume \(volumes.listed(8)): repair or forget those first"
             )
+        }
+        if case let unreadable = try volumesWithLostShards(in: catalog), !unreadable.isEmpty {
+            throw Obstacle(
+                .refused,
+                "\(url) may have shards that volume \(unreadable.listed(8)) needs: start it, or see "
+                    + "weed cluster status")
         }
         for directory in directories {
             guard (try? await environment.commit(.dropDirectory(directory))) != nil else {

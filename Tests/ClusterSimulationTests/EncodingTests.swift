@@ -14,6 +14,7 @@ import Testing
 /// Sequences in which erasure coding could lose a file, and the planted bugs that each catches.
 @Suite(.serialized) struct EncodingTests {
     private static let encode = JobRequest.encode(ShardRatio(data: 2, parity: 1), force: false)
+    private static let vacuum = JobRequest.vacuum(threshold: 0, isAutomatic: false)
 
     /// Runs a script on volume 1, which has a replica on each of the first `copies` servers.
     private func play(
@@ -176,8 +177,154 @@ import Testing
             try world.complete(Self.encode, for: id)
             try world.delete(0, in: id, on: 0)
             world.machines[2].takeBackup()
-            try world.complete(.vacuum(threshold: 0, isAutomatic: false), for: id)
+            try world.complete(Self.vacuum, for: id)
             try world.restoreSnapshot(on: 2)
+        }
+    }
+
+    @Test func retiredShardsAreKeptWhenAllServersAreRestoredFromBeforeAVacuum() {
+        play { world, id in
+            try world.complete(Self.encode, for: id)
+            try world.delete(0, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)
+            for machine in world.machines { machine.takeBackup() }
+            try world.complete(Self.vacuum, for: id)
+            for machine in world.machines { machine.stop() }
+            for number in 0..<3 {
+                try world.restoreSnapshot(on: number)
+                try world.run(for: 2 * second)
+            }
+            try world.waitForOrder(id)
+            try world.expect(world.contents(id, on: 0) == wanted, "the files")
+        }
+    }
+
+    @Test func aNewerReplicaOnRetiredShardsIsMergedOnceTheirHoldersAreBack() {
+        play(servers: 6, copies: 3) { world, id in
+            for machine in world.machines[...1] { machine.takeBackup() }
+            try world.put(0, in: id, on: 0)
+            try world.complete(Self.encode, for: id)
+            try world.delete(1, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)
+            for machine in world.machines[2...] { machine.takeBackup() }
+            try world.complete(Self.vacuum, for: id)
+            for machine in world.machines { machine.stop() }
+            for number in 0..<4 { try world.restoreSnapshot(on: number) }
+            try world.wait(for: "a report") { world.health(of: id)?.has(.uniqueFiles) == true }
+            let merge = try world.perform(.merge(including: world.key(2)), for: id)
+            try world.expect(merge.state == .failed, "a failed merge")
+            for _ in 0..<3 {
+                try world.run(for: 5 * second)
+                world.assist(id)
+            }
+            for number in 4..<6 { try world.restoreSnapshot(on: number) }
+            try world.followAdvice(for: id)
+            try world.expect(world.contents(id, on: 0) == wanted, "the newer file")
+        }
+    }
+
+    @Test func aServerIsNotForgottenWhileAVolumeCannotBeReadWithoutItsShards() {
+        play(servers: 6, copies: 3) { world, id in
+            try world.complete(Self.encode, for: id)
+            for machine in world.machines[4...] { machine.stop() }
+            try world.wait(for: "a report") { world.health(of: id)?.has(.shardsLost) == true }
+            let (leader, refusal) = (try #require(world.leader), Box(""))
+            world.timeline.spawn {
+                do {
+                    try await Executor(leader).forgetServer("s5:8080")
+                } catch {
+                    refusal.value = "\(error)"
+                }
+            }
+            try world.wait(for: "a refusal") { refusal.value.hasPrefix("s5:8080 may have shards") }
+            for machine in world.machines { machine.start() }
+        }
+    }
+
+    @Test func aVolumeThatWasLoweredToItsLastMemberGetsMembersAgain() {
+        play { world, id in
+            try world.complete(.encode(ShardRatio(data: 1, parity: 2), force: false), for: id)
+            for machine in world.machines[1...] { machine.stop() }
+            try world.run(for: 3 * second)
+            try world.perform(.accept(nil), for: id)
+            try world.perform(.setReplication(ReplicaPlacement(stored: 0)), for: id)
+            try world.expect(world.health(of: id)?.has(.encoding) == true, "a report")
+            for machine in world.machines[1...] {
+                machine.wipe()
+                machine.start()
+            }
+            try world.waitForOrder(id, on: [0, 1, 2])
+        }
+    }
+
+    @Test func aStrongerRatioAddsMembers() {
+        play(servers: 5) { world, id in
+            try world.complete(Self.encode, for: id)
+            try world.complete(.encode(ShardRatio(data: 2, parity: 3), force: false), for: id)
+            try world.expect(world.holders(of: id).count == 4, "members that survive three losses")
+        }
+    }
+
+    @Test func thePolicyWaitsAfterADecodeEvenUnderANewLeader() {
+        play { world, id in
+            var isEncoded: Bool { world.health(of: id)?.set.isEncoded == true }
+            world.settings.encodeAfter = .seconds(20)
+            world.settings.encodeRatio = try #require(ShardRatio(data: 2, parity: 1))
+            // Every seventh write is large, and two of those fill the volume.
+            for key in 0..<2 {
+                repeat {
+                    try world.put(key, in: id, on: 0)
+                } while try world.volume(id, on: 0).locate(NeedleKey(key + 1))?.1.size ?? 0 < 600
+            }
+            world.elect(after: millisecond)
+            try world.wait(for: "the policy") { isEncoded }
+            try world.waitForOrder(id)
+            try world.complete(.decode(force: false), for: id)
+            world.elect(after: millisecond)
+            try world.run(for: 10 * second)
+            try world.expect(!isEncoded, "a plain volume")
+            try world.wait(for: "the policy") { isEncoded }
+        }
+    }
+
+    @Test func aStoppedEncodeIsUndone() {
+        play { world, id in
+            try world.begin(Self.encode, for: id, holding: \.isVerification)
+            let leader = try #require(world.leader)
+            let job = try #require(leader.scheduler.running[id])
+            _ = try leader.scheduler.stop(job.id, leader.conditions)
+            try world.wait(for: "the stop") { world.endedJobs(.encode).first?.state == .stopped }
+            world.release()
+            try world.expectUndoneEncode(of: id)
+        }
+    }
+
+    @Test func aRebuildInterruptsAVacuum() {
+        play(servers: 4) { world, id in
+            try world.complete(Self.encode, for: id)
+            try world.delete(0, in: id, on: 0)
+            let holder = try world.shard(0, of: id).machine
+            try world.begin(Self.vacuum, for: id, holding: \.isVerification)
+            holder.wipe()
+            try world.wait(for: "the stop") { world.endedJobs(.vacuum).first?.state == .stopped }
+            world.release()
+        }
+    }
+
+    @Test func theVolumeThatCannotLoseAnotherServerIsRebuiltFirst() {
+        play(servers: 4) { world, id in
+            let urgent = try world.makeVolume(0, on: [0])
+            try world.complete(.encode(ShardRatio(data: 2, parity: 2), force: false), for: id)
+            try world.complete(Self.encode, for: urgent)
+            world.leader?.lockHolder = "a tool"
+            for volume in [id, urgent] {
+                world.erasure.damage(try world.shard(0, of: volume), at: ShardHeader.length)
+                try world.perform(.verifyShards, for: volume)
+            }
+            try world.run(for: 3 * second)
+            world.leader?.lockHolder = nil
+            try world.wait(for: "the rebuilds") { world.endedJobs(.rebuild).count == 2 }
+            try world.expect(world.endedJobs(.rebuild)[0].volume == urgent, "the urgent one first")
         }
     }
 
@@ -242,6 +389,11 @@ extension World {
         network.holds = holding
         submit(request, id)
         try wait(for: "a shard operation", line: line) { !network.held.isEmpty }
+    }
+
+    /// Returns the leader's ended jobs of one kind, in the order in which they began.
+    fileprivate func endedJobs(_ kind: Job.Kind) -> [Job] {
+        (leader?.scheduler.ended ?? []).filter { $0.kind == kind }.sorted { $0.id < $1.id }
     }
 
     fileprivate func release() {

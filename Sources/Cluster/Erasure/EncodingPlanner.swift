@@ -83,14 +83,18 @@ struct EncodingPlanner<Map: ClusterMap> {
                 .confirm,
             ] + members.map { .rebase($0.directory, .written) }
         var job = Job(
-            .encode, set, [.prepare, .heal] + steps.map(Step.erasure) + [.plan(.completion)],
-            load: .compaction)
+            .encode, set, [.prepare, .heal] + steps.map(Step.erasure), load: .compaction)
         (job.bytes, job.ratio, job.shards) = (
             source.liveSize, ratio, layout.targets.map(\.location)
         )
-        job.replication =
-            row.encodings.plainReplication == nil
-            ? replication(for: layout.placement) : row.replication
+        // A vacuum keeps the setting, which an operator may have lowered.
+        let isFirst = row.encodings.plainReplication == nil
+        let keepsSetting = !isFirst && ratio == set.base?.encoding.ratio
+        job.replication = keepsSetting ? row.replication : replication(for: layout.placement)
+        if !isFirst, job.replication != row.replication {
+            job.steps.append(.reconfigure(MemberChange(replication: job.replication)))
+        }
+        job.steps.append(.plan(.completion))
         return job
     }
 
@@ -186,12 +190,23 @@ struct EncodingPlanner<Map: ClusterMap> {
 
     // MARK: Finishing and undoing
 
-    /// Plans to raise the replication setting of a newly encoded volume.
+    /// Plans to raise the replication setting of a volume that is newly encoded, or has one member.
     func raising() -> Job? {
-        guard row.encodings.plainReplication == nil, isSettled, let base = set.base, base.isComplete
+        guard set.needsRaisedReplication, isSettled, let base = set.base, base.isComplete
         else { return nil }
-        var change = MemberChange(replication: replication(for: ShardPlacement(base, .server)))
-        change.transition = .toEncoded
+        let placement = ShardPlacement(base, .server)
+        var change = MemberChange(replication: replication(for: placement))
+        if row.encodings.plainReplication == nil {
+            change.transition = .toEncoded
+        } else {
+            // An operator lowered the setting for lack of servers, so it stays until they are back.
+            let hasRoom = placement.holders.allSatisfy { holder in
+                set.members.contains { $0.server.key == holder.key }
+                    || planner.whyIneligible(holder, for: set) == nil
+            }
+            guard hasRoom, placement.keepsRule, change.replication != row.replication
+            else { return nil }
+        }
         return Job(.replication, set, [.reconfigure(change)])
     }
 
@@ -245,10 +260,8 @@ struct EncodingPlanner<Map: ClusterMap> {
     /// Plans to rebuild the shards and to add the members that an encoded volume lacks.
     func repair() throws(Obstacle) -> Job {
         var job: Job
-        // A rebuild that cannot succeed must not keep the volume from getting its members.
-        let skipsRebuild = !set.isWhole && planner.scheduler.notes[set.id]?.isBeyondRepair == true
-        if !skipsRebuild, let base = set.bases.last(where: { !$0.isComplete && $0.isReadable }) {
-            job = try shardPlanner.rebuild(base.lacking, of: base)
+        if let rebuild = try requestedRebuild() {
+            job = rebuild
         } else if set.isWhole {
             for base in set.bases { try shardPlanner.requireReadable(base) }
             return Job(.repair, set, [])
@@ -260,6 +273,16 @@ struct EncodingPlanner<Map: ClusterMap> {
         job.kind = .repair
         job.steps.append(.plan(.repair))
         return job
+    }
+
+    private func requestedRebuild() throws(Obstacle) -> Job? {
+        guard let base = set.bases.last(where: { !$0.isComplete && $0.isReadable }) else {
+            return nil
+        }
+        if set.isWhole { return try shardPlanner.rebuild(base.lacking, of: base) }
+        // A rebuild that cannot succeed must not keep the volume from getting its members.
+        guard note?.isBeyondRepair != true else { return nil }
+        return try? shardPlanner.rebuild(base.lacking, of: base)
     }
 
     /// Plans to delete the unlisted shards.

@@ -41,6 +41,11 @@ extension ReplicaSet {
             : members.contains { $0.status?.base != nil }
     }
 
+    /// Whether the volume is encoded, and its setting was never raised or asks for one member.
+    var needsRaisedReplication: Bool {
+        isEncoded && (row.encodings.plainReplication == nil || wanted == 1)
+    }
+
     /// The ready encodings that members use, oldest first; all if no member is connected.
     package var bases: [ShardSet] {
         row.encodings.listed.filter { entry in
@@ -65,9 +70,18 @@ extension ReplicaSet {
         }
     }
 
-    /// The shards of retired encodings that can be deleted now.
-    var retiredShards: [ObservedShard] {
-        shards.filter { row.encodings.retired.contains($0.encoding) && !$0.server.isSilent }
+    /// Returns the shards of retired encodings that can be deleted now.
+    ///
+    /// After servers were restored from snapshots, retired shards may be all that is left. They are
+    /// therefore kept until the members show that the volume can be read without them.
+    func obsoleteShards(_ note: VolumeSchedulingState?) -> [ObservedShard] {
+        let retired = shards.filter {
+            row.encodings.retired.contains($0.encoding) && !$0.server.isSilent
+        }
+        guard isLive, !retired.isEmpty else { return retired }
+        guard hasSource, !members.contains(where: row.isStranded), bases.allSatisfy(\.isReadable)
+        else { return [] }
+        return retired.filter { !isUsedByOutsider($0.encoding, note) }
     }
 
     /// Returns whether a non-member that may have changes of its own reads from an encoding.
@@ -82,8 +96,7 @@ extension ReplicaSet {
         guard let base = replica.base, !members.contains(where: { $0.base?.id == base.id }) else {
             return false
         }
-        return hasAbandonedBase(replica)
-            || ShardSet(base, among: shards).lacking.count > base.ratio.parity
+        return ShardSet(base, among: shards).lacking.count > base.ratio.parity
     }
 
     /// Returns whether a replica's base cannot be read, and no rebuild will change that.

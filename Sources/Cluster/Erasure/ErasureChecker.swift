@@ -56,9 +56,10 @@ struct ErasureChecker<Map: ClusterMap> {
     /// Returns a job that removes what is obsolete; it also applies to a deleted volume.
     func cleanup(_ note: inout Note) -> Job? {
         guard !set.row.encodings.isEmpty else { return nil }
+        let hasObsolete = !set.obsoleteShards(note).isEmpty
         return attempt(&note) {
             var steps = ExtractionPlanner(planner: planner, set: set).sealingOfLateHolders
-            if !set.retiredShards.isEmpty { steps.append(.erasure(.removeRetired)) }
+            if hasObsolete { steps.append(.erasure(.removeRetired)) }
             return steps.isEmpty ? nil : Job(.cleanup, set, steps)
         }
     }
@@ -92,7 +93,8 @@ struct ErasureChecker<Map: ClusterMap> {
         let full = Double(planner.map.volumeSizeLimit) * ErasureChecker.fullShare
         let latest = Int64(clamping: planner.conditions.wallSeconds) - quiet.components.seconds
         guard set.members.contains(where: { Double($0.info.size) >= full && $0.info.files > 0 }),
-            set.members.allSatisfy({ $0.info.modifiedAtSecond <= latest })
+            set.members.allSatisfy({ $0.info.modifiedAtSecond <= latest }),
+            Int64(clamping: set.row.encodings.decodedAt ?? 0) <= latest
         else { return nil }
         do throws(Obstacle) {
             return try encodings.encode(nil)

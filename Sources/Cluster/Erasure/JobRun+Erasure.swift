@@ -24,7 +24,9 @@ extension JobRun {
         case .rebuild(let id, let targets): try await shards.rebuild(id, on: targets)
         case .removeCopy(let shard, let server, let other):
             try await shards.removeCopy(shard, from: server, keeping: other)
-        case .removeRetired: try await shards.remove(currentShards().retiredShards)
+        case .removeRetired:
+            let note = try environment.withState { [id] scheduler, _, _ in scheduler.notes[id] }
+            try await shards.remove(currentShards().obsoleteShards(note))
         case .removeUnlisted: try await shards.remove(currentShards().unlistedShards)
         case .seal(let servers, let converts):
             sealed = try await Extraction(self).seal(on: servers, converts: converts)

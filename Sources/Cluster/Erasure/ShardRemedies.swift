@@ -21,12 +21,28 @@ struct ShardRemedies<Map: ClusterMap> {
         }
     }
 
+    /// Whether a known server is down, so that missing shards may yet return.
+    private var isServerAway: Bool {
+        let urls = Set(planner.map.connectedServers.filter { !$0.isSilent }.map(\.url))
+        return planner.map.catalog.directories.values.contains { !urls.contains($0.url) }
+    }
+
+    /// Returns whether merging a non-member has failed, and its base is gone for good.
+    func isBeyondMerging(_ directory: DirectoryID?) -> Bool {
+        guard volume.note?.errors[.merge] != nil, let replica = directory.flatMap(set.replica(in:))
+        else { return false }
+        return set.hasDoubtfulBase(replica) && !isServerAway
+    }
+
     func commands(for kind: VolumeIssue.Kind) -> [JobRequest] {
         let extraction = ExtractionPlanner(planner: planner, set: set)
         let isRefused = volume.note?.isBeyondRepair == true
         switch kind {
         case .shardsLost:
             return set.members.isEmpty ? [] : [removalOfUnreadable() ?? .decode(force: true)]
+        case .shardDamaged where volume.has(.shardsMissing) || volume.has(.shardsLost):
+            // The missing shards may repair the damage, and their issue names the servers to start.
+            return []
         case .shardsMissing, .shardDamaged:
             // With enough intact shards, a refusal has another cause than lost data.
             let hasTooFew = set.bases.contains { $0.lacking.count > $0.encoding.ratio.parity }
@@ -71,12 +87,5 @@ struct ShardRemedies<Map: ClusterMap> {
             }
         }
         return []
-    }
-}
-
-extension ReplicaSet {
-    /// Returns whether merging a non-member has failed, and its base is gone for good.
-    func isBeyondMerging(_ directory: DirectoryID?, _ note: VolumeSchedulingState?) -> Bool {
-        note?.errors[.merge] != nil && directory.flatMap(replica(in:)).map(hasDoubtfulBase) == true
     }
 }

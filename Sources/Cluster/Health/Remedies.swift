@@ -28,7 +28,7 @@ package struct Remedies<Map: ClusterMap> {
         case .underReplicated: return completion(of: volume)
         case .inactive: return !set.hasSource && !set.missing.isEmpty ? [.accept(nil)] : []
         case .diverged: return withAllMembers(set, .merge(including: nil))
-        case .uniqueFiles where set.isBeyondMerging(issue.directory, volume.note):
+        case .uniqueFiles where ShardRemedies(planner, volume).isBeyondMerging(issue.directory):
             return server.map { [.remove($0, .force, isTool: false)] } ?? []
         case .uniqueFiles: return withAllMembers(set, .merge(including: server))
         case .overReplicated:

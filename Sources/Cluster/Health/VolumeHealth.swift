@@ -181,9 +181,7 @@ package struct VolumeHealth: Sendable {
             if !ShardPlacement(base, set.row.encodings.domain).keepsRule { add(.shardsMisplaced) }
             if base.copies.contains(where: \.status.isScrubOverdue) { add(.scrubOverdue) }
         }
-        if !set.members.isEmpty, set.isEncoded, set.row.encodings.plainReplication == nil,
-            set.row.mode != .compatibility
-        {
+        if !set.members.isEmpty, set.needsRaisedReplication, set.row.mode != .compatibility {
             add(.encoding)
         }
         if case let count = set.unlistedShards.count, count > 0 {

@@ -227,8 +227,9 @@ package struct Scheduler: Sendable {
         nextPatrol = now + .seconds(1)
         let rows = map.catalog.rows(from: patrolCursor, limit: Scheduler.patrolLimit)
         patrolCursor = rows.count < Scheduler.patrolLimit ? 0 : rows[rows.count - 1].id
-        markDirty(rows.map(\.id))
+        // The backlog comes first, or the patrol would hand out free slots in the order of ids.
         retryBacklog()
+        markDirty(rows.map(\.id))
     }
 
     private mutating func retryBacklog() {

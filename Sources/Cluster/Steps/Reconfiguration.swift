@@ -473,6 +473,7 @@ struct Reconfiguration: Sendable {
     ) async throws(StepError) -> VolumeMode {
         let mode: VolumeMode = members.count == 1 && quorum == 1 ? .single : .epochs
         let directories = members.map(\.directory)
+        let now = try job.environment.withState { _, _, conditions in conditions.wallSeconds }
         try await job.update { row throws(StepError) in
             try requireSameMembers(row)
             guard row.epoch == epoch else {
@@ -489,7 +490,9 @@ struct Reconfiguration: Sendable {
             for outsider in absorbed { row[outsider.directory] = .excluded }
             switch change.transition {
             case .toEncoded: row.encodings.plainReplication = row.replication
-            case .toPlain: (row.encodings.plainReplication, row.encodings.domain) = (nil, .server)
+            case .toPlain:
+                (row.encodings.plainReplication, row.encodings.domain) = (nil, .server)
+                row.encodings.decodedAt = now
             case nil: break
             }
             row.encodings.retire(change.retire.filter { row.encodings[$0] != nil })
