@@ -2,9 +2,11 @@ import Allocation
 import Cluster
 import Model
 import Pages
+import RPC
 import ReplicaControl
 import Synchronization
 import Testing
+import WireMessages
 
 @testable import Master
 
@@ -100,6 +102,24 @@ extension Encoding {
             ] {
                 let body = try await http(masters.ports[0], "GET", path).body
                 #expect(body.contains(text))
+            }
+        }
+    }
+
+    @Test func aNewLeaderListsHoldersOnlyIfTheyCanSupplyEveryFile() async throws {
+        try await RPCTests().withMaster(servers) { core, channels, address in
+            func count(warmUpSeconds: Int) async -> Int? {
+                core.change { $0.leader?.warmUp = WarmUp(seconds: warmUpSeconds, now: .now) }
+                return try? await channels.call(
+                    address, timeout: .seconds(60), MasterPb_Seaweed.lookupShards,
+                    .with { ($0.volumeID, $0.encodingID) = (3, encoding.id) }
+                ).shardLocations.count
+            }
+            for number in 0..<4 {
+                add(encoding.shard(number), to: number)
+                try await core.report(servers[number].report, from: servers[number])
+                #expect(await count(warmUpSeconds: 3600) == (number < 3 ? nil : 4))
+                #expect(await count(warmUpSeconds: 0) == number + 1)
             }
         }
     }

@@ -136,6 +136,10 @@ struct MasterRPC: RPCService {
     ) async throws -> MasterPb_LookupShardsResponse {
         let shards = try findShards {
             $0.shards(of: request.volumeID).filter { $0.status.id.encoding == request.encodingID }
+        } isSufficient: { shards in
+            // A forced decode gives up the files that the listed shards cannot supply.
+            let intact = shards.map(\.status).filter { !$0.isDamaged }
+            return Set(intact.map(\.id.number)).count >= intact.first?.ratio?.data ?? .max
         }
         func isGood(_ shard: ObservedShard) -> Bool {
             !shard.status.isDamaged && !shard.server.isSilent
@@ -146,11 +150,13 @@ struct MasterRPC: RPCService {
             })
     }
 
-    /// Runs a query on the leader, and throws if an empty result would be premature.
-    private func findShards<Found: Sendable>(_ query: (Topology) -> [Found]) throws -> [Found] {
+    /// Runs a query on the leader, and throws if it finds too little during the warm-up.
+    private func findShards<Found: Sendable>(
+        _ query: (Topology) -> [Found], isSufficient: ([Found]) -> Bool = { !$0.isEmpty }
+    ) throws -> [Found] {
         try core.requireLeadership()
         let (found, retryAfter) = core.shared.withLock { (query($0.topology), $0.retryAfter) }
-        guard found.isEmpty, let retryAfter else { return found }
+        guard let retryAfter, !isSufficient(found) else { return found }
         throw RPCError(
             code: .unavailable, message: "\(AssignRefusal.warmingUp(seconds: retryAfter))")
     }
