@@ -197,9 +197,12 @@ final class DataFile: Sendable {
         guard let body = known else { return nil }
         try body.compare(stored)
         let time = version == 3 ? rest.getInteger(at: fieldsLength + 4, as: UInt64.self) ?? 0 : 0
-        let data = FileBody(body) { [cookie = header.cookie, offset = entry.offset] found in
+        var data = FileBody(body) { [cookie = header.cookie, offset = entry.offset] found in
             let damage = Recovery.DamagedFile(cookie: cookie, offset: offset, found: found)
             owner?.noteDamage(id, damage, in: self)
+        }
+        if isInBase(entry), let owner {
+            data.relocation = BodyRelocation(of: header, in: self, of: owner)
         }
         return StoredNeedle(
             header: header, body: .file(data), fields: fields, checksum: body.checksum,

@@ -14,6 +14,8 @@ public struct FileBody: Sendable {
     public let length: UInt64
     /// Called with a description when a part fails verification.
     private let onDamage: @Sendable (String) -> Void
+    /// Lets reads continue after a rebase; `nil` unless the body lies in a base.
+    var relocation: BodyRelocation?
 
     init(_ body: VerifiedBody, onDamage: @escaping @Sendable (String) -> Void) {
         self.onDamage = onDamage
@@ -83,11 +85,22 @@ public struct FileBody: Sendable {
     private func read(
         _ part: Range<UInt64>, into buffer: inout ByteBuffer, mayBlock: Bool
     ) throws(NeedleError) -> Bool {
+        if let moved = relocation?.body {
+            return try moved.read(part, into: &buffer, mayBlock: mayBlock)
+        }
         do {
             return try body.read(part, into: &buffer, mayBlock: mayBlock)
         } catch {
-            throw reporting(error)
+            guard mayBlock, error.isBaseUnreachable, let moved = relocation?.find(self) else {
+                throw reporting(error)
+            }
+            return try moved.read(part, into: &buffer, mayBlock: true)
         }
+    }
+
+    /// Returns whether the lengths and the checksums of all blocks are equal.
+    func hasSameContent(as other: FileBody) -> Bool {
+        length == other.length && body.prefixes == other.body.prefixes
     }
 
     private func reporting(_ error: NeedleError) -> NeedleError {

@@ -19,7 +19,7 @@ final class VerifiedBody: Sendable {
     private let id: NeedleKey
     private let record: UInt64
     /// The running CRC-32C at the start of each block and at the end of the data.
-    private let prefixes: [UInt32]
+    let prefixes: [UInt32]
     /// Each block's last verification time (``WriteWatch/beginVerifying()``), or 0 if invalidated.
     private let times: Mutex<[UInt64]>
     private let hasFailed = Atomic(false)

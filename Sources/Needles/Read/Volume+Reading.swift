@@ -49,9 +49,16 @@ extension Volume {
             let needle = try generation.data.read(key, entry, for: self)
             return try isReadable(needle, cookie, entry, in: generation.data) ? needle : nil
         } catch {
+            // A base is deleted soon after the replica has left it.
+            if error.isBaseUnreachable, hasReplaced(generation.data) {
+                return try read(key, cookie: cookie, includeDeleted: includeDeleted)
+            }
             throw recordingDamage(error, key, cookie, in: generation.data)
         }
     }
+
+    /// Returns whether a compaction or rebase has replaced a data file.
+    func hasReplaced(_ data: DataFile) -> Bool { state.withLock { $0.generation.data !== data } }
 
     /// Lists the file as damaged if `error` reports damage, and returns `error`.
     private func recordingDamage(
