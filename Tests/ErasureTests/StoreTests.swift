@@ -53,6 +53,16 @@ import Testing
         }
     }
 
+    @Test func aCheckKeepsDamageThatAReadFindsBehindIt() throws {
+        let read = ShardRead(
+            volume: 7, encoding: all.sample.encoding, number: 5, firstPage: 0, pageCount: 1)
+        let reply = try server.host.perform(.verify(all.sample.format.id(of: 5))) { [server] _ in
+            if server.status(5)?.isDamaged == false { server.flip(5, page: 0) }
+            _ = try? server.host.read(read)
+        }
+        #expect(reply.shards.map(\.isDamaged) == [true])
+    }
+
     @Test func theScrubFindsDamageAndARestartKeepsIt() throws {
         server.flip(5, page: 7)
         scrub(after: Holders.scrubPeriod / 2 - 1)

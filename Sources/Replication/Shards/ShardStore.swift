@@ -137,12 +137,15 @@ final class ShardStore: Sendable {
         if isNewlyDamaged { logDamage(of: copy) }
     }
 
-    /// Records the verdict of a finished check.
+    /// Records the verdict of a finished check; `copy` is the state from before the check.
     func record(_ check: ShardCheck, of copy: ShardCopy) {
         let now = wallSeconds
-        update(copy) { copy in
-            copy.apply(check)
-            (copy.checkedAt, copy.isScrubOverdue) = (now, false)
+        update(copy) { current in
+            // A read may have found damage in a page that the check had already passed.
+            let isNewlyDamaged = current.isDamaged && !copy.isDamaged
+            current.apply(check)
+            if isNewlyDamaged { current.isDamaged = true }
+            (current.checkedAt, current.isScrubOverdue) = (now, false)
         }
     }
 
