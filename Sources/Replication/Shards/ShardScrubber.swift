@@ -6,7 +6,7 @@ internal import Synchronization
 
 /// Verifies every shard of one directory within each period, on the schedule that volumes have.
 ///
-/// It shares a thread with the scrubber of the volumes, so it does not sleep to keep its rate. A
+/// It shares threads with the scrubbers of the volumes, so it does not sleep to keep its rate. A
 /// step reads as much as the time since the last one allows.
 final class ShardScrubber: Sendable {
     /// The longest pause between steps.

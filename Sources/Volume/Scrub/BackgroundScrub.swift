@@ -5,7 +5,7 @@ import Synchronization
 
 /// Periodically reads and verifies all stored data, with one ``Scrubber`` per data directory.
 final class BackgroundScrub: Sendable {
-    /// The maximum number of directories that are read concurrently.
+    /// The maximum number of scrubbers that read concurrently.
     private static let threadLimit = 16
 
     let pool: WorkerPool
@@ -15,7 +15,9 @@ final class BackgroundScrub: Sendable {
     private let shardTasks: [Task<Void, Never>]
 
     init(_ store: VolumeStore, shards: ShardHost, directories: Int, periodSeconds: UInt64) {
-        let pool = WorkerPool(name: "scrub", count: min(directories, BackgroundScrub.threadLimit))
+        // A disk that hangs blocks two threads: one for its volumes and one for its shards.
+        let pool = WorkerPool(
+            name: "scrub", upTo: min(2 * directories, BackgroundScrub.threadLimit))
         (self.store, self.pool) = (store, pool)
         scrubbers = (0..<directories).map { _ in Scrubber(periodSeconds: periodSeconds) }
         shardTasks = (0..<directories).map { number in
