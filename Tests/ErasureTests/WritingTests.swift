@@ -76,6 +76,17 @@ import Testing
         try write()
     }
 
+    @Test func theSpaceOfAnIncomingShardCountsOnce() throws {
+        let size = all.sample.format.fileSize
+        empty.rooms = [ShardRoom(usableBytes: 2 * size), ShardRoom(usableBytes: 0)]
+        let first = try empty.host.receive(all.sample.upload(0))
+        // The next measurement of the disk includes the first shard, but not the second.
+        empty.rooms[0].usableBytes = size
+        let second = try empty.host.receive(all.sample.upload(1))
+        expectError(.failed, "no room") { try empty.host.receive(all.sample.upload(2)) }
+        for sink in [first, second] { sink.cancel() }
+    }
+
     @Test func aReceiverChecksWhatItIsSent() throws {
         let (sample, host) = (all.sample, empty.host)
         let sink = try host.receive(sample.upload(0))

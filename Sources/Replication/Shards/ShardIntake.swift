@@ -11,7 +11,8 @@ final class ShardIntake: Sendable {
     private struct Claim {
         let id: ShardID
         let directory: Int
-        let bytes: UInt64
+        /// The directory's usable bytes once this shard and all earlier ones are stored.
+        let bytesLeft: UInt64
     }
 
     private let store: ShardStore
@@ -41,7 +42,8 @@ final class ShardIntake: Sendable {
             var problems = rooms.isEmpty ? ["no directory of disk type \"\(upload.diskType)\""] : []
             for (directory, room) in rooms {
                 let own = claims.values.filter { $0.directory == directory.number }
-                let free = own.reduce(room.usableBytes) { $0 - min($0, $1.bytes) }
+                // The measurement may include the claims already, so they are not subtracted.
+                let free = own.reduce(room.usableBytes) { min($0, $1.bytesLeft) }
                 guard room.refusal == nil, free >= format.fileSize else {
                     let reason = room.refusal ?? "\(free) of \(format.fileSize) bytes are free"
                     problems.append("\(directory.path): \(reason)")
@@ -52,11 +54,12 @@ final class ShardIntake: Sendable {
                 choices.append((directory, stored + incoming, free))
             }
             let best = choices.min { ($0.shards, $1.free) < ($1.shards, $0.free) }
-            guard let directory = best?.directory else {
+            guard let (directory, _, free) = best else {
                 throw StepError(
                     .failed, "no room for \(name.id): \(problems.joined(separator: "; "))")
             }
-            claims[token] = Claim(id: name.id, directory: directory.number, bytes: format.fileSize)
+            claims[token] = Claim(
+                id: name.id, directory: directory.number, bytesLeft: free - format.fileSize)
             return ShardCopy(name, in: directory, token: token, checkedAt: now)
         }
     }

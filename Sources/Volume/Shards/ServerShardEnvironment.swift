@@ -113,6 +113,10 @@ struct ServerShardEnvironment: ShardEnvironment {
             isDraining: store.closedDirectories.contains(store.directoryIDs[directory]))
     }
 
+    func noteReserved(_ bytes: UInt64, in directory: Int) {
+        directories.store.noteWritten(bytes, inDirectory: directory)
+    }
+
     var maintenanceRefusal: String? {
         state.value.maintenance ? "volume server \(address.url) is in maintenance mode" : nil
     }
