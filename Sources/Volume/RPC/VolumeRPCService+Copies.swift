@@ -189,7 +189,7 @@ extension VolumeRPCService {
             throw error
         }
         let info = volume.info
-        service.logger.info("volume \(id): \(info.size) bytes copied from \(source)")
+        service.logger.info("volume \(id): \(volume.localSize) bytes copied from \(source)")
         try await response.write(
             .with {
                 $0.lastAppendAtNs = volume.lastAppend
