@@ -139,7 +139,7 @@ struct ReplicaSafetyTests {
                 #expect(try await server.send(method, "/8,01637037d6" + query).status >= 500)
             }
             let read = try await server.send("GET", Self.path)
-            #expect(read.status == 500 && read.text.contains("[503] 8,01637037d6"))
+            #expect(read.status == 503 && read.text.contains("[503] 8,01637037d6"))
             #expect(try await server.send("DELETE", Self.path).status == 500)
             #expect(try cluster.stored(0, Self.id) != nil)
         }

@@ -62,23 +62,12 @@ struct ReadJob: Sendable {
             case .found(let needle): respond(needle)
             case .notFound: notFound(volume)
             case .wouldBlock:
-                onReadThread(in: volume) { try needle(in: volume) }
+                onReadThread(in: volume) {
+                    try volume.read(key, cookie: cookie, includeDeleted: includesDeleted)
+                }
             }
         } catch {
             fail(error)
-        }
-    }
-
-    /// Reads the file, and does so again if the replica has left its shards meanwhile; blocks.
-    private func needle(in volume: Volume) throws -> StoredNeedle? {
-        let base = volume.base?.id
-        do {
-            return try volume.read(
-                fileID.key, cookie: fileID.cookie, includeDeleted: includesDeleted)
-        } catch {
-            guard error.isBaseUnreachable, volume.base?.id != base else { throw error }
-            return try volume.read(
-                fileID.key, cookie: fileID.cookie, includeDeleted: includesDeleted)
         }
     }
 
@@ -219,11 +208,13 @@ struct ReadJob: Sendable {
         }
     }
 
-    /// Responds with 500 for an unreadable chunk.
+    /// Responds with 503 for a chunk that is temporarily unavailable, and otherwise with 500.
     func refuse(_ response: ReadResponse, _ error: ChunkError) {
         context.failures.report(fileID, error)
         var response = response
-        response.become(500, message: context.access.visibleText("\(error)\n", for: exchange))
+        let message = context.access.visibleText("\(error)\n", for: exchange)
+        response.become(error.status == 503 ? 503 : 500, message: message)
+        if error.status == 503 { response.extras = ReadResponse.unavailable.extras }
         send(response)
     }
 

@@ -15,6 +15,8 @@ struct ReadMisses {
     var hasFailed = false
     /// A server did not say whether the file exists.
     var isUncertain = false
+    /// A server asked for the read to be repeated later.
+    var isTemporary = false
     /// The epochs that peers have stored on disk, as reported in ``epochHeader``.
     ///
     /// A peer sends that header when it refuses a read because it has not heard from a leader yet.
@@ -27,6 +29,7 @@ struct ReadMisses {
         var misses = self
         if head?.status == 404 { misses.hasNotFound = true } else { misses.isUncertain = true }
         if head?.status == 500 { misses.hasFailed = true }
+        if head?.header("retry-after") != nil { misses.isTemporary = true }
         if let head, let epoch = head.withHeader(ReadMisses.epochHeader, MemberMessage.number) {
             misses.storedEpochs.append(epoch)
         }
@@ -244,7 +247,8 @@ enum RemoteRead {
                 }
                 return job.send(.failure(404))
             }
-            let failure = missing.status == 404 ? .failure(502) : missing
+            let unreachable: ReadResponse = misses.isTemporary ? .unavailable : .failure(502)
+            let failure = missing.status == 404 ? unreachable : missing
             guard mayRetry else { return job.send(failure) }
             locationCache.find(volume, besides: locations, on: job.exchange.loop) { others in
                 guard !others.isEmpty else { return job.send(failure) }

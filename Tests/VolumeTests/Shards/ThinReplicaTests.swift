@@ -85,6 +85,22 @@ import WireMessages
         }
     }
 
+    @Test("A lack of shards gives 503 through a proxy and for a chunk")
+    func indirectReads() async throws {
+        try await ShardFixture.run { fixture in
+            let cluster = fixture.cluster
+            try await fixture.put(small, bytes: 5000)
+            try await fixture.encode()
+            try await putManifest(fixture)
+            cluster.master.set(3, [cluster[0].service.url])
+            for index in 1...3 { await fixture.disconnect(index) }
+            for (server, id) in [(1, small), (0, manifest), (1, manifest)] {
+                let read = try await cluster[server].send("GET", "/\(id)")
+                #expect(read.status == 503 && read["retry-after"] == "1")
+            }
+        }
+    }
+
     @Test("The leader's copy is thin, a tool's is full, and a member reads for one that cannot")
     func copies() async throws {
         try await ShardFixture.run { fixture in
