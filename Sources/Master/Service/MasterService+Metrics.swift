@@ -110,6 +110,14 @@ extension MasterCore {
         text.gauge("weed_volume_servers", "Number of connected volume servers.") {
             $0.add(topology.servers.count)
         }
+        text.gauge("weed_volume_slots_used_ratio", "Share of a volume server's slots in use.") {
+            for server in topology.servers.values where server.slots.max > 0 {
+                // Two servers can claim one address, but a series must not appear twice.
+                guard topology.servers.keys(at: server.url).last == server.key else { continue }
+                let taken = server.maxVolumes.keys.map(server.takenSlots).reduce(0, +)
+                $0.add(["server": server.url], Double(taken) / Double(server.slots.max))
+            }
+        }
     }
 
     private static func write(_ leader: ClusterView.LeaderHealth, to text: inout MetricsText) {
