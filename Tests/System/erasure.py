@@ -194,6 +194,8 @@ def reads(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     before = contents()
     cluster.stop(cluster.fullest())
     compare(50)
+    cluster.run("volume replication -yes 001", volume)
+    cluster.run("volume repair", volume, says="too many in one place")
 
 
 def commands(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
@@ -233,6 +235,8 @@ def commands(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     cluster.stop(spare)
     cluster.run("volume verify", volume, code=1, says="is missing")
     cluster.run("volume list -state=missing", says="missing")
+    slots = re.findall(rb"weed_volume_slots_used_ratio\{.*\} (.*)", cluster.request(metrics, "/metrics").body)
+    check([float(share) for share in slots] == [1 / 40] * 3, f"a thin replica and its shards take {slots} of 40 slots")
     cluster.wait("the metric", lambda: re.search(rb'issue="shardsMissing"\} 1', cluster.request(metrics, "/metrics").body))
     cluster.run("volume repair -dryRun -all", says="would be repaired")
     cluster.run("volume repair -all", says="with all 4+2 shards")
@@ -265,6 +269,8 @@ def moves(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     with files.load():
         cluster.run("drain -dryRun", first.address, code=1, says="2 shards would be moved")
         cluster.run("drain -timeout=1", first.address, code=1, says="not safe to remove")
+        files.delete_some(0.1)
+        cluster.run("volume vacuum -garbageThreshold=0", volume, code=1, says="4+2 needs 3 servers")
         cluster.add(1)
         cluster.run("drain", first.address, says="safe to remove")
         check(not first.shards() and not list(first.directory.glob("*.dat")), "the drained server is not empty")
@@ -413,7 +419,7 @@ def full_disk(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
 
 
 def few_servers(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
-    """A ratio that one lost server would destroy is refused, with one that fits."""
+    """A ratio that one lost server would destroy is refused with one that fits, and the last server can still decode."""
     cluster.start(1)
     (volume,) = cluster.grow("cold")
     files.add("collection=cold", files.random.randbytes(100_000))
@@ -422,6 +428,15 @@ def few_servers(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
             cluster.run(f"volume encode -shards={ratio} {flags}", volume, code=1, says=advice)
         cluster.settle(0)
         cluster.add(1)
+    cluster.run("volume encode -shards=2+2", volume)
+    # The rebuilds leave enough shards on the last server, where the advice of status must still work.
+    last = cluster.members(volume)[0]
+    for server in [server for server in cluster.servers if server is not last]:
+        cluster.destroy(server)
+        cluster.run("volume repair", volume, code=None)
+    advice = cluster.wait("the remedy", lambda: cluster.run("status", code=1, says="volume replication 000"))
+    for command in re.findall(r"`weed (volume (?:accept|replication) .*?)`", advice):
+        cluster.offline(*command.split())
     cluster.run("volume decode", volume, says="replication 000")
     files.read_all()
 
@@ -457,6 +472,7 @@ def disasters(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     cluster.wait("the remedy", lambda: cluster.run("status", code=1, says="decode -force"))
     for command in ("volume verify", "volume repair", "volume decode", "backup -dir=other", "export -o=files.tar"):
         cluster.run(command, volume, code=1)
+    cluster.run("volume decode -force -dryRun", volume, says="too few left: files that cannot be read would be given up")
     cluster.run("volume decode -force", volume, says="files given up")
     cluster.run("volume verify", volume, code=1, says="damaged")
     with files.excusing("reads"):
@@ -488,6 +504,7 @@ def unconverted(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     cluster.start(2)
     holder = cluster.new_server()
     shutil.copytree(cluster.base / "seaweedfs/volume-0-go", holder.directory, dirs_exist_ok=True)
+    (holder.directory / "cold_3.ec13").unlink()
     cluster.join(holder)
     cluster.wait("the volumes", lambda: len(cluster.listed("-state=unconverted")) == 4)
     files.read_all()
@@ -498,6 +515,7 @@ def unconverted(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
                     "export -o=files.tar", "export -o=files.tar -dryRun", f"export -node={holder.address}", "volume verify -all",
                     "volume verify -collection=cold", "volume files 1", "volume repair 1", "volume vacuum 1", "volume replication 001 1"):
         cluster.run(command, code=1, says="weed volume encode 1")
+    cluster.run("volume repair -all", code=1, says="weed volume encode 3")
     cluster.run("volume delete 3", code=1, says="not counted")
     cluster.run("volume delete -yes 3")
     cluster.run("collection delete -yes gone")

@@ -90,7 +90,8 @@ package struct CatalogVolume: Sendable, Decodable {
         let damaged = shards.count { $0.state != .intact }
         let parts = [(missingShards.count, "missing"), (damaged, "damaged")].filter { $0.0 > 0 }
             .map { "\(Quantity.count($0.0, "shard")) \($0.1)" }
-        return parts.isEmpty ? nil : parts.joined(separator: ", ")
+        guard !parts.isEmpty else { return nil }
+        return parts.joined(separator: ", ") + (has(.shardsLost) ? ", too few left" : "")
     }
 
     /// Whether the volume's files are only in SeaweedFS's shards.

@@ -19,6 +19,8 @@ package struct ListedJob: Sendable, Decodable {
     var queued: Bool?
     /// Whether a client asked for the job, as opposed to the leader starting it by itself.
     var requested: Bool?
+    /// When the job began to run, in Unix seconds.
+    package var begun: UInt64?
     /// The shards that failed a verification.
     package var damagedShards: [PlacedShard]?
     /// The number of files that a forced job has given up.

@@ -115,9 +115,21 @@ extension VolumeAdmin {
             try AdminSession.reading(admin.masters) { cluster in
                 for id in ids {
                     await preview.ask(volume: id) {
-                        describe(try await cluster.plan(kind.rawValue, id, parameters))
+                        let plan = try await cluster.plan(kind.rawValue, id, parameters)
+                        let warning = try await lossWarning(for: id, cluster)
+                        return describe(plan).map { Coding.adding(warning, to: $0) }
                     }
                 }
+            }
+        }
+
+        /// Returns a warning if a forced decode would have to do without some shards.
+        private func lossWarning(for id: VolumeID, _ cluster: AdminSession)
+            async throws(CommandFailure) -> String?
+        {
+            guard kind == .decode, isForced else { return nil }
+            return try await cluster.client.catalogVolume(id)?.shardProblem.map {
+                "\($0): files that cannot be read would be given up for good"
             }
         }
 
@@ -168,7 +180,7 @@ extension VolumeAdmin {
                 Terminal.out(
                     kind == .encode
                         ? "no full volume is left to encode; name others by id"
-                        : "no volume is erasure-coded")
+                        : "no erasure-coded volume is left to decode")
             }
             try outcomes.finish()
         }

@@ -59,8 +59,9 @@ extension VolumeAdmin {
             let short = try await cluster.client.catalog(with: [
                 .lost, .onlyStale, .underReplicated,
             ])
+            // A volume that lacks some of SeaweedFS's shards is included so that it is reported.
             let encoded = try await cluster.client.volumesWithShards().filter {
-                $0.shardProblem != nil
+                $0.shardProblem != nil || $0.has(.shardsMissing) || $0.has(.shardsLost)
             }
             return Set((short + encoded).map(\.volume)).sorted()
         }
@@ -103,8 +104,11 @@ extension VolumeAdmin {
                 volume = try await cluster.client.requireVolume(id)
             }
             if let absence = volume.shortfall { throw CommandFailure("not repaired: \(absence)") }
+            let warning =
+                volume.has(.shardsMisplaced)
+                ? ", but too many in one place: see `weed status`" : ""
             return "on \(volume.members.map(\.node).joined(separator: ", "))"
-                + (volume.ratio.map { ", with all \($0) shards" } ?? "")
+                + (volume.ratio.map { ", with all \($0) shards\(warning)" } ?? "")
         }
     }
 

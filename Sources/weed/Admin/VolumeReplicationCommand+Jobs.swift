@@ -9,8 +9,9 @@ extension VolumeAdmin.Replication {
         _ replication: ReplicaPlacement, of id: VolumeID, isConfirmed: Bool, _ cluster: AdminSession
     ) async throws(CommandFailure) -> String {
         let before = try await cluster.client.requireVolume(id)
-        // This check comes first, because the steps below give up replicas.
-        guard before.ratio == nil || replication.copies > 1 else {
+        // This check comes first, because the steps below give up replicas. It exempts a volume with
+        // one member left, which can be decoded only after this change.
+        guard before.ratio == nil || replication.copies > 1 || before.members.count <= 1 else {
             throw CommandFailure("not changed: \(encodedRefusal(id))")
         }
         if let absence = before.absence,

@@ -69,7 +69,7 @@ extension VolumeAdmin {
                     )
                     guard old != wanted || added != 0 else { continue }
                     preview.add(volume: volume.id) {
-                        guard volume.encoded == nil || wanted.copies > 1 else {
+                        guard volume.encoded?.members.count ?? 0 <= 1 || wanted.copies > 1 else {
                             throw CommandFailure(Replication.encodedRefusal(volume.id))
                         }
                         if let absence = volume.absence,

@@ -130,11 +130,15 @@ extension VolumeAdmin {
                 {
                     outcomes.done(volume.id, "vacuumed, size now \(Quantity.size(size))")
                 } else if volume.info.garbageRatio > garbage {
+                    // Being full or encoded keeps new files out, but does not prevent a vacuum.
+                    let reason =
+                        volume.isReadOnly
+                        ? volume.reason : volume.isUnderReplicated ? "it is under-replicated" : nil
                     outcomes.failed(
                         volume.id,
                         CommandFailure(
                             "\(Quantity.size(volume.info.deletedByteCount)) of garbage not reclaimed: "
-                                + (volume.reason ?? "see the master's log")))
+                                + (reason ?? "see `weed status` and the master's log")))
                 }
             }
         }
@@ -143,9 +147,12 @@ extension VolumeAdmin {
 
 extension AdminSession {
     /// The vacuum jobs that were tried and failed.
+    ///
+    /// A job that was refused before its start does not count, because its volume may have no
+    /// garbage. An encoded volume's job can also be refused after it has found garbage.
     fileprivate func failedVacuums() async throws(CommandFailure) -> [ListedJob] {
         try await jobs([]).filter {
-            $0.kind == .vacuum && $0.state == .failed && !$0.isRefused
+            $0.kind == .vacuum && $0.state == .failed && (!$0.isRefused || $0.begun != nil)
         }
     }
 }
