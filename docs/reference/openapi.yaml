@@ -1737,7 +1737,7 @@ components:
       description: >-
         The file is damaged and no replica can serve it, a chunk is missing, or no server has the volume while a local directory
         is unusable.
-    Unserved: {description: "The volume is erasure-coded or tiered, and no other server can serve it."}
+    Unserved: {description: "The volume is tiered, or in SeaweedFS's shards that this server cannot use, and no other server can serve it."}
     Unreachable: {description: The servers that have the volume or a chunk cannot be reached.}
     ReadLater:
       description: >-
