@@ -375,6 +375,24 @@ import Testing
         #expect(try built.get(1) == nil && built.get(5) == pattern(5, 300))
     }
 
+    @Test func aTerminatorDeletesNeitherKeyZeroNorAFile() throws {
+        func lastKey(in scratch: Scratch) throws -> NeedleKey {
+            try scratch.bytes("7.dat").suffix(28).prefix(8).reduce(0) { $0 << 8 | NeedleKey($1) }
+        }
+        try volume.reconcile([.lost(.max, fingerprint: 9)])
+        #expect(try lastKey(in: bench.scratch) == 6)
+        try volume.compactAndCommit()
+        #expect(try lastKey(in: bench.scratch) == 6)
+        let scratch = Scratch()
+        let store = try makeStore(scratch)
+        defer { store.close() }
+        let keys: [NeedleKey] = [2, 1, 0, .max]
+        _ = try store.build(bench.name, diskType: "", bytes: 0) {
+            for key in keys { try $0.appendLost(key) }
+        }
+        #expect(try !keys.contains(lastKey(in: scratch)))
+    }
+
     @Test func offlineToolsInspectOnlyTheIndex() throws {
         try encode()
         try volume.drop(1)

@@ -206,13 +206,7 @@ struct CompactionCopier {
     mutating func terminate(at time: UInt64) throws(NeedleError) {
         try flush()
         let garbage = builder.counts.deletedBytes
-        // SeaweedFS stops at a delete of key 0 when it rebuilds an index, and loses later files.
-        var key = max(1, builder.counts.maxKey)
-        while try builder.entry(key)?.isDeleted == false { key = max(1, key &+ 1) }
-        let record = try target.appendDelete(
-            of: key, cookie: Record.replayedCookie, at: end, time: time)
-        try builder.apply(record, isDelete: true)
-        end = record.end
+        end = try builder.appendTerminator(at: end, time: time, from: builder.counts.maxKey)
         (bufferStart, builder.counts.deletedBytes) = (end, garbage)
     }
 

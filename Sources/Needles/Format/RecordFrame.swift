@@ -161,16 +161,31 @@ extension DataFile {
     }
 }
 
+extension Record {
+    /// Returns a key whose delete has no effect, searching upwards from `first`.
+    ///
+    /// The key is never 0, because SeaweedFS stops at such a delete when it rebuilds an index, and
+    /// loses all later changes.
+    static func terminatorKey(
+        from first: NeedleKey, entry: (NeedleKey) throws(NeedleError) -> IndexEntry?
+    ) throws(NeedleError) -> NeedleKey {
+        var key = max(1, first)
+        while try entry(key)?.isDeleted == false { key = max(1, key &+ 1) }
+        return key
+    }
+}
+
 extension IndexBuilder {
     /// Writes and indexes a no-op delete at `offset`, so that a damaged record is not the last one.
     ///
     /// If the index were lost, recovery would mistake a damaged last record for a torn write and
-    /// truncate it.
+    /// truncate it. The search for a key without a file begins at `first`.
     ///
     /// - Returns: The end offset of the new record.
-    mutating func appendTerminator(at offset: UInt64, time: UInt64) throws(NeedleError) -> UInt64 {
-        var key: NeedleKey = 0
-        while try entry(key)?.isDeleted == false { key += 1 }
+    mutating func appendTerminator(at offset: UInt64, time: UInt64, from first: NeedleKey = 1)
+        throws(NeedleError) -> UInt64
+    {
+        let key = try Record.terminatorKey(from: first, entry: entry)
         let record = try data.appendDelete(
             of: key, cookie: Record.replayedCookie, at: offset, time: time)
         try apply(record, isDelete: true)

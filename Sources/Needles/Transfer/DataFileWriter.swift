@@ -9,8 +9,7 @@ package struct DataFileWriter {
     private var data: DataFile
     private let now: UInt64
     private var end = UInt64(SuperBlock.length)
-    /// A key without a record, as long as the keys arrive in order, and the largest key.
-    private var keys: (unused: NeedleKey, largest: NeedleKey) = (0, 0)
+    private var largestKey: NeedleKey = 0
     private var endsDamaged = false
     /// The number of files that were recorded as lost; an unreadable range counts as one.
     package private(set) var lostFiles: UInt64 = 0
@@ -23,10 +22,9 @@ package struct DataFileWriter {
         var writer = DataFileWriter(file, volume: volume, now: now)
         try fill(&writer)
         if writer.endsDamaged {
-            // Recovery would take a damaged last record for a torn write. Key 0 is avoided, because
-            // SeaweedFS stops at its delete when it rebuilds an index.
-            let keys = writer.keys
-            let key = keys.largest == .max ? keys.unused : keys.largest + 1
+            // Recovery would take a damaged last record for a torn write. If no larger key exists,
+            // the time in nanoseconds serves as a key that no file has.
+            let key = writer.largestKey == .max ? now : writer.largestKey + 1
             writer.end = try writer.data.appendDelete(
                 of: key, cookie: Record.replayedCookie, at: writer.end, time: now
             ).end
@@ -133,8 +131,7 @@ package struct DataFileWriter {
     private mutating func appended(_ key: NeedleKey?, length: UInt64, isDamaged: Bool) {
         end += length
         endsDamaged = isDamaged
-        if key == keys.unused { keys.unused += 1 }
-        keys.largest = max(keys.largest, key ?? 0)
+        largestKey = max(largestKey, key ?? 0)
     }
 
     private func write(_ bytes: ByteBuffer, at offset: UInt64) throws(NeedleError) {

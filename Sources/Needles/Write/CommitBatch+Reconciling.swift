@@ -40,8 +40,9 @@ extension CommitBatch {
         // The envelope that stands in for a lost file has a wrong checksum on purpose. An index
         // rebuild would take it for a torn write if it were the last record, so append a no-op
         // tombstone after it.
-        var unused: NeedleKey = 0
-        while try existing(unused)?.entry.isDeleted == false { unused += 1 }
+        let unused = try Record.terminatorKey(from: counts.maxKey) { (key) throws(NeedleError) in
+            try existing(key)?.entry
+        }
         try appendDelete(unused, cookie: Record.replayedCookie, of: nil)
     }
 
