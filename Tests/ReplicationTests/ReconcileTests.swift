@@ -231,6 +231,27 @@ import Testing
         #expect(group.haveEqualDigests(0, 1))
     }
 
+    @Test(
+        "a peer that cannot be read keeps a damaged file from being lost", arguments: [false, true])
+    func unreadablePeer(hasFingerprint: Bool) async throws {
+        let group = try PeerGroup(3, isPrepared: hasFingerprint)
+        defer { group.close() }
+        try group.put(1, "file", in: 2, 1)
+        try group.damage(1, in: 1, at: 11)
+        for number in 1...2 { try group[number].prepareFingerprints() }
+        group.interference.withLock {
+            $0 = { peer, query, _ in
+                if peer == 2, case .records = query { throw StepError(.failed, "no shards") }
+            }
+        }
+        let job = Reconciliation(.mirror, sources: group.peers(1, 2))
+        let files = try? await group.reconciler(0).run(job).files
+        #expect(files == (hasFingerprint ? 1 : nil))
+        group.interference.withLock { $0 = nil }
+        _ = try await group.reconciler(0).run(job)
+        #expect(group.texts([1], in: 0) == ["file"])
+    }
+
     /// The bytes are the last of the size and the last of the data size.
     @Test(
         "an older version of the same length does not replace a damaged record",

@@ -66,8 +66,13 @@ extension Volume {
             return isExpired(needle) ? .absent : .intact(record)
         case .damaged(let damage):
             noteDamage(key, damage, in: data)
-            let remains = try? data.remains(of: entry)
-            return .damaged(remains ?? RecordRemains(checksums: [], length: record.length))
+            do throws(NeedleError) {
+                return .damaged(try data.remains(of: entry))
+            } catch {
+                // Without the checksums, a peer would take its intact record for another version.
+                if error.isBaseUnreachable { throw error }
+                return .damaged(RecordRemains(checksums: [], length: record.length))
+            }
         }
     }
 

@@ -128,9 +128,21 @@ struct DifferenceCopier {
             }
         }
         let reconciler = reconciler
-        let lost = try await reconciler.fetch(wanted, from: others) { records throws(StepError) in
+        let (lost, unconfirmed) = try await reconciler.fetch(wanted, from: others) {
+            records throws(StepError) in
             try await store(records)
-        }.missing
+        }
+        // A lost file is healed later by its fingerprint. Without one it matches no record, and a
+        // peer that mirrors this replica would give up its intact file.
+        for version in lost
+        where version.fingerprint == KeyState.unknownFingerprint
+            && unconfirmed.contains(version.key)
+        {
+            throw StepError(
+                .failed,
+                "volume \(access.volume.id): needle \(String(version.key, radix: 16)) is damaged, "
+                    + "and a replica that may have it intact could not be read")
+        }
         // Always back up the local record: an older version may be all that is left of the file.
         try await apply(
             lost.map { .lost($0.key, fingerprint: $0.fingerprint) }, saving: lost.map(\.key))
