@@ -53,6 +53,17 @@ import Testing
             try world.list().map(\.state).suffix(4) == [.pruned, .pruned, .complete, .complete])
     }
 
+    @Test func `the backup of a vacuumed replica is not continued from another one`() async throws {
+        let world = try await makeWorld("a")
+        try await world.cluster.volume(1).vacuum()
+        for (node, kind) in [(0, "full"), (0, "unchanged"), (1, "full")] {
+            world.cluster.change(1) { $0.members = [ModelCluster.nodes[node]] }
+            let console = RecordingConsole()
+            _ = try await world.backUp(BackupOptions(), console)
+            #expect(console.text.contains(kind))
+        }
+    }
+
     @Test func `a disk with room for one more volume takes a new copy of all`() async throws {
         var world = try await makeWorld("a", "b", "c", "d")
         _ = try await world.backUp(BackupOptions(keeping: 1))

@@ -59,7 +59,7 @@ struct ClusterIdentity {
                 continue
             }
             let replica = SourceReplica(node: node, epoch: nil, status: status, cluster: source)
-            if try await replica.continues(end) { return .continues }
+            if try await replica.hasAnchor(of: end) { return .continues }
             // Only SeaweedFS omits `gapBytes`. It cannot send a byte range, so once its data file
             // has grown, the last backed-up record can no longer be fetched for comparison.
             let hasGrownUnseen =

@@ -29,6 +29,14 @@ struct SourceReplica: Sendable {
 
     /// Returns whether a copy that ended at `position` can be continued from this replica.
     func continues(_ position: SourcePosition) async throws -> Bool {
+        // Replicas share append times after a copy or an encode, and a vacuum sorts records by key.
+        // Two replicas can therefore reach one revision with the same anchor and different files.
+        guard node.http == position.node || position.revision == 0 else { return false }
+        return try await hasAnchor(of: position)
+    }
+
+    /// Returns whether the data file has the revision and the anchor of `position`.
+    func hasAnchor(of position: SourcePosition) async throws -> Bool {
         let isUnchanged = node.http == position.node && status.datFileSize == position.length
         // Only records of format version 3 end with their append time. In older formats, two
         // different data files could have the same anchor.
