@@ -93,6 +93,32 @@ struct CopiesDeleteTests {
         }
     }
 
+    @Test("the server with the lower address keeps its turn when its version is too old")
+    func winnerKeepsItsTurn() async throws {
+        try await CopiesFixture.run(2) { cluster in
+            try await cluster.makeVolume(3, on: [0, 1])
+            let low = cluster[0].service.url < cluster[1].service.url ? 0 : 1
+            let (winner, id) = (cluster[low], try FileID("3,01637037d6"))
+            let (own, other) = (
+                winner.service.compatibility.hintLog, cluster[1 - low].service.compatibility.hintLog
+            )
+            let copy = try cluster.volume(1 - low)
+            #expect(other.follow(id, .max / 2) == .started)
+            async let status = winner.post("/\(id)", [1]).status
+            try await cluster.until { try cluster.volume(low).isLive(1) }
+            let wasReplicatedFirst = await withCheckedContinuation { next in
+                let begin = own.begin(id) { slot in
+                    next.resume(returning: (try? copy.isLive(1)) == true)
+                    own.end(id, slot)
+                }
+                if case .started = begin { next.resume(returning: false) }
+                other.unfollow(id)
+            }
+            #expect(try await status == 201)
+            #expect(wasReplicatedFirst)
+        }
+    }
+
     @Test("of many that create a file through all its replicas one does", arguments: [2, 3])
     func oneCreates(count: Int) async throws {
         try await CopiesFixture.run(count) { cluster in

@@ -13,6 +13,8 @@ struct ConflictBackoff {
     /// The delay before the next attempt.
     private(set) var pause = Duration.milliseconds(20)
 
+    /// The delay before the winning server sends its change again.
+    static let shortestPause = Duration.milliseconds(5)
     /// The maximum delay between attempts.
     static let longestPause = Duration.milliseconds(320)
 

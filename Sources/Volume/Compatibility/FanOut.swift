@@ -66,7 +66,16 @@ struct FanOut: Sendable {
             id, replicator, peerCount: replicas.count, backoff
         ) { outcome in
             guard backoff.mustRepeat(outcome) else { return unlock(slot, outcome, replicas) }
-            hintLog.giveWay(id, slot, backoff, on: loop) { lock(replicas, backoff.next) }
+            guard outcome.hasPriority else {
+                return hintLog.giveWay(id, slot, backoff, on: loop) { lock(replicas, backoff.next) }
+            }
+            // Only the version was too old, as it is after each attempt of a losing server. If the
+            // winner gave way too, slow servers could refuse one another until the deadline.
+            hintLog.recordHint(for: id) {
+                loop.execute {
+                    loop.after(ConflictBackoff.shortestPause) { send(to: replicas, slot, backoff) }
+                }
+            }
         }
         round.observer = { change.note($0, from: $1) }
         let message = ReplicaRequest(

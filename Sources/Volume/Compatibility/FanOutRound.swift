@@ -20,6 +20,8 @@ final class FanOutRound<Local: Sendable> {
         /// Whether the change succeeded locally, and peers refused it only in favour of a
         /// concurrent change of the same file; see ``ConflictBackoff``.
         var lostConflict = false
+        /// Whether every peer that refused has a higher address than this server.
+        var hasPriority = false
 
         /// Whether the replicas may now differ.
         var needsHint: Bool {
@@ -88,7 +90,8 @@ final class FanOutRound<Local: Sendable> {
     ///
     /// `problemOf` returns the error in a response, or `nil` for success.
     func send(
-        on loop: Loop, pause: Duration = .milliseconds(5), _ request: @escaping () -> ClientRequest,
+        on loop: Loop, pause: Duration = ConflictBackoff.shortestPause,
+        _ request: @escaping () -> ClientRequest,
         problem problemOf: @escaping (ClientResponse) -> String?
     ) {
         let message = request()
@@ -143,6 +146,7 @@ final class FanOutRound<Local: Sendable> {
             local: local, responses: responses, failures: failures, isUncertain: isUncertain)
         if case .success = local, preceding > 0 {
             outcome.lostConflict = failures.allSatisfy { LegacyError.isConcurrentChange($0.reason) }
+            outcome.hasPriority = failures.allSatisfy { $0.address > replicator.address.url }
         }
         completion(outcome)
     }
