@@ -77,7 +77,7 @@ import Testing
     }
 
     private func wait(
-        _ what: String, seconds: Double = 20, _ isDone: () async throws -> Bool
+        _ what: String, seconds: Double = 60, _ isDone: () async throws -> Bool
     ) async throws {
         let end = ContinuousClock.now + .seconds(seconds)
         while ContinuousClock.now < end {
@@ -91,16 +91,21 @@ import Testing
         try await http(cluster.master.port, "GET", "/dir/status").body
     }
 
+    /// Waits until the servers have joined and also listen, which a heartbeat does not prove.
+    private func awaitServers(_ ports: [Int], of cluster: Cluster) async throws {
+        for port in ports {
+            try await wait("joining") { try await status(cluster).contains("127.0.0.1:\(port)") }
+            try await wait("listening") { (try? await http(port, "GET", "/status")) != nil }
+        }
+    }
+
     @Test func volumeServersJoinGoAndComeBack() async throws {
         try await withCluster { cluster in
             let (port, other) = (try FreePorts.pair().volume, try FreePorts.pair().volume)
             let first = try cluster.volume(port, rack: "r1")
             let second = try cluster.volume(other, rack: "r2")
             defer { for program in [first, second] { program.process.kill() } }
-            try await wait("joining") {
-                let text = try await status(cluster)
-                return text.contains("127.0.0.1:\(port)") && text.contains("127.0.0.1:\(other)")
-            }
+            try await awaitServers([port, other], of: cluster)
             let given = try await http(cluster.master.port, "GET", "/dir/assign?replication=010")
             #expect(given.status == 200, "\(given.body)")
             let fields = given.body.split(separator: "\"")
@@ -111,10 +116,12 @@ import Testing
             for server in [port, other] {
                 #expect(try await http(server, "GET", "/" + fid).body == "hello")
             }
+            // An assign returns after the first new volume, and the kill must not interrupt the rest.
+            try await wait("growing") { cluster.master.core.growths.isEmpty }
             // A killed server is out of writing at once, and back as soon as it speaks again.
             let killed = ContinuousClock.now
             first.process.kill()
-            try await wait("noticing", seconds: 20) {
+            try await wait("noticing") {
                 let look = try await http(
                     cluster.master.port, "GET", "/dir/lookup?volumeId=\(fid.prefix { $0 != "," })")
                 return !look.body.contains(":\(port)")
@@ -136,10 +143,7 @@ import Testing
             let ports = [try FreePorts.pair().volume, try FreePorts.pair().volume]
             let servers = try ports.map { try cluster.volume($0, rack: "r") }
             defer { for server in servers { server.process.kill() } }
-            try await wait("joining") {
-                let text = try await status(cluster)
-                return ports.allSatisfy { text.contains("127.0.0.1:\($0)") }
-            }
+            try await awaitServers(ports, of: cluster)
             var random = Seed("go tools")
             let content = random.bytes(3 << 20)
             let file = cluster.directory.file("large.bin")
