@@ -145,6 +145,22 @@ import Testing
         }
     }
 
+    @Test func aForcedDecodeGivesUpNoFileOfAHolderThatRestarts() {
+        play(catching: [.departedHolder]) { world, id in
+            try world.complete(Self.encode, for: id)
+            let wanted = world.contents(id, on: 0)
+            world.machines[2].stop()
+            try world.run(for: second)
+            world.submit(.decode(force: true), id)
+            world.machines[0].server?.frozenUntil = world.now + 500 * millisecond
+            try world.wait(for: "the rebase") { world.steps(of: id).contains("rebase") }
+            world.machines[1].stop()
+            try world.run(for: 3 * second)
+            if world.contents(id, on: 0) != wanted { world.fail(11, "files were given up") }
+            for machine in world.machines { machine.start() }
+        }
+    }
+
     /// An election leaves a ready encoding without a user, and a rebase on its way to the member.
     @Test(arguments: [Plant.fenceReply, .rebaseEpoch])
     func aLateRebaseEitherStopsTheRetirementOrIsRefused(_ plant: Plant) {

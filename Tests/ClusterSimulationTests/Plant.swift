@@ -115,6 +115,8 @@ enum Plant: String, CaseIterable, Sendable {
     case recoveredRetirement
     /// Giving up a member retires its base.
     case acceptedLoss
+    /// A forced decode takes the shards of a restarting holder for lost.
+    case departedHolder
     /// A conversion overlooks the deletes that only other holders know.
     case journals
 
@@ -176,7 +178,7 @@ enum Plant: String, CaseIterable, Sendable {
             .retiredBase, .recoveredRetirement:
             [9]
         case .tombstone, .fingerprint, .tableScan: [10]
-        case .unreachableBase: [11]
+        case .unreachableBase, .departedHolder: [11]
         default: [1, 2]
         }
     }

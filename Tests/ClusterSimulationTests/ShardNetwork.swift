@@ -96,7 +96,11 @@ struct ShardNetwork: ShardEnvironment {
     }
 
     func locate(_ encoding: EncodingID, of volume: VolumeID) throws(StepError) -> [ShardLocation] {
-        try reachLeader().shards(of: volume).filter { $0.encoding == encoding }.map(\.location)
+        let leader = try reachLeader()
+        let shards = leader.shards(of: volume).filter { $0.encoding == encoding }
+        let departed = leader.scheduler.departedShards(
+            of: volume, encoding: encoding, connected: shards)
+        return (shards + (world.plant == .departedHolder ? [] : departed)).map(\.location)
     }
 
     func fetch(_ fetches: [ShardFetch], isPatient: Bool) -> [Result<[UInt8], StepError>] {

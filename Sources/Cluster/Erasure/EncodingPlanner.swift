@@ -154,6 +154,11 @@ struct EncodingPlanner<Map: ClusterMap> {
                 .erasure(.rebase($0.directory, .full(acceptsLoss: force)))
             }
         }
+        func decoding(_ steps: [Step]) -> Job {
+            var job = Job(.decode, set, steps, load: .compaction)
+            if force { job.expectedShards = set.bases.flatMap(\.sources) }
+            return job
+        }
         if isLossy, planner.conditions.isWarmingUp { throw Planner<Map>.warmingUp }
         do throws(Obstacle) {
             try requireRebasable()
@@ -161,7 +166,7 @@ struct EncodingPlanner<Map: ClusterMap> {
             // Members without a base may be unable to reconcile. Once they are full they can, and
             // the checker completes the decode.
             guard isLossy, !set.responsive.isEmpty else { throw error }
-            return Job(.decode, set, try rebase(set.responsive), load: .compaction)
+            return decoding(try rebase(set.responsive))
         }
         let replication = row.encodings.plainReplication ?? row.replication
         var (staying, drop) = (set.members, [DirectoryID]())
@@ -183,7 +188,7 @@ struct EncodingPlanner<Map: ClusterMap> {
         var steps = try rebase(isLossy ? set.members : staying)
         steps += [.verify(without: drop), .reconfigure(change)]
         steps += drop.map { .remove($0, .proof) } + [.erasure(.removeRetired)]
-        var job = Job(.decode, set, steps, load: .compaction)
+        var job = decoding(steps)
         job.replication = replication
         return job
     }

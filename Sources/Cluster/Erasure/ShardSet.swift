@@ -66,6 +66,20 @@ package struct ShardSet: Sendable {
     }
 }
 
+extension Scheduler {
+    /// Returns the shards that have disconnected during a forced decode, which lookups must list.
+    ///
+    /// A member gives up the files that the listed shards cannot supply. If a holder only restarts,
+    /// the decode has to fail instead.
+    package func departedShards(
+        of volume: VolumeID, encoding: EncodingID, connected: [ObservedShard]
+    ) -> [ObservedShard] {
+        (running[volume]?.expectedShards ?? []).filter { shard in
+            shard.encoding == encoding && !connected.contains { $0.location == shard.location }
+        }
+    }
+}
+
 extension ShardStatus {
     fileprivate func belongs(to encoding: Encoding) -> Bool {
         encoding.checksums.indices.contains(id.number) && encoding.checksums[id.number] == checksum

@@ -198,6 +198,8 @@ package struct Job: Sendable {
     package internal(set) var replication: ReplicaPlacement?
     /// The shards in which a verification found damage.
     package internal(set) var damagedShards: [ShardLocation] = []
+    /// The shards that were connected when a forced decode began.
+    var expectedShards: [ObservedShard] = []
     /// The number of files that a forced job could not restore.
     package internal(set) var lostFiles: UInt64 = 0
 

@@ -141,11 +141,15 @@ struct MasterRPC: RPCService {
             let intact = shards.map(\.status).filter { !$0.isDamaged }
             return Set(intact.map(\.id.number)).count >= intact.first?.ratio?.data ?? .max
         }
+        let departed = core.shared.withLock {
+            $0.leader?.scheduler.departedShards(
+                of: request.volumeID, encoding: request.encodingID, connected: shards) ?? []
+        }
         func isGood(_ shard: ObservedShard) -> Bool {
             !shard.status.isDamaged && !shard.server.isSilent
         }
         return MasterPb_LookupShardsResponse(
-            (shards.filter(isGood) + shards.filter { !isGood($0) }).map {
+            (shards.filter(isGood) + shards.filter { !isGood($0) } + departed).map {
                 ShardLocation(number: $0.status.id.number, server: $0.server.address)
             })
     }
