@@ -71,6 +71,8 @@ struct StatusDocument: Sendable {
         switch part {
         case .head:
             writeHead(of: service.store)
+            let unconverted = service.seaweedFS.host.entries.reduce(0) { $0 + $1.sizes.count }
+            if unconverted > 0 { json.field("SeaweedFSShardCount", unconverted) }
             if hasShards { beginArray("Shards") }
             part = .shards
         case .shards:

@@ -20,7 +20,8 @@ enum StatusPage {
             healthIssues: service.missingVolumeIssues + service.healthIssues(directories, volumes)
                 + shards.issues + [scrub.issue].compactMap(\.self),
             verdict: volumes.isEmpty && shards.isEmpty
-                ? "No volumes yet"
+                ? (shards.seaweedFSCount > 0
+                    ? "This server has only SeaweedFS's shards" : "No volumes yet")
                 : "The \(volumes.isEmpty ? "shards" : "replicas") on this server are healthy",
             summary: masters(service), sections: [],
             footer: "Version \(service.configuration.version), server \(service.store.serverID)")
@@ -40,6 +41,9 @@ enum StatusPage {
             ("Reads since startup", requests(service.counters.reads)),
             ("Writes since startup", requests(service.counters.writes)),
         ]
+        if shards.seaweedFSCount > 0 {
+            page.facts.append(("SeaweedFS shards", HTML.number(shards.seaweedFSCount)))
+        }
         let phases = service.phases
         let table = Table<VolumeInfo>.volumes(
             address, limit: service.store.volumeSizeLimit, phases: phases, thinSizes: thinSizes)

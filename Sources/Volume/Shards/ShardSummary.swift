@@ -9,21 +9,29 @@ import Synchronization
 /// A server's shards, for the status page and metrics.
 struct ShardSummary {
     private let shards: [ShardStatus]
+    /// The collection and size of every shard, including those in SeaweedFS's format.
+    private let sizes: [(collection: String, size: UInt64)]
     private let counters: ShardCounters
     private let unavailableReads: UInt64
 
     init(_ service: VolumeService) {
         shards = service.shards.host.shards.all
+        var sizes = shards.map { (collection: $0.collection, size: $0.size) }
+        for entry in service.seaweedFS.host.entries {
+            for size in entry.sizes { sizes.append((entry.volume.collection, size)) }
+        }
+        self.sizes = sizes
         counters = service.shards.host.counters
         unavailableReads = service.reads.failures.unavailableReads.load(ordering: .relaxed)
     }
 
     var isEmpty: Bool { shards.isEmpty }
-    var bytes: UInt64 { shards.reduce(0) { $0 + $1.size } }
+    var seaweedFSCount: Int { sizes.count - shards.count }
+    var bytes: UInt64 { sizes.reduce(0) { $0 + $1.size } }
 
     /// The number and size of the shards of each collection that has any.
     var collections: [(name: String, count: Int, bytes: UInt64)] {
-        Dictionary(grouping: shards) { ExactName($0.collection) }.sorted { $0.key < $1.key }
+        Dictionary(grouping: sizes) { ExactName($0.collection) }.sorted { $0.key < $1.key }
             .map { ($0.key.text, $0.value.count, $0.value.reduce(0) { $0 + $1.size }) }
     }
 
