@@ -17,8 +17,15 @@ extension VolumeStore {
             guard encoded.contains(name) else { return true }
             let (paths, disk) = (configuration.paths(number, name), configuration.disk)
             guard let length = try? disk.open(paths.data, .read).length(),
-                length <= SuperBlock.length
+                length <= SuperBlock.length, let bytes = try? disk.readFile(paths.data)
             else { return true }
+            // If a vacuum has emptied the file, the shards would bring its deleted files back.
+            if bytes.count == SuperBlock.length,
+                let block = try? SuperBlock(bytes, volume: name.id),
+                block.revision > 0
+            {
+                return true
+            }
             logger.notice("removing \(paths.data), which is empty and would hide its shards")
             for path in [paths.data] + paths.derived { try? disk.remove(path) }
             return false

@@ -14,9 +14,11 @@ import WireMessages
     private typealias Methods = VolumeServerPb_VolumeServer
 
     /// Runs a server that has all shards of the fixture, and an empty data file beside them.
-    private func run(_ body: (ServiceFixture, RPCClient) async throws -> Void) async throws {
+    private func run(vacuums: UInt8 = 0, _ body: (ServiceFixture, RPCClient) async throws -> Void)
+        async throws
+    {
         var files = SeaweedFSShardFixture.files(shards: 0..<14)
-        files["cold_1.dat"] = [3, 0, 0, 0, 0, 0, 0, 0]
+        files["cold_1.dat"] = [3, 0, 0, 0, 0, vacuums, 0, 0]
         try await ServiceFixture.run { configuration in
             let directory = configuration.store.directories[0].path
             for (name, bytes) in files { try? Files.write(bytes, to: "\(directory)/\(name)") }
@@ -57,9 +59,19 @@ import WireMessages
             for key in [2, 3, 8] { #expect(try await send("GET", key).status == 404) }
             #expect(try await send("DELETE", 8).status == 404)
             #expect(try await send("GET", 1).text == "file 1")
+            let status = try await server.send("GET", "/status").text
+            #expect(status.contains(#""SeaweedFSShardCount":14"#))
+            #expect(ShardSummary(server.service).collections.map(\.count) == [14])
             let report = server.service.makeReport()
             #expect(report.seaweedFSShards.map(\.numbers) == [0x3fff])
             #expect(report.volumes.map(\.id) == [3] && report.absences.isEmpty)
+        }
+    }
+
+    @Test func shardsDoNotReviveTheFilesOfAVacuumedReplica() async throws {
+        try await run(vacuums: 1) { (server, _) async throws in
+            #expect(try await server.send("GET", "/1,01637037d6").status == 404)
+            #expect(server.files.contains("cold_1.dat"))
         }
     }
 
