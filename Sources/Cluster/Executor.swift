@@ -214,10 +214,12 @@ package struct Executor: Sendable {
     /// disconnected.
     private func updateDirectoryRows() async throws(StepError) {
         while true {
-            let (catalog, servers, conditions) = try environment.withState { _, map, conditions in
-                (map.catalog, map.connectedServers, conditions)
+            let (catalog, servers, rows, conditions) = try environment.withState {
+                _, map, conditions in
+                let servers = map.connectedServers
+                return (map.catalog, servers, servers.map { map.directoryRows(of: $0) }, conditions)
             }
-            let changes = catalog.directoryChanges(servers, conditions)
+            let changes = catalog.directoryChanges(Array(rows.joined()), conditions)
             _ = await changes.inParallel { [environment] change throws(StepError) in
                 try await environment.commit(change)
             }
@@ -288,10 +290,9 @@ package struct Executor: Sendable {
 }
 
 extension Catalog {
-    fileprivate func directoryChanges(_ servers: [ConnectedServer], _ conditions: Conditions)
+    fileprivate func directoryChanges(_ connected: [DirectoryRow], _ conditions: Conditions)
         -> [CatalogChange]
     {
-        let connected = servers.flatMap(\.directories)
         var rows = connected.filter { directories[$0.id] != $0 }
         if !conditions.isWarmingUp {
             let ids = Set(connected.map(\.id))

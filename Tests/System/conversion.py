@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Kills each process at each step of a conversion from SeaweedFS's shards, and checks every file afterwards.
 
-It also converts without one holder, and with TLS and tokens.
+It also converts without one holder, and with TLS and tokens, and stops all holders of an unconverted volume.
 The binary is WEED_BINARY. The servers use free ports on loopback.
 """
 
@@ -114,6 +114,22 @@ def check_late_holder(cluster: SeaweedFSCluster, volume: int, files: Files) -> N
     say("a late holder serves no outdated file")
 
 
+def check_absent_holders(cluster: SeaweedFSCluster, volume: int, files: Files) -> None:
+    """A leader that has never seen a holder still knows that their volume exists."""
+    holders = list(cluster.servers)
+    for holder in holders:
+        cluster.stop(holder)
+    cluster.exchange(cluster.weed, *cluster.masters)
+    cluster.wait("the report of the volume", lambda: cluster.run("status", code=None, says="but none is connected"))
+    cluster.run("backup -dir=backup", code=1, says="no server with SeaweedFS's shards")
+    status = cluster.request(cluster.leader().port, f"/dir/lookup?volumeId={volume}").status
+    check(status == 503, f"the lookup of a volume without holders: {status}")
+    cluster.join(*holders)
+    cluster.await_holders(volume)
+    files.read_all()
+    say("a volume without holders is missed")
+
+
 def check_secure(cluster: SeaweedFSCluster, volume: int, files: Files) -> None:
     """Reads, deletes and the conversion work with TLS and tokens, and a request without a token is refused."""
     cluster.close()
@@ -160,6 +176,7 @@ def main() -> None:
                         check(spare, f"the step {step} was missed too often")
                     say(f"{victim} killed in {step}: all files are right after {time.monotonic() - began:.1f} s")
             check_late_holder(cluster, *spare.pop())
+            check_absent_holders(cluster, *spare[-1])
             check_secure(cluster, *spare.pop())
         except Fault as fault:
             fail(f"{fault}\n" + "\n".join(f"--- {node.name}\n{node.log(6)}" for node in cluster.nodes))

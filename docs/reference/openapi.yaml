@@ -2158,6 +2158,7 @@ components:
         UnservedVolumes: {type: array, items: {$ref: "#/components/schemas/UnservedVolume"}}
         DamagedVolumes: {type: array, items: {$ref: "#/components/schemas/DamagedVolume"}}
         Shards: {type: array, items: {$ref: "#/components/schemas/StoredShard"}}
+        SeaweedFSShardCount: {type: integer, description: "The number of shards in SeaweedFS's format, if any. `Shards` omits them."}
         Scrub: {$ref: "#/components/schemas/Scrub"}
 
     DiskStatus:
@@ -2392,6 +2393,10 @@ components:
       properties:
         volumes: {type: array, items: {$ref: "#/components/schemas/Volume"}}
         next: {type: integer, format: int64, description: The `from` of the next page. The last page has none.}
+        absentSeaweedFSVolumes:
+          type: array
+          items: {type: integer, format: int64}
+          description: The volumes in SeaweedFS's shards that have no connected holder, if any. Omitted with `from` or `volumeId`.
         isWarmingUp:
           type: boolean
           description: Whether the leader still waits for heartbeats, so that healthy volumes may look lost.

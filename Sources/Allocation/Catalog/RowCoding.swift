@@ -80,7 +80,9 @@ struct RowWriter {
             put(row.publicURL)
             put(UInt64(row.grpcPort))
         }
-        for text in [row.name, row.serverID, row.url, row.path, row.dataCenter, row.rack] {
+        // Release 0.2 rejects additional fields, but accepts any text as the server's id.
+        let server = row.seaweedFSVolumes.reduce(into: row.serverID) { $0 += "\0\($1)" }
+        for text in [row.name, server, row.url, row.path, row.dataCenter, row.rack] {
             put(text)
         }
     }
@@ -217,7 +219,10 @@ struct RowReader {
         let (id, lastSeen) = (try place(), try number())
         var (name, publicURL, grpcPort) = (try text(), "", UInt64(0))
         if name.isEmpty { (publicURL, grpcPort, name) = (try text(), try number(), try text()) }
-        var row = DirectoryRow(name: name, serverID: try text(), url: try text())
+        let server = try text().split(
+            separator: "\0" as Character, omittingEmptySubsequences: false)
+        var row = DirectoryRow(name: name, serverID: String(server[0]), url: try text())
+        row.seaweedFSVolumes = server.dropFirst().compactMap { VolumeID($0) }
         (row.publicURL, row.grpcPort) = (publicURL, try checked(UInt16(exactly: grpcPort)))
         (row.id, row.lastSeen) = (id, lastSeen)
         (row.path, row.dataCenter, row.rack) = (try text(), try text(), try text())

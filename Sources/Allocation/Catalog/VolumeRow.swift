@@ -119,6 +119,10 @@ package struct DirectoryRow: Sendable, Hashable {
     package var rack = ""
     /// When a leader last saw the directory, in Unix seconds; 0 while it is connected.
     package var lastSeen: UInt64 = 0
+    /// The volumes of which the directory has shards in SeaweedFS's format.
+    ///
+    /// These volumes have no row until they are converted, because release 0.2 could not read one.
+    package var seaweedFSVolumes: [VolumeID] = []
 
     package init(name: String, serverID: String, url: String) {
         id = DirectoryID(name)

@@ -52,7 +52,9 @@ struct Extraction {
         let (set, target) = (try job.currentShards(), try job.server(key))
         guard set.members.isEmpty else { throw changed }
         guard var encoding = set.sealedEncoding else { return try await salvage(set, on: target) }
-        encoding.ratio = job.sealed.lazy.compactMap(\.status.ratio).first ?? encoding.ratio
+        encoding.ratio = try job.environment.withState { _, map, _ in
+            map.seaweedFSHolders(of: id).ratio
+        }
         guard acceptsLoss || Set(job.sealed.map(\.number)).count >= encoding.ratio.total else {
             throw StepError(.failed, "not all shards of volume \(id) could be sealed")
         }

@@ -2,28 +2,6 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// A server that has shards of a volume in SeaweedFS's format.
-package struct SeaweedFSHolder: Sendable {
-    package var server: ConnectedServer
-    /// A bit for each shard.
-    package var numbers: UInt32
-    package var collection: String
-    package var diskType: String
-    /// The size of one shard in bytes; 0 if it is unknown.
-    package var shardSize: UInt64
-
-    package init(
-        server: ConnectedServer, numbers: UInt32, collection: String, diskType: String,
-        shardSize: UInt64
-    ) {
-        self.server = server
-        self.numbers = numbers
-        self.collection = collection
-        self.diskType = diskType
-        self.shardSize = shardSize
-    }
-}
-
 /// Plans the jobs that build a replica from shards alone.
 ///
 /// That is how SeaweedFS's shards are converted, and the last resort when every member is lost.
@@ -110,14 +88,20 @@ struct ExtractionPlanner<Map: ClusterMap> {
             })
     }
 
+    /// Whether a conversion has to be forced, because shards are missing.
+    var lacksShards: Bool { presentShards < holders.ratio.total }
+
+    /// The number of distinct shards on responsive holders.
+    private var presentShards: Int {
+        holders.reduce(0) { $0 | ($1.server.isSilent ? 0 : $1.numbers) }.nonzeroBitCount
+    }
+
     /// Plans to turn SeaweedFS's shards into a plain volume.
     func conversion(force: Bool) throws(Obstacle) -> Job {
         try planner.requireErasureCoding()
         try requireCurrentHolders()
         let present = holders.filter { !$0.server.isSilent }
-        let count = present.reduce(0) { $0 | $1.numbers }.nonzeroBitCount
-        // Heartbeats give the ratio only after sealing, and SeaweedFS's own tools write only 10+4.
-        let ratio = set.shards.lazy.compactMap(\.status.ratio).first ?? .standard
+        let (count, ratio) = (presentShards, holders.ratio)
         guard !planner.conditions.isWarmingUp else { throw Planner<Map>.warmingUp }
         guard count >= (force ? 1 : ratio.total) else {
             throw Obstacle(
@@ -134,7 +118,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
         var job = try extraction(.convert, bytes: bytes, on: built?.server, acceptsLoss: force)
         job.steps.insert(.erasure(.seal(present.map(\.server.key), converts: true)), at: 0)
         job.steps.append(.plan(.completion))
-        if count < ratio.total {
+        if lacksShards {
             job.remark = "deletes that only the holders of the missing shards know are undone"
         }
         return job
@@ -153,7 +137,10 @@ struct ExtractionPlanner<Map: ClusterMap> {
         guard let shard = set.salvageableShards.first else {
             throw Obstacle(.refused, "no replica or shard of volume \(set.id) is connected")
         }
-        let loss = "undoes the deletes and overwrites since the volume was encoded"
+        var loss = "undoes the deletes and overwrites since the volume was encoded"
+        if !set.hasEnoughShardsToSalvage {
+            loss += ", and loses the files in the missing shards, because too few are connected"
+        }
         guard force else {
             throw Obstacle(
                 .refused,
@@ -180,15 +167,19 @@ struct ExtractionPlanner<Map: ClusterMap> {
             )
         }
         // SeaweedFS may have left an empty data file behind, which only a holder knows to replace.
-        let pool = (kind == .convert ? holders.map(\.server) : map.connectedServers).filter {
-            $0.storesShards && planner.whyIneligible($0, for: set) == nil
-                && map.capacity(of: $0.key, diskType: type).freeBytes ?? .max > bytes
+        let servers = kind == .convert ? holders.map(\.server) : map.connectedServers
+        func objection(to server: ConnectedServer) -> String? {
+            guard server.storesShards else { return server.lacksErasureCoding }
+            let fits = map.capacity(of: server.key, diskType: type).freeBytes ?? .max > bytes
+            return planner.whyIneligible(server, for: set)
+                ?? (fits ? nil : "\(server.url) has less than \(Quantity.size(bytes)) free")
         }
+        let pool = servers.filter { objection(to: $0) == nil }
         guard let target = chosen ?? pool.min(by: { rank($0) < rank($1) }) else {
             throw Obstacle(
                 .refused,
-                "no server has a free slot and \(Quantity.size(bytes)) for a replica of volume \(set.id)"
-            )
+                "no \(kind == .convert ? "holder" : "server") can build a replica of volume "
+                    + "\(set.id): \(servers.compactMap(objection).listed(4))")
         }
         let step = ErasureStep.extract(on: target.key, acceptsLoss: acceptsLoss)
         var job = Job(kind, set, [.erasure(step)], load: .compaction)
@@ -203,6 +194,15 @@ extension VolumeRow {
 }
 
 extension ReplicaSet {
+    /// Whether the ``salvageableShards`` of some encoding can restore all of its files.
+    var hasEnoughShardsToSalvage: Bool {
+        let shards = salvageableShards
+        return shards.contains { shard in
+            Set(shards.filter { $0.encoding == shard.encoding }.map(\.number)).count
+                >= shard.status.ratio?.data ?? .max
+        }
+    }
+
     /// The shards from which a volume without members can be built, of any encoding.
     ///
     /// SeaweedFS's sealed shards, which have no checksum, need a conversion instead.

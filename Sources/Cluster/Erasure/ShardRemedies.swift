@@ -13,26 +13,7 @@ struct ShardRemedies<Map: ClusterMap> {
     }
 
     /// Whether some encoding has enough shards to build a replica without a member.
-    var canSalvage: Bool {
-        let shards = self.set.salvageableShards
-        return shards.contains { shard in
-            Set(shards.filter { $0.encoding == shard.encoding }.map(\.number)).count
-                >= shard.status.ratio?.data ?? .max
-        }
-    }
-
-    /// Whether a known server is down, so that missing shards may yet return.
-    private var isServerAway: Bool {
-        let urls = Set(planner.map.connectedServers.filter { !$0.isSilent }.map(\.url))
-        return planner.map.catalog.directories.values.contains { !urls.contains($0.url) }
-    }
-
-    /// Returns whether merging a non-member has failed, and its base is gone for good.
-    func isBeyondMerging(_ directory: DirectoryID?) -> Bool {
-        guard volume.note?.errors[.merge] != nil, let replica = directory.flatMap(set.replica(in:))
-        else { return false }
-        return set.hasDoubtfulBase(replica) && !isServerAway
-    }
+    var canSalvage: Bool { self.set.hasEnoughShardsToSalvage }
 
     func commands(for kind: VolumeIssue.Kind) -> [JobRequest] {
         let extraction = ExtractionPlanner(planner: planner, set: set)
@@ -53,9 +34,10 @@ struct ShardRemedies<Map: ClusterMap> {
             guard volume.job == nil, isRefused || volume.note?.obstacle.isEmpty == false else {
                 return []
             }
-            return extraction.holders.isEmpty ? [.delete] : [.decode(force: true)]
+            if extraction.holders.isEmpty { return [.delete] }
+            return isRefused || extraction.lacksShards ? [.decode(force: true)] : []
         case .unlistedShards where extraction.isUnconverted:
-            return [.decode(force: (try? extraction.conversion(force: false)) == nil)]
+            return [.decode(force: extraction.lacksShards)]
         case .unlistedShards where set.hasOnlyShards && canSalvage: return [.decode(force: true)]
         case .unlistedShards: return !set.isLive || set.isActive ? [.discardShards] : []
         default: return []

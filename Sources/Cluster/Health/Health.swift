@@ -1,5 +1,5 @@
 package import Allocation
-import Model
+package import Model
 
 /// The cluster's health report: the differences between the catalog and the servers' heartbeats.
 ///
@@ -29,6 +29,8 @@ package struct Health: Sendable {
     ///
     /// A running server is listed only while a volume misses one of those directories.
     package private(set) var absentServers: [AbsentServer] = []
+    /// The volumes in SeaweedFS's shards whose holders are all gone, and where the shards were.
+    package private(set) var absentSeaweedFSVolumes: [VolumeID: [DirectoryRow]] = [:]
     /// Whether the new leader is still waiting for known servers to reconnect.
     package let isWarmingUp: Bool
 
@@ -57,6 +59,8 @@ package struct Health: Sendable {
             }
             visit(volume)
         }
+        absentSeaweedFSVolumes = map.absentSeaweedFSVolumes
+        for row in absentSeaweedFSVolumes.values.joined() { missing[row.id, default: 0] += 1 }
         absentServers = AbsentServer.all(map, members: missing)
             .filter { !$0.isRunning || $0.members > 0 }
     }
@@ -69,7 +73,8 @@ package struct Health: Sendable {
     }
 
     package var isHealthy: Bool {
-        !isWarmingUp && silentServers.isEmpty && !findings.keys.contains { $0.severity.isFault }
+        !isWarmingUp && silentServers.isEmpty && absentSeaweedFSVolumes.isEmpty
+            && !findings.keys.contains { $0.severity.isFault }
     }
 
     /// Returns the sum of the volume counts of these kinds of issue.

@@ -42,6 +42,8 @@ package protocol ClusterMap {
     func shardVolumes(on server: ServerKey) -> [VolumeID]
     /// Returns the servers that have a volume's shards in SeaweedFS's format, sealed or not.
     func seaweedFSHolders(of id: VolumeID) -> [SeaweedFSHolder]
+    /// Returns the rows that the catalog should have for a server's directories.
+    func directoryRows(of server: ConnectedServer) -> [DirectoryRow]
     /// Why the masters cannot record encodings yet, if that is so.
     var erasureBlocker: String? { get }
 }
@@ -171,6 +173,7 @@ package enum DrainMark {
 extension ClusterMap {
     package func isKnownHealthy(_ id: VolumeID) -> Bool { false }
     package func seaweedFSHolders(of id: VolumeID) -> [SeaweedFSHolder] { [] }
+    package func directoryRows(of server: ConnectedServer) -> [DirectoryRow] { server.directories }
     package var erasureBlocker: String? { nil }
 
     package var volumeIDs: [VolumeID] {

@@ -9,7 +9,7 @@ package struct VolumeInventory: Sendable {
     /// The volumes in SeaweedFS's shards, which are not among ``volumes``.
     package var unconverted: [ListedVolume]
     /// A warning that ``volumes`` is incomplete, set if the leader reports unavailable volumes
-    /// without their ids.
+    /// that it cannot describe.
     package var gap: String?
     /// A warning that is set if the leader reports differing replicas without their volume ids.
     package var divergence: String?
@@ -85,16 +85,31 @@ extension AdminSession {
         }
         inventory.volumes = found.values.sorted { $0.id < $1.id }
         inventory.unconverted.sort { $0.id < $1.id }
+        let absent = (try await catalogSummary().absentSeaweedFSVolumes ?? [])
+            .filter { wanted.isEmpty || wanted.contains($0) }
+        if !absent.isEmpty {
+            inventory.gap =
+                "no server with SeaweedFS's shards of volume \(absent.listed(8)) is connected: "
+                + "see `weed cluster status`"
+        }
         return inventory
+    }
+
+    /// The fields of `/vol/replicas` that concern the whole cluster.
+    private struct CatalogSummary: Decodable {
+        var isWarmingUp: Bool
+        var absentSeaweedFSVolumes: [VolumeID]?
+    }
+
+    private func catalogSummary() async throws(ClientFailure) -> CatalogSummary {
+        try await client.ask(
+            CatalogSummary.self, "GET", "/vol/replicas", [("limit", "1")], retriesUnreachable: true)
     }
 
     /// Waits until a new leader has heard from its volume servers, or has given up on them.
     private func awaitWarmUp() async throws(ClientFailure) {
-        struct Page: Decodable { var isWarmingUp: Bool }
         let deadline = ContinuousClock.now + AdminSession.timeout
-        while try await client.ask(
-            Page.self, "GET", "/vol/replicas", [("limit", "1")], retriesUnreachable: true
-        ).isWarmingUp {
+        while try await catalogSummary().isWarmingUp {
             guard ContinuousClock.now < deadline else {
                 throw ClientFailure("the leader is still waiting for its volume servers: try again")
             }

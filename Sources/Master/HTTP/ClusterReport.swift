@@ -51,7 +51,7 @@ extension ClusterView.LeaderHealth {
         json.array("absentServers") {
             for server in health.absentServers { server.write(to: &$0) }
         }
-        json.field("volumesUnavailable", health.count(.lost, .onlyStale))
+        json.field("volumesUnavailable", count(.lost) + count(.onlyStale))
         json.field("volumesDiverged", health.count(.diverged))
         json.field("volumesInCompatibilityMode", health.count(.compatibility))
         json.field("volumesEncoded", view.topology.encodedVolumes.count)

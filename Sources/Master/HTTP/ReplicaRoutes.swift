@@ -39,6 +39,11 @@ extension LeaderView {
         }
         stream.json.end(.array)
         if let next { stream.json.field("next", next) }
+        if named == nil, first == 0, case let ids = topology.absentSeaweedFSVolumes.keys,
+            !ids.isEmpty
+        {
+            stream.json.array("absentSeaweedFSVolumes") { for id in ids.sorted() { $0.value(id) } }
+        }
         stream.json.field("isWarmingUp", conditions.isWarmingUp)
         stream.json.end(.object)
     }

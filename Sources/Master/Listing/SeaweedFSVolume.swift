@@ -5,7 +5,7 @@ import ReplicaControl
 
 /// A volume that is served from SeaweedFS's shards, and whose conversion has not begun.
 ///
-/// The catalog does not list such a volume, so it is known only while a holder is connected.
+/// Without a connected holder, the volume is in ``Health/absentSeaweedFSVolumes`` instead.
 struct SeaweedFSVolume {
     let id: VolumeID
     /// The servers with shards, by address; never empty.
@@ -20,8 +20,7 @@ struct SeaweedFSVolume {
         self.id = id
         let numbers = holders.reduce(UInt32(0)) { $0 | ($1.server.isSilent ? 0 : $1.numbers) }
         present = numbers.nonzeroBitCount
-        // Heartbeats do not give the ratio, and SeaweedFS's shell writes only 10+4.
-        total = max(ShardRatio.standard.total, UInt32.bitWidth - numbers.leadingZeroBitCount)
+        total = max(holders.ratio.total, UInt32.bitWidth - numbers.leadingZeroBitCount)
     }
 
     static func all(in topology: Topology) -> [SeaweedFSVolume] {
@@ -29,7 +28,7 @@ struct SeaweedFSVolume {
     }
 
     var issue: VolumeIssue.Kind? {
-        present == total ? nil : present < ShardRatio.standard.data ? .shardsLost : .shardsMissing
+        present == total ? nil : present < holders.ratio.data ? .shardsLost : .shardsMissing
     }
 
     /// A row that stands for the volume in listings.

@@ -8,7 +8,9 @@ import ReplicaControl
 extension Advice {
     var volumes: [HealthIssue] {
         let shards = ShardAdvice(advice: self)
-        let unreadable = [lost, onlyStale, shards.lost, shards.seaweedFS(.shardsLost)]
+        let unreadable = [
+            lost, onlyStale, shards.lost, shards.seaweedFS(.shardsLost), shards.absentSeaweedFS,
+        ]
         let atRisk = [
             underReplicated, shards.missing, shards.damaged, shards.seaweedFS(.shardsMissing),
             diverged, unsynchronized,

@@ -65,6 +65,7 @@ struct ClusterView {
         /// Returns the number of volumes with an issue, including ``seaweedFSVolumes``.
         func count(_ kind: VolumeIssue.Kind) -> Int {
             health.count(kind) + seaweedFSVolumes.count { $0.issue == kind }
+                + (kind == .lost ? health.absentSeaweedFSVolumes.count : 0)
         }
     }
 

@@ -92,6 +92,23 @@ struct ShardAdvice {
         }
     }
 
+    /// Reports the unconverted volumes that have no connected holder.
+    var absentSeaweedFS: HealthIssue? {
+        let volumes = advice.health.absentSeaweedFSVolumes.sorted { $0.key < $1.key }
+        guard let url = volumes.first?.value.first?.url else { return nil }
+        let reasons = volumes.prefix(Health.exampleLimit).map { id, rows in
+            (id, "its shards were on \(Set(rows.map(\.url)).sorted().listed(8))")
+        }
+        return HealthIssue(
+            .unreadable,
+            Advice.count(volumes.count, "volume", "has", "have")
+                + " shards in SeaweedFS's format, but none is connected",
+            reasons: Advice.reasons(reasons),
+            remedy: "Bring back these servers or their disks. If the shards are lost for good or "
+                + "no longer needed, run this for each server: "
+                + advice.command("cluster forget \(url.shellWord)"))
+    }
+
     /// Reports the unconverted volumes that have this issue, or none.
     func seaweedFS(_ kind: VolumeIssue.Kind?) -> HealthIssue? {
         let volumes = advice.seaweedFSVolumes.filter { $0.issue == kind }

@@ -1,3 +1,4 @@
+import Model
 import WireMessages
 
 extension ShardInfo {
@@ -7,7 +8,8 @@ extension ShardInfo {
             id: message.id, collection: message.collection, ecIndexBits: message.ecIndexBits,
             diskType: message.diskType, expireAtSecond: message.expireAtSec, diskID: message.diskID,
             shardSizes: message.shardSizes, fileCount: message.fileCount,
-            deleteCount: message.deleteCount, encodedAt: message.encodeTsNs)
+            deleteCount: message.deleteCount, encodedAt: message.encodeTsNs,
+            ratio: ShardRatio(data: Int(message.dataShards), parity: Int(message.parityShards)))
     }
 
     /// The protobuf representation for volume listings.

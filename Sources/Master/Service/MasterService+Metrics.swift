@@ -139,7 +139,7 @@ extension MasterCore {
             "Seconds for which the longest-affected volume has been under-replicated."
         ) { $0.add((now - since).components.seconds) }
         text.gauge("weed_volumes_unavailable", "Number of volumes without a current replica.") {
-            $0.add(health.count(.lost, .onlyStale))
+            $0.add(leader.count(.lost) + leader.count(.onlyStale))
         }
         text.gauge("weed_volumes_with_issue", "Number of volumes that have an issue.") {
             for kind in VolumeIssue.Kind.allCases where kind.severity.isFault {

@@ -19,6 +19,7 @@ struct ShardInfo: Sendable, Hashable {
     var deleteCount: UInt64 = 0
     /// When the volume was encoded, unix nanoseconds.
     var encodedAt: Int64 = 0
+    var ratio: ShardRatio?
 
     /// The numbers of the shards, ascending.
     var shards: [UInt32] { (0..<32).filter { ecIndexBits & (1 << $0) != 0 } }
@@ -39,6 +40,9 @@ struct ShardInfo: Sendable, Hashable {
 
 /// The shards in SeaweedFS's format that a server holds.
 struct SeaweedFSShards: Sendable {
+    /// The most volumes that the catalog records per directory, whose row must fit a Raft entry.
+    static let recordedLimit = 10_000
+
     private struct Place: Hashable {
         let volume: VolumeID
         let disk: UInt32
@@ -49,6 +53,8 @@ struct SeaweedFSShards: Sendable {
     private(set) var volumes: [VolumeID: UInt32] = [:]
     /// The directories that have shards, ascending.
     private var disks: [UInt32] = []
+    /// The volumes in each directory, ascending.
+    private(set) var volumesByDisk: [UInt32: [VolumeID]] = [:]
 
     /// All entries, sorted by volume and directory.
     var list: [ShardInfo] {
@@ -95,7 +101,10 @@ struct SeaweedFSShards: Sendable {
         }
         add(heartbeat.addedEcShards)
         volumes = places.reduce(into: [:]) { $0[$1.key.volume, default: 0] |= $1.value.ecIndexBits }
-        disks = Set(places.keys.map(\.disk)).sorted()
+        volumesByDisk = Dictionary(grouping: places.keys, by: \.disk).mapValues {
+            $0.map(\.volume).sorted()
+        }
+        disks = volumesByDisk.keys.sorted()
     }
 
     private mutating func add(_ list: [ShardInfo]) {
@@ -161,6 +170,18 @@ extension Topology {
         }
     }
 
+    func directoryRows(of server: ConnectedServer) -> [DirectoryRow] {
+        var rows = server.directories
+        guard !seaweedFSServers.isEmpty, let node = servers[server.key] else { return rows }
+        for (disk, ids) in node.seaweedFSShards.volumesByDisk.sorted(by: { $0.key < $1.key }) {
+            let directory = node.directory(disk, server)
+            guard let index = rows.firstIndex(where: { $0.id == directory }) else { continue }
+            let room = SeaweedFSShards.recordedLimit - rows[index].seaweedFSVolumes.count
+            rows[index].seaweedFSVolumes += ids.prefix(room)
+        }
+        return rows
+    }
+
     func seaweedFSHolders(of id: VolumeID) -> [SeaweedFSHolder] {
         guard let keys = seaweedFSServers[id] else { return [] }
         return keys.compactMap { key -> SeaweedFSHolder? in
@@ -171,7 +192,7 @@ extension Topology {
             return SeaweedFSHolder(
                 server: server, numbers: shards.volumes[id] ?? 0, collection: info.collection,
                 diskType: LayoutKey.canonical(info.diskType),
-                shardSize: UInt64(clamping: info.shardSizes.max() ?? 0))
+                shardSize: UInt64(clamping: info.shardSizes.max() ?? 0), ratio: info.ratio)
         }.sorted { $0.server.url < $1.server.url }
     }
 
@@ -198,12 +219,14 @@ extension Topology {
     /// Returns whether a volume's replicas are only empty data files beside SeaweedFS's shards.
     ///
     /// SeaweedFS can leave such files behind. They count as removed, so that the leader does not
-    /// adopt them, or drops their row if they were reported before the shards.
+    /// adopt them, or drops their row if they were reported before the shards. A replica that a
+    /// vacuum has emptied is different: the shards would bring its deleted files back.
     func isEmptyBesideShards(_ id: VolumeID) -> Bool {
         guard seaweedFSServers[id] != nil, let keys = replicaServers[id],
             catalog[id].map({ $0.encodings.isEmpty && $0.stage != .deleted }) ?? true
         else { return false }
-        return keys.allSatisfy { servers[$0]?.volumes[id]?.info.fileCount ?? 0 == 0 }
+        return keys.compactMap { servers[$0]?.volumes[id]?.info }
+            .allSatisfy { $0.fileCount == 0 && $0.compactRevision == 0 }
     }
 }
 

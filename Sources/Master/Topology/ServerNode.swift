@@ -328,7 +328,7 @@ struct ServerNode {
         }
     }
 
-    private func directory(_ disk: UInt32, _ facts: ConnectedServer) -> DirectoryID {
+    func directory(_ disk: UInt32, _ facts: ConnectedServer) -> DirectoryID {
         (disk < diskIDs.count ? diskIDs[Int(disk)] : nil) ?? facts.directories[0].id
     }
 

@@ -28,7 +28,7 @@ extension Topology {
             exists = isAwaitingAdoption(id) || !shards(of: id).isEmpty
         }
         // Volume servers and SeaweedFS filers recognize "temporarily unavailable".
-        return exists
+        return exists || isAbsentSeaweedFSVolume(id)
             ? "volume id \(id) is temporarily unavailable: no connected server serves it" : nil
     }
 

@@ -10,6 +10,7 @@ extension SeaweedFSShardEntry {
             ($0.ecIndexBits, $0.shardSizes) = (numbers, sizes.map { Int64(clamping: $0) })
             ($0.expireAtSec, $0.encodeTsNs) = (expiresAt, Int64(clamping: encodedAt))
             ($0.fileCount, $0.deleteCount) = (fileCount, deleteCount)
+            ($0.dataShards, $0.parityShards) = (UInt32(ratio.data), UInt32(ratio.parity))
         }
     }
 }

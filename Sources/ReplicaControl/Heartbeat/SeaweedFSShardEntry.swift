@@ -5,6 +5,7 @@ package struct SeaweedFSShardEntry: Sendable, Equatable {
     package var volume: VolumeName
     package var diskID: UInt32
     package var diskType: String
+    package var ratio = ShardRatio.standard
     /// Bit `n` stands for shard `n`.
     package var numbers: UInt32 = 0
     /// The size of each shard, in the order of their numbers.

@@ -95,7 +95,7 @@ final class SeaweedFSShards: Sendable {
             entry.numbers |= 1 << number
             entry.sizes.append(file.size)
             (entry.expiresAt, entry.encodedAt) = (settings.expiresAt, settings.encodedAt)
-            entry.fileCount = index?.shape.rowCount ?? 0
+            (entry.ratio, entry.fileCount) = (settings.ratio, index?.shape.rowCount ?? 0)
             // Every holder records every delete, so only one of them may count it.
             if number == 0 { entry.deleteCount = deletes }
             entries[place] = entry

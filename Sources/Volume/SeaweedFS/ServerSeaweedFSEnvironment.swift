@@ -47,6 +47,9 @@ struct ServerSeaweedFSEnvironment: SeaweedFSEnvironment {
             try await base.server.channels.call(calls[index].server, timeout: nil) {
                 try await $0.send(calls[index].request)
             }
+        }.map { result in
+            // A holder that rejects this server's certificate or address has lost no data.
+            result.mapError { $0.kind == .refused ? StepError(.unreachable, $0.description) : $0 }
         }
     }
 
@@ -76,7 +79,8 @@ struct ServerSeaweedFSEnvironment: SeaweedFSEnvironment {
         _ name: VolumeName, diskType: String, bytes: UInt64,
         _ fill: (inout DataFileWriter) throws -> Void
     ) throws {
-        if let refusal = base.maintenanceRefusal { throw StepError(.refused, refusal) }
+        // The leader takes the kind `.refused` to mean that only a forced conversion can succeed.
+        if let refusal = base.maintenanceRefusal { throw StepError(.failed, refusal) }
         _ = try base.directories.store.build(name, diskType: diskType, bytes: bytes, fill)
     }
 

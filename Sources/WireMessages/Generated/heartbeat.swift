@@ -373,6 +373,8 @@ public struct MasterPb_VolumeEcShardInformationMessage: WireMessage {
     public var fileCount: UInt64 = 0
     public var deleteCount: UInt64 = 0
     public var encodeTsNs: Int64 = 0
+    public var dataShards: UInt32 = 0
+    public var parityShards: UInt32 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -387,6 +389,8 @@ public struct MasterPb_VolumeEcShardInformationMessage: WireMessage {
         case 8: try reader.read(&fileCount)
         case 9: try reader.read(&deleteCount)
         case 14: try reader.read(&encodeTsNs)
+        case 1001: try reader.read(&dataShards)
+        case 1002: try reader.read(&parityShards)
         default: reader.keep()
         }
     }
@@ -401,6 +405,8 @@ public struct MasterPb_VolumeEcShardInformationMessage: WireMessage {
         writer.write(8, fileCount)
         writer.write(9, deleteCount)
         writer.write(14, encodeTsNs)
+        writer.write(1001, dataShards)
+        writer.write(1002, parityShards)
     }
 }
 
