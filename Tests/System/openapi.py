@@ -176,6 +176,25 @@ class Tour:
         self.wait("the drain", lambda: call("master", "listDrains")["drains"][0]["safeToRemove"])
         call("master", "stopDrain", node=NODES[2])
 
+    def shards(self) -> None:
+        call = self.call
+        fid = call("master", "assign", collection="cold", dataNode=NODES[0], writableVolumeCount=1)["fid"]
+        call("volume", "uploadFile", 201, body=os.urandom(50_000), fid=fid)
+        volume = fid.split(",")[0]
+
+        def run(**request: str) -> None:
+            number = call("master", "startJob", 202, volumeId=volume, **request)["job"]["id"]
+            self.wait(f"the job {request}", lambda: call("master", "listJobs", id=number)["jobs"][0]["state"] == "done")
+
+        call("master", "startJob", 406, kind="encode", volumeId=volume)
+        assert call("master", "startJob", kind="encode", shards="4+2", dryRun="true", volumeId=volume)["plan"]["shards"]
+        run(kind="encode", shards="4+2")
+        run(kind="verifyShards")
+        assert call("master", "listReplicas", encoded="true")["volumes"][0]["ratio"] == "4+2"
+        self.reports()
+        run(kind="decode")
+        call("master", "deleteCollection", 204, collection="cold")
+
     def reports(self) -> None:
         """Calls each GET that has no required parameter."""
         for (server, name), operation in self.operations.items():
@@ -200,7 +219,7 @@ class Tour:
         call("master", "startBalance", 202)
 
     def run(self) -> None:
-        for part in self.files, self.jobs, self.reports, self.lost_server:
+        for part in self.files, self.jobs, self.shards, self.reports, self.lost_server:
             part()
         if self.unvisited:
             fail(f"the tour does not call {sorted(self.unvisited)}")

@@ -1737,7 +1737,7 @@ components:
       description: >-
         The file is damaged and no replica can serve it, a chunk is missing, or no server has the volume while a local directory
         is unusable.
-    Unserved: {description: "The volume is tiered, or in SeaweedFS's shards that this server cannot use, and no other server can serve it."}
+    Unserved: {description: "The volume is tiered, and no other server can serve it."}
     Unreachable: {description: The servers that have the volume or a chunk cannot be reached.}
     ReadLater:
       description: >-
@@ -2219,13 +2219,13 @@ components:
 
     UnservedVolume:
       type: object
-      description: An erasure-coded or tiered volume.
+      description: A tiered volume.
       required: [Id, Collection, Directory, Reason]
       properties:
         Id: {$ref: "#/components/schemas/VolumeId"}
         Collection: {type: string}
         Directory: {type: string}
-        Shards: {type: integer, format: int64, description: The number of local shards.}
+        Shards: {type: integer, format: int64, description: Sent only by earlier releases that did not serve SeaweedFS's shards.}
         Reason: {type: string}
 
     StoredShard:
