@@ -191,12 +191,11 @@ extension VolumeAdmin {
                     "replication \(volume.replication), on \(volume.members.map(\.node).listed())"
             }
             let servers = Quantity.count(Set(volume.shards.map(\.node)).count, "server")
-            let size = Quantity.size(volume.members.compactMap(\.size).max() ?? 0)
-            return adding(
-                volume.shardProblem,
-                to:
-                    "\(ratio) shards on \(servers), \(Quantity.size(volume.diskSize)) on disk for \(size)"
-            )
+            var text = "\(ratio) shards on \(servers), \(Quantity.size(volume.diskSize)) on disk"
+            if let size = volume.members.compactMap(\.size).max() {
+                text += " for \(Quantity.size(size))"
+            }
+            return adding(volume.shardProblem, to: adding(volume.absence, to: text))
         }
 
         private static func adding(_ remark: String?, to text: String) -> String {
