@@ -37,7 +37,7 @@ struct FixCommand: Previewable {
         output = OutputFormat(flags)
         flags.ignored("includeDeleted", isSwitch: true, "deleted files stay indexed until a vacuum")
         flags.refused("remoteFile", "volumes in remote storage are not supported")
-        let noShards = "erasure coding is not supported"
+        let noShards = "this command does not read shards"
         flags.refused("ecx", noShards)
         flags.ignored("ecDataShards", noShards)
         flags.ignored("ecParityShards", noShards)

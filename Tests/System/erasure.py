@@ -470,6 +470,11 @@ def disasters(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     with files.excusing("reads"):
         files.read_all()
     cluster.wait("the remedy", lambda: cluster.run("status", code=1, says="decode -force"))
+    cluster.join(other := cluster.new_server())
+    cluster.run("drain", other.address)  # This also waits until the catalog knows the server.
+    cluster.stop(other)
+    for flags in ("-dryRun", ""):
+        cluster.run(f"cluster forget {flags}", other.address, code=1, says="may have shards")
     for command in ("volume verify", "volume repair", "volume decode", "backup -dir=other", "export -o=files.tar"):
         cluster.run(command, volume, code=1)
     cluster.run("volume decode -force -dryRun", volume, says="too few left: files that cannot be read would be given up")

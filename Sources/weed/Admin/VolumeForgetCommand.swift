@@ -1,3 +1,4 @@
+internal import Cluster
 internal import ClusterClient
 internal import Flags
 internal import Model
@@ -95,6 +96,12 @@ extension VolumeAdmin {
             guard report?.absentServers?.contains(where: { $0.address == node.http }) == true else {
                 throw CommandFailure(
                     "\(node.http) is not listed as disconnected; see `weed status`")
+            }
+            let unreadable: [VolumeID] = try await cluster.client.volumesWithShards()
+                .filter { $0.ratio != nil && $0.has(.shardsLost) }.map(\.volume)
+            guard unreadable.isEmpty else {
+                throw CommandFailure(
+                    "\(node.http) may have shards that volume \(unreadable.ranges) needs: start it")
             }
         }
 
