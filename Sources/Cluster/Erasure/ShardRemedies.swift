@@ -15,6 +15,19 @@ struct ShardRemedies<Map: ClusterMap> {
     /// Whether some encoding has enough shards to build a replica without a member.
     var canSalvage: Bool { self.set.hasEnoughShardsToSalvage }
 
+    /// Whether a known server is down, so that missing shards may yet return.
+    private var isServerAway: Bool {
+        let urls = Set(planner.map.connectedServers.filter { !$0.isSilent }.map(\.url))
+        return planner.map.catalog.directories.values.contains { !urls.contains($0.url) }
+    }
+
+    /// Returns whether merging a non-member has failed, and its base is gone for good.
+    func isBeyondMerging(_ directory: DirectoryID?) -> Bool {
+        guard volume.note?.errors[.merge] != nil, let replica = directory.flatMap(set.replica(in:))
+        else { return false }
+        return set.hasDoubtfulBase(replica) && !isServerAway
+    }
+
     func commands(for kind: VolumeIssue.Kind) -> [JobRequest] {
         let extraction = ExtractionPlanner(planner: planner, set: set)
         let isRefused = volume.note?.isBeyondRepair == true
