@@ -162,6 +162,7 @@ def main() -> None:
         files = Files(cluster, random.Random(seeded(options.seed, "conversion")))
         try:
             cluster.encode(files, "cold", [files.random.randint(1, 250_000) for _ in range(30)])
+            cluster.delete_in_shards(files)
             for node in cluster.nodes:
                 node.kill()
             spare = [(volume, copy_volume(cluster, files, volume)) for volume in range(2, 2 + VOLUMES_PER_VICTIM * len(victims))]

@@ -50,7 +50,7 @@ class SeaweedFSCluster(Cluster):
         return str(run([self.original, "shell", self.master_flag], words=f"lock\n{command}\nunlock\n"))
 
     def encode(self, files: Files, collection: str, sizes: list[int]) -> int:
-        """Has SeaweedFS fill and encode a volume, with deletes before and after the encoding."""
+        """Has SeaweedFS fill and encode a volume, in which some files are deleted."""
         self.ask(f"/vol/grow?count=1&collection={collection}")
         (volume,) = (int(path.stem.split("_")[1]) for path in self.base.glob(f"*/{collection}_*.dat"))
         # An assign could make SeaweedFS create more volumes.
@@ -61,10 +61,16 @@ class SeaweedFSCluster(Cluster):
         for fid in fids[1::10]:
             files.change(fid, None)
         self.shell(f"ec.encode -volumeId={volume} -collection={collection} -force")
+        # SeaweedFS 4.18 can balance before its master knows the shards, which leaves them on one server.
+        if len({path.parent for path in self.base.glob(f"*/{collection}_{volume}.ecx")}) == 1:
+            self.shell(f"ec.balance -collection={collection} -apply")
         self.await_holders(volume)
-        for fid in fids[2::10]:
-            files.change(fid, None)
         return volume
+
+    def delete_in_shards(self, files: Files) -> None:
+        """Deletes some files. Call it after the last `encode`, in which SeaweedFS 4.18 moves older shards and loses their deletes."""
+        for fid in files.live()[1::9]:
+            files.change(fid, None)
 
     def check_everywhere(self, files: Files) -> None:
         """Reads every file from every server."""
@@ -133,6 +139,7 @@ class EncodedTrial:
             # The striped and the uniform layout differ only above 10 MiB.
             cluster.encode(files, "kept", [3 << 20] + [self.random.randint(1, 200_000) for _ in range(100)])
             decoded = cluster.encode(files, "decoded", [self.random.randint(1, 20_000) for _ in range(60)])
+            cluster.delete_in_shards(files)
             self.migrate(cluster, files, self.weed)
             cluster.wait("the advice to convert", lambda: cluster.run("status", code=None, says="weed volume encode"))
             with files.excusing("changes"), load(files):
