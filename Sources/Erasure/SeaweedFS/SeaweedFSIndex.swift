@@ -48,12 +48,30 @@ package struct SeaweedFSIndex: Sendable {
 
     /// Returns the row of a key, which may be marked as deleted.
     package func find(_ key: NeedleKey, in file: any DiskFile) throws(DiskError) -> IndexRow? {
+        try search(key, in: file)?.row
+    }
+
+    /// Durably marks the rows of these keys as deleted; unknown keys are ignored.
+    package func markDeleted(_ keys: [NeedleKey], in file: any DiskFile) throws(DiskError) {
+        // A row ends with its size, which is -1 for a deleted file.
+        let size: [UInt8] = [0xFF, 0xFF, 0xFF, 0xFF]
+        for key in keys {
+            guard let found = try search(key, in: file), !found.row.isDelete else { continue }
+            let end = (found.number + 1) * UInt64(rowBytes)
+            try unsafe file.write(size.span.bytes, at: end - UInt64(size.count))
+        }
+        try file.sync()
+    }
+
+    private func search(
+        _ key: NeedleKey, in file: any DiskFile
+    ) throws(DiskError) -> (row: IndexRow, number: UInt64)? {
         var (low, high) = (UInt64(0), rowCount)
         while low < high {
             let middle = low + (high - low) / 2
             let bytes = try page(at: middle, count: 1, of: file)
             let row = SeaweedFSIndex.rows(in: bytes, rowBytes: rowBytes)[0]
-            if row.key == key { return row }
+            if row.key == key { return (row, middle) }
             if row.key < key { low = middle + 1 } else { high = middle }
         }
         return nil

@@ -144,6 +144,10 @@ final class SeaweedFSShards: Sendable {
             if hasIndex, try row(of: key) == nil {
                 throw StepError(.notFound, "volume \(name.id): needle not found")
             }
+            // An earlier attempt may have ended between the journal and the index.
+            if try isInJournal(key) {
+                try files.withLock { files throws(StepError) in try markDeleted([key], in: files) }
+            }
             try record([key])
         case .journal(let first):
             try load()
@@ -227,6 +231,19 @@ final class SeaweedFSShards: Sendable {
                 }
             }
             note(new)
+            try markDeleted(new, in: files)
+        }
+    }
+
+    /// Repeats deletes in the index for SeaweedFS 4.18, whose reads ignore the journal.
+    ///
+    /// Shards with a time of encoding come from a later release, and need no marks.
+    private func markDeleted(_ keys: [NeedleKey], in files: [SeaweedFSFile]) throws(StepError) {
+        for index in files where index.kind == .index && settings.encodedAt == 0 {
+            try access(index) {
+                let file = try $0.disk.open($0.path, .readWrite)
+                try SeaweedFSIndex(file).markDeleted(keys, in: file)
+            }
         }
     }
 

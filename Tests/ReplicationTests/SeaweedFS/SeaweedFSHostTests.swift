@@ -90,6 +90,30 @@ import Testing
         #expect(try cluster.host(2).volume(1)?.lists(1) == false)
     }
 
+    @Test func deletesAreMarkedInTheIndexOfAnOldRelease() throws {
+        let cluster = try HolderCluster { _, files in files["cold_1.vif"] = nil }
+        cluster.stop(3)
+        // File 5 is only in a journal, as after a crash during its delete.
+        for key: NeedleKey in [1, 5] { try cluster.delete(key, on: 1) }
+        cluster.start(3)
+        #expect(try cluster.read(2, on: 3) == "file 2")
+        for holder in 0..<4 {
+            let bytes = try cluster.disk(holder).readFile("/d/cold_1.ecx")
+            let marked = SeaweedFSIndex.rows(in: bytes, rowBytes: 17).filter { $0.size == -1 }
+            #expect(marked.map(\.key) == [1, 5])
+        }
+    }
+
+    @Test func aTornMarkDoesNotStopAConversion() throws {
+        let cluster = try HolderCluster { holder, files in
+            if holder == 0 { files["cold_1.ecx"]?[16] = 0xFF }
+            files["cold_1.ecj"] = SeaweedFSJournal.bytes(of: [1])
+        }
+        _ = try cluster.host(1).perform(cluster.seal())
+        #expect(try cluster.converted(1) == nil)
+        #expect(try cluster.converted(2).map(HolderCluster.text) == "file 2")
+    }
+
     @Test func shardsOfAnotherEncodingSupplyNeitherBytesNorDeletes() throws {
         let cluster = try HolderCluster { holder, files in
             guard holder == 0 else { return }
