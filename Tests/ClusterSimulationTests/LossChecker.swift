@@ -16,7 +16,7 @@ final class LossChecker {
     private var foreignFiles: [VolumeID: [Ledger.DiskNumber: Operation]] = [:]
     /// When the masters were last restored from a backup.
     private var catalogRestoredAt: Ticks?
-    /// By volume: the disks that had not reported it when restored masters first changed it.
+    /// By volume: the disks that had not reported it when restored masters first reconfigured it.
     private var absentAfterRestore: [VolumeID: Set<Ledger.DiskNumber>] = [:]
     private var changedSinceRestore: Set<VolumeID> = []
 
@@ -36,7 +36,15 @@ final class LossChecker {
     func noteRestoredCatalog() { (catalogRestoredAt, changedSinceRestore) = (world.now, []) }
 
     func noteCommit(of id: VolumeID, by leader: Leader) {
-        guard catalogRestoredAt != nil, changedSinceRestore.insert(id).inserted else { return }
+        guard catalogRestoredAt != nil, !changedSinceRestore.contains(id) else { return }
+        // An attempt that fails commits only a new epoch, which decides nothing yet.
+        var before = leader.catalog[id]
+        let after = world.register.catalog[id]
+        if let after {
+            before?.epoch = after.epoch
+            before?.revision = after.revision
+        }
+        if before != after { changedSinceRestore.insert(id) }
         let reported = leader.connections.filter { $0.report.replicas[id] != nil }
             .map(\.machine.diskNumber)
         let all = world.machines.flatMap {
