@@ -62,12 +62,16 @@ struct FanOut: Sendable {
         let replicas = locationCache.newest(id.volume, since: known)
         let (mutation, loop) = (change.mutation, change.loop)
         let pool = replicator.directories[change.volume].disk
+        let attempt = Stopwatch()
         let round = FanOutRound<ChangeReceipt>(
             id, replicator, peerCount: replicas.count, backoff
         ) { outcome in
             guard backoff.mustRepeat(outcome) else { return unlock(slot, outcome, replicas) }
             guard outcome.hasPriority else {
-                return hintLog.giveWay(id, slot, backoff, on: loop) { lock(replicas, backoff.next) }
+                let delay = backoff.delay(after: attempt.elapsed)
+                return hintLog.giveWay(id, slot, for: delay, on: loop) {
+                    lock(replicas, backoff.next)
+                }
             }
             // Only the version was too old, as it is after each attempt of a losing server. If the
             // winner gave way too, slow servers could refuse one another until the deadline.

@@ -54,6 +54,8 @@ final class HintLog: Sendable {
         var reserved: [NeedleRef: Int] = [:]
         /// The needles being replayed, and whether each got a new hint during the replay.
         var replaying: [NeedleRef: Bool] = [:]
+        /// The needles whose change has lost a conflict, and will be retried.
+        var pausing: Set<NeedleRef> = []
         var hints: [Hint: UInt64] = [:]
         /// The number of hints per volume.
         var counts: [VolumeID: Int] = [:]
@@ -327,6 +329,7 @@ final class HintLog: Sendable {
         let ref = NeedleRef(hint.fileID)
         return state.withLock { state in
             guard state.leading[ref] == nil, state.following[ref] == nil,
+                !state.pausing.contains(ref),
                 let slot = state.freeSlots.popLast()
             else { return nil }
             state.leading[ref] = []
