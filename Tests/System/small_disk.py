@@ -139,7 +139,7 @@ class Package(DiskTest):
         self.check(self.store_some(1, 1000, "ttl=1d") | self.store_some(1, 1000, "ttl=2d"))
         self.eventually(lambda: self.status().returncode == 0, "a healthy cluster")
         stop(server)
-        self.start("server", WEED_OPTIONS=str(root / "etc/weed/weed.toml"))
+        self.start("server", WEED_OPTIONS=str(root / "usr/share/weed/weed.toml"))
         self.eventually(lambda: self.status().returncode == 0, "a healthy cluster after a restart")
         expected = sorted((path.name, path.read_bytes()) for path in tree)
         for collection, entries in stored.items():
