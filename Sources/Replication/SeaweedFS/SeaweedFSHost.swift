@@ -90,6 +90,12 @@ package final class SeaweedFSHost: Sendable {
     /// The sealed shards, which are also reported as shards of their conversion's encoding.
     package var sealedShards: [ShardStatus] { state.withLock { $0.sealed } }
 
+    /// The offset width of the SeaweedFS build that wrote the shards, if their indexes agree on it.
+    package var offsetWidth: OffsetWidth? {
+        let widths = Set(state.withLock { $0.volumes }.values.compactMap(\.shards.offsetWidth))
+        return widths.count == 1 ? widths.first : nil
+    }
+
     package func hasShards(of id: VolumeID) -> Bool { find(id) != nil }
 
     /// Returns the volume if this server has its index and a shard, and no replica of it.

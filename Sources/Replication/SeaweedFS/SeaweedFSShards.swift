@@ -73,6 +73,11 @@ final class SeaweedFSShards: Sendable {
     // MARK: Reports
 
     var hasIndex: Bool { index != nil }
+    /// The width of the offsets in the index; `nil` if no row shows it.
+    var offsetWidth: OffsetWidth? {
+        guard let shape = index?.shape, shape.rowCount > 0 else { return nil }
+        return shape.rowBytes == 16 ? .four : .five
+    }
     var seal: Seal? { state.withLock { $0.seal } }
     var numbers: [Int] { state.withLock { $0.shards.keys.sorted() } }
 

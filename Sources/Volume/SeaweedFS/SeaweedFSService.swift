@@ -37,6 +37,8 @@ final class SeaweedFSService: Sendable {
         await unlessStalled(usable.map { directories.all[$0.offset] }) { [self] in
             try? await directories.shared.run { self.host.open(places) }
         }
+        // Without the width, a converted volume gets no `.idx`, which SeaweedFS 4.18 needs to start.
+        if let width = host.offsetWidth { store.tell(width) }
     }
 
     /// Starts the periodic upkeep of the shards, if there are any.

@@ -62,6 +62,7 @@ import WireMessages
             let status = try await server.send("GET", "/status").text
             #expect(status.contains(#""SeaweedFSShardCount":14"#))
             #expect(ShardSummary(server.service).collections.map(\.count) == [14])
+            #expect(server.service.store.offsetWidth == .five)
             let report = server.service.makeReport()
             #expect(report.seaweedFSShards.map(\.numbers) == [0x3fff])
             #expect(report.volumes.map(\.id) == [3] && report.absences.isEmpty)
