@@ -84,8 +84,16 @@ final class ShardChecker {
 
     /// Checks the disks after a server has carried out a request that writes or removes shards.
     func checkChange(of id: VolumeID, by server: Server, _ permit: Permit) {
+        let (before, gone) = (self[id].files, recount(id))
         var verifiedAt: Ticks? = world.now
-        for file in recount(id) {
+        // A damaged shard is not among those that are `gone`, but may have had the last good pages.
+        for file in before
+        where file.intact == nil && !self[id].files.contains(where: { $0.inode === file.inode }) {
+            verifiedAt =
+                permit.isForced
+                ? nil : permit.verifiedAt ?? retirements[file.id.encoding] ?? world.now
+        }
+        for file in gone {
             guard let encoding = file.intact, !self[id].intact(encoding).contains(file.id.number)
             else { continue }
             let isUsed = basesInUse(of: id).contains(encoding)
