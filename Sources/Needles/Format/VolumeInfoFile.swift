@@ -103,6 +103,8 @@ struct VolumeInfoFile: Decodable, Equatable {
     private static func write(
         _ fields: [String: JSONValue], _ paths: VolumePaths, on disk: any Disk
     ) throws(NeedleError) {
+        // SeaweedFS 4.18 ignores a file that has this field, and with it a raised replication.
+        let fields = fields.filter { $0.key != "readOnlyCanDelete" || !$0.value.isDefault }
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
         guard let data = try? encoder.encode(JSONValue.object(fields)) else {

@@ -329,7 +329,8 @@ typealias Pb = VolumeServerPb_VolumeServer
             try await remote.call {
                 _ = try await $0.unary(Pb.volumeMarkWritable, .with { $0.volumeID = 3 })
             }
-            #expect(try text().contains(#""readOnly":false,"readOnlyCanDelete":false"#))
+            #expect(try text().contains(#""readOnly":false"#))
+            #expect(try !text().contains("readOnlyCanDelete"))
             #expect(try await remote.fixture.post("/3,01aabbccdd", [1]).status == 201)
         }
     }
