@@ -31,6 +31,7 @@ CLUSTERS = {
     "kill-loop": "tools/kill-loop --rounds 3 --threads 4",
     "cluster-check": "tools/cluster-check --only placement,loss,wipe --limit 300",
     "move-check": "tools/move-check --only move,crash --moves 4 --crashes 3",
+    "erasure": "Tests/System/erasure.py --only three_servers,unconverted --megabytes 2 --repair-now",
 }
 # Four threads count under a contended Mutex, or without it if there is an argument. Then a thread counts and resumes
 # a continuation, once before its task has suspended and once after.
