@@ -190,7 +190,8 @@ struct Reconfiguration: Sendable {
             try requireSameMembers(row)
             if endsRoles {
                 row.unlistFormerMembers()
-                row.forgetEncodings(unusedBy: set.members)
+                // If the members have never changed, no other replica can have been encoded.
+                if row.memberEpoch > 0 { row.forgetEncodings(unusedBy: set.members) }
             }
             row.epoch += isFanningOut ? 2 : 1
         }.epoch
