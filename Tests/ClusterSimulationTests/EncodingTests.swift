@@ -161,6 +161,41 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true])
+    func aReplicaOnARetiredBaseHealsTheMemberBeforeItIsDeleted(losesShards: Bool) {
+        play { world, id in
+            try world.complete(Self.encode, for: id)
+            for key in 0..<History.keyCount { try world.put(key, in: id, on: 0) }
+            let wanted = world.contents(id, on: 0)
+            world.submit(.decode(force: false), id)
+            try world.wait(for: "the commit") { world.register.catalog[id]?.members.count == 1 }
+            world.elect(after: 3 * second)
+            for file in world.shards[id].files where losesShards { world.erasure.lose(file) }
+            guard let member = world.soundMembers(of: id).first?.server,
+                world.damage(id, on: member, isAnywhere: false)
+            else { throw World.Unmet(description: "no member was damaged") }
+            try world.waitForOrder(id)
+            try world.expect(member.contents(id) == wanted, "the files")
+        }
+    }
+
+    @Test func anEncodeIsUndoneAfterAFailedMoveAndARestart() {
+        play { world, id in
+            world.submit(.move(from: nil, to: nil), id)
+            try world.wait(for: "the copy") { world.steps(of: id).contains("catchUp") }
+            world.elect(after: millisecond)
+            world.machines[0].stop()
+            world.machines[0].start()
+            try world.waitForOrder(id, on: [0])
+            world.submit(Self.encode, id)
+            try world.wait(for: "the encoding") {
+                world.register.catalog[id]?.encodings.listed.first?.isReady == true
+            }
+            world.elect(after: millisecond)
+            try world.expectUndoneEncode(of: id)
+        }
+    }
+
     /// An election leaves a ready encoding without a user, and a rebase on its way to the member.
     @Test(arguments: [Plant.fenceReply, .rebaseEpoch])
     func aLateRebaseEitherStopsTheRetirementOrIsRefused(_ plant: Plant) {

@@ -30,11 +30,16 @@ extension JobRun {
         guard set.mayHeal(member) else {
             throw StepError(.stale, "the replica on \(member.server.url) is not reconciled yet")
         }
-        let peers = set.replicas.compactMap(\.observed)
-            .filter { $0.directory != member.directory && !set.hasAbandonedBase($0) }.compactMap {
-                $0.peer()
-            }
-        return try await direct(member, .heal(from: peers, readsAll: readsAll))
+        let others = set.replicas.compactMap(\.observed).filter { $0.directory != member.directory }
+        let peers = others.filter { !set.hasDoubtfulBase($0) }.compactMap { $0.peer() }
+        var reply = try await direct(member, .heal(from: peers, readsAll: readsAll))
+        let doubtful = others.filter(set.hasDoubtfulBase).compactMap { $0.peer() }
+        guard reply.status.damagedFiles > 0, !doubtful.isEmpty else { return reply }
+        // A replica without its shards still has its tail. What it cannot supply does not count as
+        // unresolved, or that replica could never be deleted.
+        let second = try await direct(member, .heal(from: doubtful, readsAll: false))
+        (reply.status, reply.files) = (second.status, reply.files + second.files)
+        return reply
     }
 
     func compare(_ directory: DirectoryID) async throws(StepError) {
