@@ -126,7 +126,9 @@ extension BlackBox {
             try setup.cluster.waitUntil("they are listed", "volume list 1-2") {
                 $0.output.contains("pics")
             }
-            #expect(try setup.run("backup").contains("volume 1: unchanged"))
+            // The server has a new address, so the vacuumed volume 1 counts as another replica.
+            let report = try setup.run("backup")
+            #expect(report.contains("volume 1: full") && report.contains("volume 2: unchanged"))
 
             let last = ["404", "changed", "third"]
             let files = [["first", "second", "404"], ["first", "changed", "404"], last, last]
