@@ -130,7 +130,9 @@ struct ErasureDisturbances {
 
     /// Does what status says, and then what a refusal says.
     func convert(_ id: VolumeID) {
-        _ = world.submit(.decode(force: false), id) || world.submit(.decode(force: true), id)
+        // After crashes alone every holder returns, so the operator waits instead of forcing.
+        guard !world.submit(.decode(force: false), id), !world.hasOnlyCrashes else { return }
+        world.submit(.decode(force: true), id)
     }
 
     /// Does the next thing that leads to a step of erasure coding.
