@@ -379,6 +379,24 @@ import Testing
         }
     }
 
+    @Test func aReplicaFromBeforeAVacuumIsKeptWhileTheNewBaseIsLost() {
+        play { world, id in
+            try world.complete(Self.encode, for: id)
+            try world.put(0, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)?[0]
+            world.machines[2].takeBackup()
+            try world.complete(.vacuum(threshold: 0, isAutomatic: false), for: id)
+            for file in world.shards[id].files { world.erasure.lose(file) }
+            try world.restoreSnapshot(on: 2)
+            try world.run(for: 10 * second)
+            try world.expect(world.contents(id, on: 2)?[0] == wanted, "the old replica to stay")
+            for key in 1..<History.keyCount { try world.delete(key, in: id, on: 0) }
+            try world.perform(.decode(force: true), for: id)
+            try world.waitForOrder(id)
+            try world.expect(world.servers(with: id).first?.contents(id)?[0] == wanted, "the file")
+        }
+    }
+
     @Test func aRecoveryVoidsARetirementThatNeverCommitted() {
         play(catching: [.recoveredRetirement]) { world, id in
             try world.complete(Self.encode, for: id)

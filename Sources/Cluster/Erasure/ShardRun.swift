@@ -125,11 +125,13 @@ struct ShardRun: Sendable {
         return read
     }
 
-    /// Throws unless every shard was read, and has the encoding's checksum.
-    func requireIntact(_ encoding: Encoding) async throws(StepError) {
+    /// Throws unless all shards but `spare` were read, and have the encoding's checksum.
+    func requireIntact(_ encoding: Encoding, tolerating spare: Int = 0) async throws(StepError) {
         var shards = ShardSet(encoding, among: try job.currentReplicas().shards)
-        if shards.isComplete { shards = ShardSet(encoding, among: try await read(shards.intact)) }
-        guard !shards.isComplete else { return }
+        if shards.lacking.count <= spare {
+            shards = ShardSet(encoding, among: try await read(shards.intact))
+        }
+        guard shards.lacking.count > spare else { return }
         throw StepError(
             .failed, "volume \(id) has no intact copy of shard \(shards.lacking.listed())")
     }

@@ -123,11 +123,13 @@ extension JobRun {
         guard staying.allSatisfy({ $0.base != nil }) else { return }
         for base in set.bases.map(\.encoding)
         where staying.contains(where: { $0.base?.id == base.id }) {
-            let losesNothing = directories.allSatisfy { directory in
-                guard let leaving = set.replica(in: directory) else { return false }
-                return leaving.base?.id == base.id || set.hasAbandonedBase(leaving)
-            }
-            if !losesNothing { try await ShardRun(self).requireIntact(base) }
+            let leaving = directories.map(set.replica(in:)).filter { $0?.base?.id != base.id }
+            guard !leaving.isEmpty else { continue }
+            // A replica on an abandoned base may block a repair, so it does not wait for a rebuild.
+            // But it has the last copy of some files if the members cannot read theirs.
+            let areAbandoned = leaving.allSatisfy { $0.map(set.hasAbandonedBase) == true }
+            try await ShardRun(self).requireIntact(
+                base, tolerating: areAbandoned ? base.ratio.parity : 0)
         }
     }
 
