@@ -196,6 +196,27 @@ import Testing
         }
     }
 
+    @Test func anEncodeIsUndoneAfterTwoOutages() {
+        play(copies: 2) { world, id in
+            var row: VolumeRow? { world.register.catalog[id] }
+            func restartMembers() {
+                for machine in world.soundMembers(of: id) {
+                    machine.crash()
+                    machine.start(after: second)
+                }
+            }
+            try world.complete(.move(from: world.key(0), to: nil), for: id)
+            world.submit(Self.encode, id)
+            try world.wait(for: "the encoding") { row?.encodings.listed.first?.isReady == true }
+            let epoch = row?.memberEpoch
+            restartMembers()
+            try world.wait(for: "a new epoch") { row?.memberEpoch != epoch }
+            restartMembers()
+            try world.waitForOrder(id)
+            try world.expect(world.shards[id].files.isEmpty, "a plain volume")
+        }
+    }
+
     /// An election leaves a ready encoding without a user, and a rebase on its way to the member.
     @Test(arguments: [Plant.fenceReply, .rebaseEpoch])
     func aLateRebaseEitherStopsTheRetirementOrIsRefused(_ plant: Plant) {

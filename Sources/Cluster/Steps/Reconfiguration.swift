@@ -458,7 +458,10 @@ struct Reconfiguration: Sendable {
             replica.role != .retired && directories[replica.directory] != nil
                 && !members.contains { $0.directory == replica.directory }
         }
-        guard excludes || hasFormerMembers || added != nil else { return }
+        // Without the proof, the shards of an interrupted encode would be left to an operator.
+        let hasUnusedShards =
+            !set.row.formerMembers.isEmpty && set.row.encodings.listed.count > set.bases.count
+        guard excludes || hasFormerMembers || hasUnusedShards || added != nil else { return }
         let results = await members.inParallel { member throws(StepError) in
             try await job.direct(member.replica, .storeEpoch, epoch: epoch)
         }
