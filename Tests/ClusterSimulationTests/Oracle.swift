@@ -133,6 +133,8 @@ final class History {
     /// Replicas that may lack acknowledged changes by a fault, until they are reconciled.
     var rolledBack: Set<DirectoryID> = []
     var lastRollback: Ticks = -1
+    /// Whether a surplus member was removed without a reconfiguration, and none has followed yet.
+    var hasLostSurplusMember = false
     /// Whether the key in the header of some record was damaged.
     var hasGarbledKey = false
     /// By machine: what its replica had before it was damaged and lost its index.

@@ -74,6 +74,14 @@ extension World {
         guard let history = oracle.volumes[id] else { return }
         let (earlier, before) = (history.row, history.row?.members ?? [])
         history.row = register.catalog[id].map(folded)
+        if let row = history.row, row.memberEpoch != earlier?.memberEpoch {
+            // The commit of a reconfiguration has the epoch that its first commit began.
+            let isReconfigured = row.epoch == earlier?.epoch
+            let losesSurplus =
+                row.members.count < before.count && row.members.count >= row.replication.copies
+            history.hasLostSurplusMember =
+                !isReconfigured && (history.hasLostSurplusMember || losesSurplus)
+        }
         // The operator has accepted a stale replica, and with it the loss of what that lacks.
         if leader?.scheduler.running[id]?.kind == .accept {
             history.rolledBack.formUnion(

@@ -87,7 +87,9 @@ extension World {
     func checkAudit(_ change: CatalogChange, by proposer: Leader) {
         guard case .put(let row) = change, row.hasDiverged,
             proposer.catalog[row.id]?.mode == .epochs,
-            row.id != divergedVolume
+            row.id != divergedVolume,
+            // That member may have been the only one to know of a partial write.
+            oracle.volumes[row.id]?.hasLostSurplusMember != true
         else { return }
         fail(
             5, "members are reported as diverged although a change explains it: \(describe(row.id))"
