@@ -67,12 +67,16 @@ struct ClientChange: Change {
             world.timeline.after(3 * second) {
                 respond(.success(.failure(.indeterminate("timeout"))))
             })
+        // A duplicate carries the same token, even if its sender has the right key by then.
+        let isRefused = Box(false)
         world.request(
             from: server.machine.number, to: world.machine(at: peer),
             {
                 [operation, sender = server.machine]
                 (member, reply: @escaping Completion<ChangeOutcome<Void>>) in
+                if isRefused.value { return reply(.success(.failure(.refused("wrong jwt")))) }
                 guard sender.hasWrongKey == member.machine.hasWrongKey else {
+                    isRefused.value = true
                     let history = world.oracle.volumes[operation.volume]
                     if history?.refusedSince == nil { history?.refusedSince = world.now }
                     return reply(.success(.failure(.refused("wrong jwt"))))
