@@ -227,6 +227,15 @@ import Testing
         #expect(state.catalog[3]?.encodings == expected)
     }
 
+    @Test func theTimeOfADecodeKeepsItsFormat() throws {
+        var row = Self.row(3, [])
+        row.encodings.decodedAt = 300
+        let command = MasterCommand.changeCatalog([.put(row)])
+        // The row ends with the flags, the failure domain, the time and two empty lists.
+        #expect(command.encoded.suffix(6) == [4, 0, 0xAC, 0x02, 0, 0])
+        #expect(try MasterCommand(decoding: command.encoded) == command)
+    }
+
     @Test func seaweedFSVolumesAreStoredWithinTheServerID() throws {
         var row = DirectoryRow(name: "a", serverID: "s", url: "h:1")
         row.seaweedFSVolumes = [3, 40]
