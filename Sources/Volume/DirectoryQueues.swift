@@ -86,15 +86,6 @@ struct Directories: Sendable {
     }
 }
 
-extension VolumeService {
-    /// Waits for `work`, but gives up if a directory is stalled after `grace` has passed.
-    package func waitUnlessStalled(grace: Duration, _ work: @escaping @Sendable () async -> Void)
-        async
-    {
-        await unlessStalled(directories.all, grace: grace, work)
-    }
-}
-
 /// Returns the result of `work`, or `nil` if one of the directories stalls first.
 ///
 /// Stalls are checked every second after `grace`. Abandoned work keeps running.

@@ -256,6 +256,19 @@ public final class VolumeService: Sendable {
         }
     }
 
+    /// Runs `drain`, which waits for the last gRPC calls before a shutdown.
+    ///
+    /// A call whose thread is blocked cannot be cancelled. After `grace`, this method therefore closes
+    /// the connections to peers, which may hang, and stops waiting if a disk is stalled.
+    package func endCalls(grace: Duration, _ drain: @escaping @Sendable () async -> Void) async {
+        let timer = Task { [channels = replicaEnvironment.channels] in
+            try await Task.sleep(for: grace)
+            await channels.close()
+        }
+        defer { timer.cancel() }
+        await unlessStalled(directories.all, grace: grace, drain)
+    }
+
     /// The main HTTP port.
     public var port: Int { state.withLock { $0.server?.port } ?? configuration.port }
 

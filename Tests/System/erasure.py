@@ -397,6 +397,31 @@ def stalled(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     cluster.run("volume verify", volume)
 
 
+def shutdown(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
+    """A server that sends shards to hung peers still stops after its grace period, and the encode can be repeated."""
+    cluster.start(0)
+    cluster.join(*(cluster.new_server("-maintenanceMBps=40") for _ in range(3)))
+    (volume,) = cluster.grow("cold")
+    for _number in range(30):
+        files.add("collection=cold", files.random.randbytes(4 << 20))
+    (source,) = cluster.members(volume)
+    receivers = [server for server in cluster.servers if server is not source]
+    command = cluster.spawn("volume", "encode", "-shards=4+2", cluster.master_flag, volume)
+    cluster.wait("the first shards", lambda: all(any(server.directory.glob("cold_*.tmp")) for server in receivers))
+    for server in receivers:
+        server.pause()
+    # The systemd units kill a server after 60 s.
+    check(source.terminate(60) == 0, "the server did not stop by itself")
+    for server in receivers:
+        server.resume()
+    cluster.finish(command, code=1)
+    source.start()
+    cluster.await_servers()
+    cluster.settle(0)
+    encode(cluster, volume)
+    files.read_all()
+
+
 def full_disk(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     """An encode that finds a disk full leaves the replicas alone, and works once there is room."""
     if subprocess.run(["unshare", "--mount", "true"], capture_output=True).returncode:
@@ -534,8 +559,8 @@ def unconverted(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
 
 
 SCENARIOS = {scenario.__name__: scenario for scenario in (
-    five_servers, three_servers, reads, commands, moves, offline, expiry, policy, secure, kills, stalled, full_disk,
-    few_servers, disasters, unconverted)}
+    five_servers, three_servers, reads, commands, moves, offline, expiry, policy, secure, kills, stalled, shutdown,
+    full_disk, few_servers, disasters, unconverted)}
 
 
 def main() -> None:

@@ -168,10 +168,7 @@ struct VolumePart: Sendable {
             try? await Task.sleep(for: .seconds(settings.preStopSeconds))
         }
         let grace = Duration.seconds(ServerProcess.graceSeconds)
-        // A gRPC call that is blocked on a stalled disk cannot be cancelled, so limit the wait.
-        await service.waitUnlessStalled(grace: grace) { [remote] in
-            await remote.shutdown(grace: grace)
-        }
+        await service.endCalls(grace: grace) { [remote] in await remote.shutdown(grace: grace) }
         await service.shutdown(grace: grace)
         await channels.close()
         let stalled = service.store.abandonedDirectories
