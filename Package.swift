@@ -169,8 +169,8 @@ let package = Package(
         tests(
             "ProcessTests",
             [
-                "Bytes", "Flags", "HTTPServer", "Log", "Model", "RPC", "ReplicaControl", "Security",
-                "Sockets", "TestSupport", "WireMessages", "weed",
+                "Bytes", "Flags", "HTTPServer", "Log", "Model", "Platform", "RPC", "ReplicaControl",
+                "Security", "Sockets", "TestSupport", "WireMessages", "weed",
             ]),
         tests(
             "RPCTests",

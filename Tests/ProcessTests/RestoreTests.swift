@@ -1,4 +1,5 @@
 import Foundation
+import Platform
 import TestSupport
 import Testing
 
@@ -115,6 +116,18 @@ extension BlackBox {
             #expect(try setup.get(one) == "new version")
         }
 
+        /// Changes the server in a record of the fixture, and updates the record's checksum.
+        private func replaceSource(in path: String, with server: String) throws {
+            let text = try String(contentsOfFile: path, encoding: .utf8)
+            let record = text.components(separatedBy: #""record":"#)[1].dropLast(2)
+                .replacing("127.0.0.1:8080", with: server)
+            let bytes = Array(record.utf8)
+            let checksum = String(unsafe CRC32C.checksum(bytes.span.bytes), radix: 16)
+            let digits = ("0000000" + checksum).suffix(8)
+            try #"{"format":1,"crc32c":"\#(digits)","record":\#(record)}\#n"#
+                .write(toFile: path, atomically: true, encoding: .utf8)
+        }
+
         @Test("a directory of 0.2 restores in every generation, and the next run continues it")
         func releasedDirectory() throws {
             let setup = try BackupSetup(servers: 0, volume: nil)
@@ -126,9 +139,11 @@ extension BlackBox {
             try setup.cluster.waitUntil("they are listed", "volume list 1-2") {
                 $0.output.contains("pics")
             }
-            // The server has a new address, so the vacuumed volume 1 counts as another replica.
-            let report = try setup.run("backup")
-            #expect(report.contains("volume 1: full") && report.contains("volume 2: unchanged"))
+            // The backup of a vacuumed volume continues only from the same address.
+            try replaceSource(
+                in: "\(setup.directory)/generations/volumes/1/3.json", with: setup.cluster.server(0)
+            )
+            #expect(try setup.run("backup").contains("volume 1: unchanged"))
 
             let last = ["404", "changed", "third"]
             let files = [["first", "second", "404"], ["first", "changed", "404"], last, last]
