@@ -74,8 +74,11 @@ import Testing
     /// Seeds that found something once: torn headers taken for whole records, bytes of a failed
     /// batch that came back, a rename that a kill had left unsynced; and one that the simulation was
     /// too strict with, about damage that is remembered.
+    ///
+    /// The last made the search for a seal endless.
     @Test(arguments: [
         11, 13, 17, 106, 113, 334, 566, 603, 1041, 1139, 1585, 1661, 10728, 31671, 325_951_073,
+        764_749_273,
     ])
     func seedsThatFailedOnceHold(_ seed: UInt64) throws {
         for isDirect in [false, true] { try World(seed: seed, isDirect: isDirect).run() }

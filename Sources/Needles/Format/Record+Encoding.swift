@@ -209,14 +209,9 @@ extension Record {
         torn.writeImmutableBuffer(buffer.getSlice(at: parts.fields, length: rest) ?? ByteBuffer())
         let left = Record.seal(
             crc: CRC32C.checksum(torn.readableBytesSpan), isDelete: false, room: padding)
-        if left >> unused == seal >> unused { return true }
-        // The last sector, with the end of the time and the padding, may be lost as well.
-        let end = parts.offset + length(size: parts.size, version: 3)
-        guard end % sector == 8 else { return false }
-        for i in 0..<8 - padding { torn.setInteger(UInt8(0), at: torn.writerIndex - 1 - i) }
-        let least = Record.seal(
-            crc: CRC32C.checksum(torn.readableBytesSpan), isDelete: false, room: padding)
-        return least >> unused == 0
+        // A tear that also takes the end of the time is left to the scanner, because no increment
+        // could change its seal.
+        return left >> unused == seal >> unused
     }
 
     private static func crc(_ buffer: ByteBuffer, _ parts: Parts) -> UInt32 {

@@ -331,10 +331,16 @@ struct RecordScanner {
         let isDelete =
             header.size == 0
             && hasPadding(Record.seal(crc: crc, isDelete: true, room: width), at: rest, padding)
+        // weed never writes a short seal that equals SeaweedFS's padding. Such a match is therefore
+        // chance, and must not vouch for a record whose cookie and padding a tear has zeroed.
+        let mayMatchByChance =
+            header.cookie == 0 && data.version == 3 && width < 4 && padding == width
+            && hasPadding(header.size, at: rest, padding)
         let isOwn =
             isDelete
-            || hasPadding(
-                Record.seal(crc: crc, isDelete: false, room: width), at: rest, padding)
+            || !mayMatchByChance
+                && hasPadding(
+                    Record.seal(crc: crc, isDelete: false, room: width), at: rest, padding)
         let isForeign = !isOwn && hasPadding(header.size, at: rest, padding)
         var fault: SealFault?
         if !isOwn, data.version == 3, padding >= 4,
