@@ -14,7 +14,7 @@ import Testing
     /// each with what `tear` leaves of it; and says how many the scanner takes for whole.
     private func survivors(
         count: Int, cookie: (Int) -> UInt32 = { UInt32($0 + 1) &* 0x9e37_79b1 | 1 },
-        tear: (inout [UInt8], _ lastSector: Int) -> Void
+        length: Int? = nil, tear: (inout [UInt8], _ lastSector: Int) -> Void
     ) throws -> Int {
         let bench = Bench()
         let volume = try bench.create()
@@ -26,7 +26,7 @@ import Testing
             let offset = (file.count / SealTests.sector + 1) * SealTests.sector - 8
             file += [UInt8](repeating: 0, count: offset - file.count)
             // half of them have a padding of one byte
-            let length = index % 2 == 0 ? 463 + index % 12 * 8 : 460 + index % 97
+            let length = length ?? (index % 2 == 0 ? 463 + index % 12 * 8 : 460 + index % 97)
             let bytes = pattern(UInt64(index), length)
             var content = NeedleContent(body: .bytes(ByteBuffer(bytes: bytes)))
             content.name = "n"
@@ -69,6 +69,15 @@ import Testing
         let whole = try survivors(count: 6000) { record, last in
             for i in 0..<8 { record[i] = 0 }
             if record.count - last <= 8 { for i in last..<record.count { record[i] = 0 } }
+        }
+        #expect(whole == 0)
+    }
+
+    @Test func aZeroedSealThatMatchesByChanceIsNotTrusted() throws {
+        // With this length, the last sector has seven bytes of the time and one byte of the seal.
+        let whole = try survivors(count: 3000, length: 487) { record, last in
+            #expect(record.count - last == 8)
+            for i in 0..<8 { (record[i], record[last + i]) = (0, 0) }
         }
         #expect(whole == 0)
     }

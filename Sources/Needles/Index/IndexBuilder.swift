@@ -120,8 +120,8 @@ struct IndexBuilder {
     /// Sets an entry taken from another index, whose record is missing from the data file.
     mutating func set(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
         let old = try self.entry(key)
-        if old == nil { counts.files += 1 }
-        if entry.isDeleted, old?.isDeleted == false { counts.deletes += 1 }
+        if old?.isDeleted ?? true { counts.files += 1 }
+        if entry.isDeleted { counts.deletes += 1 }
         counts.maxKey = max(counts.maxKey, key)
         try put(key, entry)
     }

@@ -19,8 +19,7 @@ struct LegacyIndex {
     /// The length of a partial entry at the end of the file.
     let tornBytes: Int
 
-    /// Opens `path`, and detects the entry width by matching the first entries against the data
-    /// file.
+    /// Opens `path`, and detects the entry width by matching entries against the data file.
     ///
     /// `declared` is the offset size that the volume's `.vif` file states, 4 or 5. It decides if
     /// both widths match equally well. Returns `nil` if the file does not exist or the width cannot
@@ -50,7 +49,7 @@ struct LegacyIndex {
 
     /// Opens an index that was received together with a data file of `length` bytes.
     ///
-    /// Matching entries against the first records is only a fallback here, because those records
+    /// Matching entries against records is only a fallback here, because those records
     /// may be damaged. If exactly one entry width yields only offsets below `length`, that width is
     /// used. Returns `nil` if the index is empty or the width cannot be determined.
     init?(received file: any DiskFile, data: DataFile, length: UInt64) throws(NeedleError) {
@@ -84,28 +83,39 @@ struct LegacyIndex {
         _ file: any DiskFile, length: UInt64, data: DataFile, declared: Int?
     ) throws(NeedleError) -> Int? {
         if length == 0 { return declared ?? 17 }
-        let head = try readBuffer(file, at: 0, count: Int(min(length, 16 * 17 * 4)))
         var candidates: [Int] = [17, 16]
         if let declared, candidates.contains(declared) {
             candidates = [declared] + candidates.filter { $0 != declared }
         }
         // Choose the width with which the most entries point to a record with the same key.
-        var best: (width: Int, hits: Int)?
-        for width in candidates {
-            var hits = 0
-            for row in 0..<min(16, head.readableBytes / width) {
-                guard let row = Row(head.readableBytesSpan, at: row * width, width: width),
-                    row.offset >= data.superBlock.firstRecord || row.offset == 0
-                else { continue }
-                if row.offset == 0 {
-                    hits += 1
-                } else if let header = try data.header(at: row.offset), header.id == row.key {
-                    hits += 2
+        var scores = candidates.map { (width: $0, matches: 0, withoutOffset: 0) }
+        // A sample begins with an entry of either width. The first records may be damaged, so ever
+        // more distant samples are read until one decides.
+        let sampleBytes: UInt64 = 16 * 17
+        var start: UInt64 = 0
+        while start < length, scores[0].matches == scores[1].matches {
+            let sample = try readBuffer(
+                file, at: start, count: Int(min(length - start, sampleBytes)))
+            for (index, width) in candidates.enumerated() {
+                for row in 0..<min(16, sample.readableBytes / width) {
+                    guard let row = Row(sample.readableBytesSpan, at: row * width, width: width)
+                    else { continue }
+                    if row.offset == 0 {
+                        scores[index].withoutOffset += 1
+                    } else if row.offset >= data.superBlock.firstRecord, row.key != 0,
+                        try data.header(at: row.offset)?.id == row.key
+                    {
+                        scores[index].matches += 1
+                    }
                 }
             }
-            if hits > best?.hits ?? 0 { best = (width, hits) }
+            start = max(2 * start, sampleBytes)
         }
+        // SeaweedFS writes some deletes without an offset, but entries of the wrong width look alike.
+        let best = scores.filter { $0.matches > 0 }
+            .max { ($0.matches, $0.withoutOffset) < ($1.matches, $1.withoutOffset) }
         return best?.width ?? declared
+            ?? scores.first { $0.withoutOffset > 0 && length % UInt64($0.width) == 0 }?.width
     }
 
     /// Calls `body` for every entry in file order.

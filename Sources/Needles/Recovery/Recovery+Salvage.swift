@@ -28,10 +28,19 @@ extension Recovery {
                 }
                 return
             }
-            try builder.set(key, entry)
-            if !entry.isDeleted { walk.noteLost(key, at: entry.offset) }
+            try Recovery.addLost(key, entry, &walk, into: &builder)
         }
         return true
+    }
+
+    /// Adds the entry of a lost record, which may have been deleted since its index was written.
+    private static func addLost(
+        _ key: NeedleKey, _ entry: IndexEntry, _ walk: inout Walk, into builder: inout IndexBuilder
+    ) throws(NeedleError) {
+        var entry = entry
+        if walk.deletes(key, lostAt: entry.offset) { entry.isDeleted = true }
+        try builder.set(key, entry)
+        if !entry.isDeleted { walk.noteLost(key, at: entry.offset) }
     }
 
     /// Calls `body` for each entry with a valid checksum, and stops at the first unreadable page.
@@ -83,8 +92,8 @@ extension Recovery {
                 try builder.set(key, known)
             } else {
                 if known != nil, try !isLost(row, walk, builder.data) { continue }
-                try builder.set(key, IndexEntry(offset: row.offset, size: UInt32(row.size)))
-                walk.noteLost(key, at: row.offset)
+                let entry = IndexEntry(offset: row.offset, size: UInt32(row.size))
+                try Recovery.addLost(key, entry, &walk, into: &builder)
                 note("needle \(hex(key)) is in .idx but has no complete record in the data file")
             }
         }

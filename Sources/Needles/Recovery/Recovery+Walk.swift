@@ -37,6 +37,27 @@ extension Recovery {
         var gaps: [Range<UInt64>] = []
         /// Files whose newest record may be damaged.
         var damagedFiles: [NeedleKey: DamagedFile] = [:]
+        /// The offsets of the tombstones that may have deleted a lost record.
+        ///
+        /// The index cannot tell, because a deleted entry keeps the offset of the file's record.
+        private var tombstones: [NeedleKey: UInt64] = [:]
+
+        init(start: UInt64) { (self.start, end) = (start, start) }
+
+        /// Returns whether a tombstone follows the lost record of a key at `offset`.
+        func deletes(_ key: NeedleKey, lostAt offset: UInt64) -> Bool {
+            tombstones[key] ?? 0 > offset
+        }
+
+        /// Remembers a tombstone if damage lies between it and the last known record of its key.
+        mutating func noteTombstone(_ record: ScannedRecord, _ builder: IndexBuilder)
+            throws(NeedleError)
+        {
+            guard let damage = unreadable.last,
+                try builder.entry(record.header.id)?.offset ?? 0 < damage.upperBound
+            else { return }
+            tombstones[record.header.id] = record.offset
+        }
 
         /// The first damage message and the total count.
         var damageSummary: String {
@@ -128,14 +149,14 @@ extension Recovery {
         var scanner = RecordScanner(data, from: start, to: length, rejectsBrokenSeals: isOwn)
         // If the last record lacks only padding, `walk.end` exceeds the file length, which keeps
         // the next record aligned.
-        var walk = Walk(start: start, end: start)
+        var walk = Walk(start: start)
         var expectsSeal = isOwn
         while true {
             switch try scanner.next() {
             case .end:
                 return walk
             case .record(let record):
-                try apply(record, hints, &builder)
+                try apply(record, &walk, hints, &builder)
                 walk.end = record.end
                 if expectsSeal, record.fault?.isInSeal == false {
                     // The data is intact but the metadata checksum is wrong, so the key may be
@@ -228,7 +249,7 @@ extension Recovery {
         try apply(
             ScannedRecord(
                 offset: offset, header: header, length: damaged.length, appendedAt: 0,
-                isMarkedEmpty: damaged.isMarkedEmpty), hints, &builder)
+                isMarkedEmpty: damaged.isMarkedEmpty), &walk, hints, &builder)
         walk.end = damaged.end
         walk.unreadable.append(offset..<damaged.end)
         walk.note(header.id, DamagedFile(cookie: header.cookie, offset: offset, found: reason))
@@ -239,11 +260,13 @@ extension Recovery {
     }
 
     private func apply(
-        _ record: ScannedRecord, _ hints: LegacyHints, _ builder: inout IndexBuilder
+        _ record: ScannedRecord, _ walk: inout Walk, _ hints: LegacyHints,
+        _ builder: inout IndexBuilder
     ) throws(NeedleError) {
         let isDelete =
             record.header.size == 0 && !record.isMarkedEmpty
             && !hints.emptyFiles.contains(record.offset)
+        if isDelete { try walk.noteTombstone(record, builder) }
         try builder.applySummarizing(record, isDelete: isDelete)
     }
 
