@@ -337,6 +337,19 @@ import Testing
         }
     }
 
+    @Test func aNewLeaderAddsTheMembersForAStrongerRatio() {
+        play(servers: 5) { world, id in
+            let ratio = ShardRatio(data: 2, parity: 3)
+            try world.complete(Self.encode, for: id)
+            world.submit(.encode(ratio, force: false), id)
+            try world.wait(for: "the first member on the new shards") {
+                world.shards.basesInUse(of: id).contains { $0.ratio == ratio }
+            }
+            world.elect(after: millisecond)
+            try world.wait(for: "a fourth member") { world.holders(of: id).count == 4 }
+        }
+    }
+
     @Test func thePolicyWaitsAfterADecodeEvenUnderANewLeader() {
         play { world, id in
             var isEncoded: Bool { world.health(of: id)?.set.isEncoded == true }

@@ -91,9 +91,6 @@ struct EncodingPlanner<Map: ClusterMap> {
         let isFirst = row.encodings.plainReplication == nil
         let keepsSetting = !isFirst && ratio == set.base?.encoding.ratio
         job.replication = keepsSetting ? row.replication : replication(for: layout.placement)
-        if !isFirst, job.replication != row.replication {
-            job.steps.append(.reconfigure(MemberChange(replication: job.replication)))
-        }
         job.steps.append(.plan(.completion))
         return job
     }
@@ -195,16 +192,20 @@ struct EncodingPlanner<Map: ClusterMap> {
 
     // MARK: Finishing and undoing
 
-    /// Plans to raise the replication setting of a volume that is newly encoded, or has one member.
+    /// Plans to raise the replication setting of a volume that has a new ratio, or one member.
     func raising() -> Job? {
-        guard set.needsRaisedReplication, isSettled, let base = set.base, base.isComplete
-        else { return nil }
+        guard isSettled, let base = set.base, base.isComplete else { return nil }
+        // The earlier encoding stays listed until after this job, so a new leader sees the change.
+        let hasNewRatio = row.encodings.listed.prefix { $0.encoding.id != base.encoding.id }
+            .contains { $0.encoding.ratio != base.encoding.ratio }
+        guard set.needsRaisedReplication || hasNewRatio else { return nil }
         let placement = ShardPlacement(base, .server)
         var change = MemberChange(replication: replication(for: placement))
         if row.encodings.plainReplication == nil {
             change.transition = .toEncoded
         } else {
-            // An operator lowered the setting for lack of servers, so it stays until they are back.
+            // An operator may have lowered the setting for lack of servers, so it stays until
+            // they are back.
             let hasRoom = placement.holders.allSatisfy { holder in
                 set.members.contains { $0.server.key == holder.key }
                     || planner.whyIneligible(holder, for: set) == nil
