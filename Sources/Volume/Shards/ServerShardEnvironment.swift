@@ -86,7 +86,8 @@ struct ServerShardEnvironment: ShardEnvironment {
     func buildReplica(
         _ extraction: ShardExtraction, from base: any BaseSource, isCancelled: () -> Bool
     ) throws(StepError) -> UInt64 {
-        if let maintenanceRefusal { throw StepError(.refused, maintenanceRefusal) }
+        // The leader takes the kind `.refused` to mean that only a forced extraction can succeed.
+        if let maintenanceRefusal { throw StepError(.failed, maintenanceRefusal) }
         var lostFiles: UInt64 = 0
         do {
             _ = try directories.store.build(
