@@ -92,9 +92,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
     var lacksShards: Bool { presentShards < holders.ratio.total }
 
     /// The number of distinct shards on responsive holders.
-    private var presentShards: Int {
-        holders.reduce(0) { $0 | ($1.server.isSilent ? 0 : $1.numbers) }.nonzeroBitCount
-    }
+    private var presentShards: Int { holders.responsiveNumbers.nonzeroBitCount }
 
     /// Plans to turn SeaweedFS's shards into a plain volume.
     func conversion(force: Bool) throws(Obstacle) -> Job {

@@ -31,6 +31,11 @@ extension [SeaweedFSHolder] {
     ///
     /// A holder that has lost its `.vif` file assumes the standard ratio, so any other one wins.
     package var ratio: ShardRatio { compactMap(\.ratio).first { $0 != .standard } ?? .standard }
+
+    /// A bit for each shard that a responsive holder has.
+    package var responsiveNumbers: UInt32 {
+        reduce(0) { $0 | ($1.server.isSilent ? 0 : $1.numbers) }
+    }
 }
 
 extension ClusterMap {

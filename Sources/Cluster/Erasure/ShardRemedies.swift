@@ -12,9 +12,6 @@ struct ShardRemedies<Map: ClusterMap> {
         (self.planner, self.volume, self.set) = (planner, volume, volume.set)
     }
 
-    /// Whether some encoding has enough shards to build a replica without a member.
-    var canSalvage: Bool { self.set.hasEnoughShardsToSalvage }
-
     /// Whether a known server is down, so that missing shards may yet return.
     private var isServerAway: Bool {
         let urls = Set(planner.map.connectedServers.filter { !$0.isSilent }.map(\.url))
@@ -51,7 +48,8 @@ struct ShardRemedies<Map: ClusterMap> {
             return isRefused || extraction.lacksShards ? [.decode(force: true)] : []
         case .unlistedShards where extraction.isUnconverted:
             return [.decode(force: extraction.lacksShards)]
-        case .unlistedShards where set.hasOnlyShards && canSalvage: return [.decode(force: true)]
+        case .unlistedShards where set.hasOnlyShards && set.hasEnoughShardsToSalvage:
+            return [.decode(force: true)]
         case .unlistedShards: return !set.isLive || set.isActive ? [.discardShards] : []
         default: return []
         }

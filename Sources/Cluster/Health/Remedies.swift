@@ -20,7 +20,7 @@ package struct Remedies<Map: ClusterMap> {
         let server = issue.directory.flatMap(set.replica(in:))?.server.key
         switch issue.kind {
         case .lost:
-            return ShardRemedies(planner, volume).canSalvage ? [.decode(force: true)] : [.forget]
+            return set.hasEnoughShardsToSalvage ? [.decode(force: true)] : [.forget]
         case .shardsLost, .shardsMissing, .shardDamaged, .shardsMisplaced, .converting,
             .unlistedShards:
             return ShardRemedies(planner, volume).commands(for: issue.kind)

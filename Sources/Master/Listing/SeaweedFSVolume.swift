@@ -18,7 +18,7 @@ struct SeaweedFSVolume {
         guard !holders.isEmpty, topology.catalog[id]?.stage != .converting
         else { return nil }
         self.id = id
-        let numbers = holders.reduce(UInt32(0)) { $0 | ($1.server.isSilent ? 0 : $1.numbers) }
+        let numbers = holders.responsiveNumbers
         present = numbers.nonzeroBitCount
         total = max(holders.ratio.total, UInt32.bitWidth - numbers.leadingZeroBitCount)
     }
