@@ -45,11 +45,13 @@ import Testing
         #expect(try UInt64(legacyRows(volume).count) == volume.legacyIndex().length)
     }
 
-    @Test(arguments: [16, 17])
-    func aLegacyIndexIsReadAlthoughItsFirstRecordsAreLost(width: Int) throws {
+    @Test(arguments: [16, 17], [1...30, 2...272, 1...272])
+    func aLegacyIndexNamesTheLostFiles(width: Int, lost: ClosedRange<NeedleKey>) throws {
         let bench = Bench()
+        bench.sync = .none
         var volume = try bench.create()
-        for key in NeedleKey(1)...100 { try volume.put(key, pattern(key, 100)) }
+        // With this many entries, the length of the `.idx` fits both widths.
+        for key in NeedleKey(1)...272 { try volume.put(key, pattern(key, 100)) }
         volume.close()
         let all = try records(bench)
         var rows = ByteBuffer()
@@ -60,14 +62,16 @@ import Testing
         }
         try bench.scratch.write("1.idx", Array(rows.readableBytesView))
         try bench.scratch.edit(bench.dataFile) { bytes in
-            for place in all[0].offset..<all[30].offset { bytes[Int(place)] = 0 }
+            for record in all where lost.contains(record.header.id) {
+                for place in record.offset..<record.end { bytes[Int(place)] = 0 }
+            }
         }
         bench.removeIndexes()
 
         volume = try bench.open().volume
         defer { volume.close() }
-        #expect((1...100).filter(volume.readsAsDamaged) == Array(1...30))
-        #expect(volume.state.withLock { [$0.counts.files, $0.counts.maxKey] } == [100, 100])
+        #expect((1...272).filter(volume.readsAsDamaged) == Array(lost))
+        #expect(volume.state.withLock { [$0.counts.files, $0.counts.maxKey] } == [272, 272])
     }
 
     private func legacyRows(_ volume: Volume) throws -> [UInt8] {

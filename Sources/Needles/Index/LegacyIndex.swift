@@ -87,8 +87,8 @@ struct LegacyIndex {
         if let declared, candidates.contains(declared) {
             candidates = [declared] + candidates.filter { $0 != declared }
         }
-        // Choose the width with which the most entries point to a record with the same key.
-        var scores = candidates.map { (width: $0, matches: 0, withoutOffset: 0) }
+        // Choose the width with which the most entries point to their record.
+        var scores = candidates.map { (width: $0, matches: 0, lowOffsets: 0) }
         // A sample begins with an entry of either width. The first records may be damaged, so ever
         // more distant samples are read until one decides.
         let sampleBytes: UInt64 = 16 * 17
@@ -100,22 +100,27 @@ struct LegacyIndex {
                 for row in 0..<min(16, sample.readableBytes / width) {
                     guard let row = Row(sample.readableBytesSpan, at: row * width, width: width)
                     else { continue }
-                    if row.offset == 0 {
-                        scores[index].withoutOffset += 1
-                    } else if row.offset >= data.superBlock.firstRecord, row.key != 0,
-                        try data.header(at: row.offset)?.id == row.key
-                    {
-                        scores[index].matches += 1
-                    }
+                    if row.offset <= data.superBlock.firstRecord { scores[index].lowOffsets += 1 }
+                    if try matches(row, data) { scores[index].matches += 1 }
                 }
             }
             start = max(2 * start, sampleBytes)
         }
-        // SeaweedFS writes some deletes without an offset, but entries of the wrong width look alike.
-        let best = scores.filter { $0.matches > 0 }
-            .max { ($0.matches, $0.withoutOffset) < ($1.matches, $1.withoutOffset) }
-        return best?.width ?? declared
-            ?? scores.first { $0.withoutOffset > 0 && length % UInt64($0.width) == 0 }?.width
+        if let best = scores.filter({ $0.matches > 0 }).max(by: { $0.matches < $1.matches }) {
+            return best.width
+        }
+        // All records are lost. An index then still names the first record, which random bytes do
+        // not. The wrong width gives more low offsets, because it reads them from the keys' zeros.
+        let plausible = scores.filter { $0.lowOffsets > 0 && length % UInt64($0.width) == 0 }
+        return declared ?? plausible.min { $0.lowOffsets < $1.lowOffsets }?.width
+    }
+
+    /// Returns whether an entry points to a record with its key and size.
+    private static func matches(_ row: Row, _ data: DataFile) throws(NeedleError) -> Bool {
+        guard row.offset >= data.superBlock.firstRecord, row.key != 0,
+            let header = try data.header(at: row.offset)
+        else { return false }
+        return header.id == row.key && (row.size == -1 || header.size == row.size)
     }
 
     /// Calls `body` for every entry in file order.

@@ -49,13 +49,15 @@ extension Recovery {
             tombstones[key] ?? 0 > offset
         }
 
-        /// Remembers a tombstone if damage lies between it and the last known record of its key.
+        /// Remembers a tombstone, unless it follows a live record of its key with no damage between.
         mutating func noteTombstone(_ record: ScannedRecord, _ builder: IndexBuilder)
             throws(NeedleError)
         {
-            guard let damage = unreadable.last,
-                try builder.entry(record.header.id)?.offset ?? 0 < damage.upperBound
-            else { return }
+            if let known = try builder.entry(record.header.id), !known.isDeleted,
+                known.offset >= unreadable.last?.upperBound ?? 0
+            {
+                return
+            }
             tombstones[record.header.id] = record.offset
         }
 
