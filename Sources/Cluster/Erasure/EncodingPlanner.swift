@@ -91,6 +91,9 @@ struct EncodingPlanner<Map: ClusterMap> {
         let isFirst = row.encodings.plainReplication == nil
         let keepsSetting = !isFirst && ratio == set.base?.encoding.ratio
         job.replication = keepsSetting ? row.replication : replication(for: layout.placement)
+        if !isFirst, job.replication != row.replication {
+            job.steps.append(.reconfigure(MemberChange(replication: job.replication)))
+        }
         job.steps.append(.plan(.completion))
         return job
     }
@@ -232,7 +235,7 @@ struct EncodingPlanner<Map: ClusterMap> {
 
     /// Plans to retire the encodings that no member uses, and to delete their shards.
     func retirement() -> Job? {
-        guard set.isWhole, isSettled else { return nil }
+        guard set.isWhole, isSettled, raising() == nil else { return nil }
         if !set.isEncoded, row.encodings.plainReplication != nil {
             var job = try? decode(force: false)
             job?.kind = .retire
