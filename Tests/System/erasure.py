@@ -543,7 +543,8 @@ def unconverted(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     cluster.wait("the advice", lambda: cluster.run("status", code=None, says="weed volume encode"))
     for command in ("backup -dir=backup", "backup -dir=backup -dryRun", "backup -dir=backup -collection=cold", "restore -dir=earlier",
                     "export -o=files.tar", "export -o=files.tar -dryRun", f"export -node={holder.address}", "volume verify -all",
-                    "volume verify -collection=cold", "volume files 1", "volume repair 1", "volume vacuum 1", "volume replication 001 1"):
+                    "volume verify -collection=cold", "volume files 1", "volume repair 1", "volume vacuum 1", "volume replication 001 1",
+                    f"drain -dryRun {holder.address}"):
         cluster.run(command, code=1, says="weed volume encode 1")
     cluster.run("volume repair -all", code=1, says="weed volume encode 3")
     cluster.run("volume delete 3", code=1, says="not counted")

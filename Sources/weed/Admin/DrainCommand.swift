@@ -116,7 +116,16 @@ struct DrainCommand: Previewable {
             if drain == nil {
                 try await place.checkDirectory(on: servers.require(place.node), cluster)
             }
-            let listed = Dictionary(grouping: try await cluster.inventory().volumes, by: \.id)
+            let inventory = try await cluster.inventory()
+            for volume in inventory.unconverted where volume.shardHolders.contains(place.node) {
+                preview.add(volume: volume.id) {
+                    let obstacle =
+                        "SeaweedFS's shards cannot be moved; run `weed volume encode \(volume.id)` first"
+                    if place.directory.isEmpty { throw CommandFailure(obstacle) }
+                    return "\(obstacle) if any are in this directory"
+                }
+            }
+            let listed = Dictionary(grouping: inventory.volumes, by: \.id)
             var count = 0
             for volume in try await cluster.client.catalog([("node", place.node)])
             where !volume.isDeleted {
