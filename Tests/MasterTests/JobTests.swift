@@ -120,10 +120,8 @@ struct ManagedCluster: Sendable {
     @Test func nothingIsMovedWhileAToolHoldsTheAdminLock() async throws {
         let cluster = try await ManagedCluster("a", "a")
         cluster.core.shared.withLock { shared in
-            var random = SystemRandomNumberGenerator()
             _ = try? shared.leader?.adminLocks.lease(
-                "admin", token: 0, time: 0, client: "shell", message: "", now: AdminLocks.now,
-                random: &random)
+                "admin", token: 0, time: 0, client: "shell", message: "", now: AdminLocks.now)
         }
         _ = try #require(cluster.core.executor).submit(.move(from: nil, to: nil), for: 3)
         await settled {

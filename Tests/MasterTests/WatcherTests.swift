@@ -169,14 +169,12 @@ import ReplicaControl
     private let second: Int64 = 1_000_000_000
 
     @Test func aLeaseIsRenewedWithTheLastTokenOnly() throws {
-        var random = SeededGenerator(seed: 1)
         var locks = AdminLocks()
         func lease(
             _ token: Int64, _ time: Int64, _ client: String, now: Int64
         ) throws(AdminLockRefusal) -> (token: Int64, time: Int64) {
             try locks.lease(
-                "shell", token: token, time: time, client: client, message: "m", now: now,
-                random: &random)
+                "shell", token: token, time: time, client: client, message: "m", now: now)
         }
         let first = try lease(0, 0, "one", now: second)
         #expect(first.token != 0 && first.time == second)
@@ -196,11 +194,10 @@ import ReplicaControl
     }
 
     @Test func locksAreBounded() throws {
-        var random = SeededGenerator(seed: 1)
         var locks = AdminLocks()
         func lease(_ name: String, now: Int64) throws(AdminLockRefusal) {
             _ = try locks.lease(
-                name, token: 0, time: 0, client: "", message: "", now: now, random: &random)
+                name, token: 0, time: 0, client: "", message: "", now: now)
         }
         for name in 0..<AdminLocks.limit { try lease("\(name)", now: second) }
         #expect(throws: AdminLockRefusal.tooMany) { try lease("more", now: second) }

@@ -38,8 +38,7 @@ struct AdminLocks: Sendable {
     ///
     /// A renewal must present the token and time from the previous call.
     mutating func lease(
-        _ name: String, token: Int64, time: Int64, client: String, message: String, now: Int64,
-        random: inout some RandomNumberGenerator
+        _ name: String, token: Int64, time: Int64, client: String, message: String, now: Int64
     ) throws(AdminLockRefusal) -> (token: Int64, time: Int64) {
         let name = AdminLocks.cut(name)
         if let held = holder(name, now: now), held.token != token || held.time != time {
@@ -50,7 +49,7 @@ struct AdminLocks: Sendable {
             throw AdminLockRefusal.tooMany
         }
         let renewed = Lock(
-            token: Int64.random(in: 1 ... .max, using: &random),
+            token: Int64.random(in: 1 ... .max),
             time: max(now, (locks[name]?.time ?? 0) + 1),
             client: AdminLocks.cut(client), message: AdminLocks.cut(message))
         locks[name] = renewed

@@ -200,12 +200,10 @@ extension MasterRPC {
         request: MasterPb_LeaseAdminTokenRequest, context: ServerContext
     ) async throws -> MasterPb_LeaseAdminTokenResponse {
         try core.requireLeadership()
-        var system = SystemRandomNumberGenerator()
         let lease = try core.shared.withLock { shared throws(AdminLockRefusal) in
             try shared.leader?.adminLocks.lease(
                 request.lockName, token: request.previousToken, time: request.previousLockTime,
-                client: request.clientName, message: request.message, now: AdminLocks.now,
-                random: &system)
+                client: request.clientName, message: request.message, now: AdminLocks.now)
         }
         guard let lease else { throw ProposalError.leadershipLost }
         return .with {
