@@ -48,6 +48,8 @@ final class DamageCase {
     private var mustReportGap = false
     /// The damaged files' records as an intact replica has them.
     private var replica: [NeedleKey: [UInt8]] = [:]
+    /// A worker may still hold one of these open, which no process does after a real restart.
+    private var replacedIndexes: [NeedleIndex] = []
 
     init(seed: UInt64, pool: ByteBuffer, isThin: Bool) throws {
         bases = isThin ? MemoryBases() : nil
@@ -216,11 +218,13 @@ final class DamageCase {
             "  hits \(key) at \(record.offset)..<\(record.end), size \(record.header.size), "
                 + "newest \(isNewest), short seal \(isShort), data intact \(isDataSame)")
         if let unsealedKey { unsealed.formUnion([key, unsealedKey]) }
+        let isSameCookie = RecordHeader(after, at: 0)?.cookie == record.header.cookie
+        // A write is checked against the cookie of a deleted file's record too.
+        if unsealedKey != nil, !isSameCookie, files[key] == nil { excepted.insert(key) }
         guard isNewest else { return }
         damaged.insert(key)
         replica[key] = files[key] == nil ? nil : Array(before.readableBytesView)
         // a changed cookie makes it another file, and an empty file is told by its flags
-        let isSameCookie = RecordHeader(after, at: 0)?.cookie == record.header.cookie
         let isEmpty = record.header.size == Record.emptyFileSize
         if unsealedKey != nil, !isSameCookie || isEmpty { excepted.insert(key) }
     }
@@ -229,6 +233,7 @@ final class DamageCase {
         log.append(isCrash ? "crash" : losingIndex ? "restart without the index" : "restart")
         let indexed = losingIndex ? 0 : isCrash ? volume.state.withLock { $0.watermark } : .max
         if isCrash { volume.abandonWithoutClosing() } else { volume.close() }
+        while let index = replacedIndexes.popLast() { index.close() }
         if losingIndex { bench.removeIndexes() }
         volume = try bench.open().volume
         let hasGap = volume.inheritedGaps.bytes > 0
@@ -252,6 +257,7 @@ final class DamageCase {
 
     private func compact() throws {
         log.append("compact")
+        replacedIndexes.append(volume.state.withLock { $0.generation.index })
         try volume.compact()
         try volume.commitCompaction()
         hits = []
@@ -263,6 +269,7 @@ final class DamageCase {
         let target = volume.base == nil ? try bases.encode(volume) : nil
         try change(isLarge: false)
         log.append(target == nil ? "decode" : "encode")
+        replacedIndexes.append(volume.state.withLock { $0.generation.index })
         try volume.rebase(to: target)
         hits = []
     }
