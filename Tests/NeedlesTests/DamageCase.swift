@@ -245,7 +245,7 @@ final class DamageCase {
         let unindexed = hits.filter { $0.record.offset >= indexed }
         let isTail = unindexed.contains(where: \.isLast)
         // a changed last header makes the index look like that of another file
-        for hit in hits where hit.record.offset >= indexed || hit.isLast {
+        for hit in hits where hit.record.end >= indexed || hit.isLast {
             if let other = hit.unsealedKey { excepted.formUnion([hit.record.header.id, other]) }
         }
         for hit in unindexed {

@@ -9,16 +9,32 @@ import Testing
 ///
 /// `WEED_TEST_SEED` repeats a run, or begins with the case that failed; `WEED_DAMAGE_CASES` sets how many there are.
 @Suite struct DamagePropertyTests {
-    @Test(arguments: [false, true]) func damageNeverBecomesData(isThin: Bool) throws {
-        let first = Seed("damage property").value
-        let given = unsafe getenv("WEED_DAMAGE_CASES").flatMap {
-            unsafe UInt64(String(cString: $0))
-        }
+    private let pool = {
         var noise = Seed(value: 1)
         var pool = ByteBuffer()
         // no zeros: a zeroed range always changes something
         while pool.readableBytes < DamageCase.largestFile + 65_536 {
             pool.writeInteger(noise.next() | 0x0101_0101_0101_0101)
+        }
+        return pool
+    }()
+
+    @Test(arguments: [
+        // A copy lacked the tombstone of a file with a broken seal, which a rebuild brought back.
+        (182_832_486_972_220, false),
+        // The lost cookie of a damaged and deleted file in the base blocked its key.
+        (174_805_590_172_771, true),
+    ])
+    func seedsThatFailedOnceHold(seed: UInt64, isThin: Bool) throws {
+        let run = try DamageCase(seed: seed, pool: pool, isThin: isThin)
+        defer { run.volume.close() }
+        try run.play()
+    }
+
+    @Test(arguments: [false, true]) func damageNeverBecomesData(isThin: Bool) throws {
+        let first = Seed("damage property").value
+        let given = unsafe getenv("WEED_DAMAGE_CASES").flatMap {
+            unsafe UInt64(String(cString: $0))
         }
         var errors = 0
         for seed in first..<first + (given ?? 40) {

@@ -156,7 +156,13 @@ struct CompactionCopier {
     mutating func delete(_ row: BaseRow, at time: UInt64, isLastVersion: Bool) throws(NeedleError) {
         let (key, cookie) = (row.key, row.header.cookie)
         var written = Self.expiredTime
-        if !isLastVersion {
+        if row.isDamaged {
+            // The row's cookie may be wrong, and an envelope can be overwritten with any cookie.
+            let size = Record.encodeLost(
+                key: key, cookie: cookie, fingerprint: row.summary.fingerprint,
+                version: target.version, now: written, into: &buffer)
+            try buffered(key, size: size, RecordSummary(fingerprint: 1, stamp: written))
+        } else if !isLastVersion {
             var content = NeedleContent(body: .bytes(ByteBuffer(bytes: [UInt8(1)])))
             content.ttl = TimeToLive(minutes: 1)
             let record = try Record.encode(

@@ -69,7 +69,7 @@ extension CommitBatch {
     {
         let (key, old) = (change.key, change.old)
         guard let row = old?.row ?? data.baseRow(key, entry) else { return nil }
-        if let cookie = row.header.knownCookie, cookie != change.cookie {
+        if let cookie = row.knownCookie, cookie != change.cookie {
             throw .cookieMismatch(volume.id, key, change.cookie)
         }
         // The size limit is that of a full replica, so that all members answer alike.

@@ -60,6 +60,8 @@ struct BaseRow: Equatable {
 
     var key: NeedleKey { header.id }
     var isDamaged: Bool { summary.fingerprint == KeyState.unknownFingerprint }
+    /// The cookie, unless it may have been lost with a damaged record.
+    var knownCookie: UInt32? { isDamaged ? nil : header.knownCookie }
     var recordLength: UInt64 { Record.length(size: header.size, version: 3) }
 
     var record: ScannedRecord {

@@ -134,14 +134,18 @@ struct CopyCheck {
             // source may run one of those releases.
             let wasSkipped =
                 !isAuthoritative && live == scan.sealed[row.key] && live ?? 0 > row.offset
-            let agrees = live == (row.isDelete ? nil : row.offset)
+            let agrees =
+                row.isDelete ? live == nil && !scan.unsealed.contains(row.key) : live == row.offset
             differing[row.key] = agrees || wasSkipped || scan.newer.contains(row.key) ? nil : row
         }
         for (key, row) in differing.sorted(by: { $0.key < $1.key }) {
             if !row.isDelete {
                 try restore(key, IndexEntry(offset: row.offset, size: UInt32(row.size)))
-            } else if let live = try builder.entry(key) {
-                let cookie = try data.header(key, live)?.cookie ?? Record.replayedCookie
+            } else {
+                var cookie = Record.replayedCookie
+                if let entry = try builder.entry(key), let header = try data.header(key, entry) {
+                    cookie = header.cookie
+                }
                 try appended(
                     data.appendDelete(of: key, cookie: cookie, at: end, time: time), isDelete: true)
             }

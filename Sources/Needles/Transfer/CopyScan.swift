@@ -41,6 +41,8 @@ struct CopyScan {
     /// The seal is a checksum of the metadata, so the record's key and size can be trusted, and the
     /// record is indexed despite its corrupt data.
     private(set) var sealed: [NeedleKey: UInt64] = [:]
+    /// Keys whose last file record was skipped for its broken seal; an index rebuild accepts it.
+    private(set) var unsealed: Set<NeedleKey> = []
 
     init(_ data: DataFile, length: UInt64, rows: LegacyIndex, indexed: UInt64?) throws(NeedleError)
     {
@@ -72,14 +74,19 @@ struct CopyScan {
         var scanner = RecordScanner(data, from: end, to: length)
         while true {
             let start = scanner.position
-            switch try scanner.next() {
+            let step = try scanner.next()
+            switch step {
             case .end: return
             case .record(let record) where record.seal != .broken || start >= indexed && !isExact:
                 isAfterUnknownDamage = false
+                unsealed.remove(record.header.id)
                 if start >= indexed { newer.insert(record.header.id) }
                 try builder.apply(
                     record, isDelete: record.header.size == 0 && !record.isMarkedEmpty)
             case .record, .damage:
+                if case .record(let record) = step, record.header.size > 0 {
+                    unsealed.insert(record.header.id)
+                }
                 scanner.skip(to: start)
                 guard try skipDamage(&scanner, &builder) else { return }
                 skipped.all += scanner.position - start

@@ -26,7 +26,7 @@ extension CommitBatch {
             // and the change still succeeds.
             entry.summary = (try? volume.summarizedEntry(key))?.summary
         }
-        if data.isInBase(entry) { return (entry, data.baseRow(key, entry)?.header.knownCookie) }
+        if data.isInBase(entry) { return (entry, data.baseRow(key, entry)?.knownCookie) }
         return (entry, try data.cookie(key, entry))
     }
 
