@@ -177,6 +177,32 @@ import Testing
         #expect(topology.replicas(of: 3).map(\.isNew) == [false])
     }
 
+    @Test func aReplicaThatReturnsBeforeItsRemovalIsCommittedIsAdmittedAgain() throws {
+        var topology = topology()
+        topology.catalog.enable(authority: 1)
+        let servers = [FakeServer("a:1"), FakeServer("b:1")]
+        for server in servers {
+            server.state.withLock { $0.takesDirectives = false }
+            server.add(VolumeInfo(id: 1, replication: ReplicaPlacement(stored: 1)))
+            topology.report(server.report, from: server)
+        }
+        topology.adopt()
+        var heartbeat = Heartbeat(servers[1].report)
+        heartbeat.volumes = []
+        try topology.take(heartbeat, from: ServerLink(connection: 0, peer: servers[1]))
+        let set = try #require(ReplicaSet(1, in: topology))
+        var row = set.row
+        row[try #require(set.missing.first).directory] = nil
+        row.stage = .established
+
+        topology.report(servers[1].report, from: servers[1])
+        topology.catalog.apply(.put(row))
+        topology.update([1])
+        #expect(ReplicaSet(1, in: topology)?.members.count == 2)
+        topology.adopt()
+        #expect(topology.replicas(of: 1).map(\.isNew) == [false, false])
+    }
+
     @Test func aSmallDiskGetsSeveralSmallerVolumes() {
         var topology = Topology(volumeSizeLimit: 30 << 30, acceptedVolumeID: 10)
         let server = FakeServer("a:1")

@@ -69,6 +69,8 @@ struct Topology {
     }
     /// The volumes whose unlisted replicas are withheld from lookups until the warm-up ends.
     var withheld: Set<VolumeID> = []
+    /// The row revision at which a server last removed a member by itself, until the row changes.
+    var removalRevisions: [VolumeID: UInt64] = [:]
     /// The volumes that await a refresh, because a change affected too many for one batch.
     private(set) var outdated: [VolumeID] = []
 

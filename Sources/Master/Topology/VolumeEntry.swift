@@ -37,7 +37,7 @@ extension Topology {
     mutating func refresh(_ id: VolumeID) -> ReplicaSet? {
         guard replicaServers[id] != nil || volumes[id] != nil else { return nil }
         let set = ReplicaSet(id, in: self)
-        if let set { settleNewReplicas(of: set) }
+        if let set { settleNewReplicas(of: set) } else { removalRevisions[id] = nil }
         updateEntry(of: id, set)
         return set
     }
@@ -89,6 +89,13 @@ extension Topology {
     ///
     /// Otherwise a replica that a job later removes would look new, and be admitted again.
     private mutating func settleNewReplicas(of set: ReplicaSet) {
+        // The scheduler may be committing the removal of a member, which must stay new if it
+        // returns meanwhile.
+        if set.replicas.contains(where: { $0.role == .member && $0.absence == .removed }) {
+            removalRevisions[set.id] = set.row.revision
+        }
+        if removalRevisions[set.id] == set.row.revision, !set.members.isEmpty { return }
+        removalRevisions[set.id] = nil
         for member in set.members
         where member.isNew && catalog[set.id]?[member.directory] == .member {
             withServer(member.server.key) { $0.withReplica(of: set.id) { $0.isNew = false } }
