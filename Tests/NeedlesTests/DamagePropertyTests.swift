@@ -24,6 +24,8 @@ import Testing
         (182_832_486_972_220, false),
         // The lost cookie of a damaged and deleted file in the base blocked its key.
         (174_805_590_172_771, true),
+        // The first record lost its key, and the rebuild reported no gap.
+        (174_805_590_177_011, true),
     ])
     func seedsThatFailedOnceHold(seed: UInt64, isThin: Bool) throws {
         let run = try DamageCase(seed: seed, pool: pool, isThin: isThin)

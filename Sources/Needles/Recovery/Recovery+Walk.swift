@@ -197,7 +197,8 @@ extension Recovery {
                 damaged = nil
             } else if record.evidence == .seal || record.evidence == .length && !mayBeTorn {
                 try apply(record, reason, &walk, hints, &builder)
-                if expectsSeal, record.hasBrokenSeal {
+                // No earlier record shows whether the first one had a seal, so it may have had one.
+                if expectsSeal || place == data.firstLocalRecord, record.hasBrokenSeal {
                     noteGap(record.offset..<record.end, SealFault.text, &walk)
                 }
                 scanner.skip(to: record.end)
