@@ -1,4 +1,5 @@
 import Bytes
+import Glibc
 import Model
 import Platform
 import Synchronization
@@ -17,6 +18,13 @@ import Testing
         ("mime", 108), ("last modified", 112), ("checksum", 116), ("append time", 121),
         ("padding", 127),
     ]
+
+    /// The processor time of this thread, which other load on the machine does not increase.
+    private var threadSeconds: Double {
+        var time = timespec()
+        unsafe clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+        return Double(time.tv_sec) + Double(time.tv_nsec) / 1e9
+    }
 
     private func put(_ volume: Volume, _ key: NeedleKey) throws {
         try volume.put(key, pattern(key, 80)) {
@@ -160,9 +168,9 @@ import Testing
         let garbage = pattern(99, 8 << 20)
         try bench.scratch.edit("1.dat") { $0 += garbage }
         let size = try bench.scratch.bytes("1.dat").count
-        let start = WallClock.nanoseconds
+        let start = threadSeconds
         let (again, report) = try bench.open()
-        let seconds = Double(WallClock.nanoseconds - start) / 1e9
+        let seconds = threadSeconds - start
         print("8 MiB of garbage behind the last needle passed in \(seconds) s")
         #expect(report.notes.contains { $0.contains("bytes after the last complete needle") })
         #expect(seconds < 30)
@@ -200,9 +208,9 @@ import Testing
             bytes += body
         }
         bench.removeIndexes()
-        let start = WallClock.nanoseconds
+        let start = threadSeconds
         let (again, _) = try bench.open()
-        let seconds = Double(WallClock.nanoseconds - start) / 1e9
+        let seconds = threadSeconds - start
         print("1 MiB that looks like records, version \(version), passed in \(seconds) s")
         #expect(seconds < 30)
         again.close()

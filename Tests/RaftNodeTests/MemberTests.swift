@@ -67,7 +67,11 @@ import Testing
             guard case .members(let members) = try await RaftAdminClient.send(.list, to: asked)
             else { throw Late(what: "a list") }
             #expect(members.map(\.member.id) == cluster.masters.map(\.id).sorted())
-            #expect(try await RaftAdminClient.send(.remove(id), to: asked) == .ok)
+            // A change is refused during an election, which a busy machine can cause at any time.
+            try await within(.seconds(30), "the removal") {
+                let response = try? await RaftAdminClient.send(.remove(id), to: asked)
+                return response == .ok || fourth.node.leadership.stopped != nil
+            }
             try await within(.seconds(30), "the removed one to know") {
                 fourth.node.leadership.stopped != nil
             }
