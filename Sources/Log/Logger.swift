@@ -40,6 +40,7 @@ public struct Logger: Sendable {
     private let sink: (@Sendable (String) -> Void)?
     /// Receives every entry in addition to the normal output.
     private var listener: (@Sendable (Event) -> Void)?
+    private var repeats: RepeatFilter?
 
     /// Creates a logger that writes to standard error.
     ///
@@ -75,6 +76,22 @@ public struct Logger: Sendable {
         return logger
     }
 
+    /// Returns a copy of the logger that writes identical lines at most once a minute.
+    ///
+    /// The next copy that is written has the number of omitted ones as `repeated`.
+    public func countingRepeats() -> Logger {
+        var logger = self
+        logger.repeats = RepeatFilter()
+        return logger
+    }
+
+    /// Writes the counts of omitted lines and starts anew; call it when their cause has ended.
+    public func flushRepeats() {
+        for (line, count) in repeats?.reset() ?? [] {
+            emit(line.level, line.message, line.metadata, repeated: count)
+        }
+    }
+
     /// Accesses the metadata that is added to every message of this logger.
     public subscript(metadataKey key: String) -> String? {
         get { metadata[key] }
@@ -92,7 +109,16 @@ public struct Logger: Sendable {
 
     @usableFromInline @inline(never)
     func write(_ level: Level, _ message: String, _ more: Metadata) {
-        let (time, metadata) = (Logger.localTime(), metadata.merging(more) { $1 })
+        guard let repeats else { return emit(level, message, more, repeated: 0) }
+        if let count = repeats.admit(.init(level: level, message: message, metadata: more)) {
+            emit(level, message, more, repeated: count)
+        }
+    }
+
+    private func emit(_ level: Level, _ message: String, _ more: Metadata, repeated: Int) {
+        let time = Logger.localTime()
+        var metadata = metadata.merging(more) { $1 }
+        if repeated > 0 { metadata["repeated"] = "\(repeated)" }
         listener?(Event(time: time, level: level, text: Logger.text(message, metadata)))
         if isJSON {
             let time = Logger.universalTime()

@@ -17,6 +17,29 @@ struct LoggerTests {
         var all: [String] { lines.withLock { $0 } }
     }
 
+    @Test("Repeated lines are counted instead of written")
+    func repeats() {
+        let lines = Lines()
+        let logger = Logger(sink: lines.add).countingRepeats()
+        for _ in 0..<1000 {
+            for peer in ["a", "b"] { logger.error("failed", metadata: ["peer": peer]) }
+        }
+        logger.error("other")
+        #expect(lines.all == ["ERROR failed peer=a", "ERROR failed peer=b", "ERROR other"])
+        logger.flushRepeats()
+        logger.error("other")
+        #expect(
+            lines.all.dropFirst(3) == [
+                "ERROR failed peer=a repeated=999", "ERROR failed peer=b repeated=999",
+                "ERROR other",
+            ])
+
+        let (filter, now) = (RepeatFilter(), ContinuousClock.now)
+        let line = RepeatFilter.Line(level: .error, message: "failed", metadata: [:])
+        let admitted = [0, 1, 59, 60, 61].map { filter.admit(line, now: now + .seconds($0)) }
+        #expect(admitted == [0, nil, nil, 2, nil])
+    }
+
     @Test("Line ends are escaped, blanks quoted, keys sorted")
     func logLines() {
         #expect(
