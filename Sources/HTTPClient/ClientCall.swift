@@ -122,11 +122,11 @@ public final class ClientCall: BodySink {
         }
     }
 
-    /// Starts sending the request on `connection`.
-    func attach(_ connection: ClientConnection) {
+    /// Starts sending the request on `connection`, with `head` in place of its own.
+    func attach(_ connection: ClientConnection, head: ByteBuffer) {
         self.connection = connection
         touch()
-        connection.send(request.head)
+        connection.send(head)
         switch request.body {
         case .none: break
         case .bytes(let bytes, let tail):

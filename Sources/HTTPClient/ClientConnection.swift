@@ -20,8 +20,14 @@ final class ClientConnection: ConnectionEvents {
     private var hasReceivedBytes = false
     /// A request was started and its response is not complete.
     private var isInFlight = false
+    private let peer: DialedPeer
+    /// Whether the current request asks the server for its identity.
+    private var awaitsIdentity = false
+    /// Whether the server's name has changed its address since the connection was opened.
+    private var hasMoved = false
 
-    init(_ connection: Connection, pool: ClientPool, address: String) {
+    init(_ connection: Connection, pool: ClientPool, address: String, host: String) {
+        peer = DialedPeer(connection, host: host, name: address)
         self.connection = connection
         self.pool = pool
         self.address = address
@@ -30,10 +36,15 @@ final class ClientConnection: ConnectionEvents {
         // After a normal close the kernel keeps sending, so an abandoned write could arrive late
         // and undo a newer one. A reset discards the unsent bytes, even if this process is killed.
         connection.setResetsOnClose(true)
+        peer.watchName(on: pool.loop) { [weak self] in
+            self?.isInFlight == true
+        } moved: { [weak self] in
+            self?.moved()
+        }
     }
 
     var isWritable: Bool { isOpen && connection.isWritable }
-    var isOutdated: Bool { connection.isOutdated }
+    var isOutdated: Bool { connection.isOutdated || hasMoved }
 
     /// Sends a call's request.
     func start(_ call: ClientCall) {
@@ -44,10 +55,16 @@ final class ClientConnection: ConnectionEvents {
         isInFlight = true
         hasReceivedBytes = false
         head = nil
-        call.attach(self)
+        let check = call.request.identity.flatMap { peer.header(expecting: $0) }
+        awaitsIdentity = check != nil
+        let head = check.map { call.request.head(adding: IdentityHeader.expected, $0) }
+        call.attach(self, head: head ?? call.request.head)
     }
 
-    func send(_ bytes: ByteBuffer) { connection.write(bytes) }
+    func send(_ bytes: ByteBuffer) {
+        peer.noteOutput()
+        connection.write(bytes)
+    }
 
     func setReading(_ isOn: Bool) {
         guard isOn != connection.isReading else { return }
@@ -63,12 +80,38 @@ final class ClientConnection: ConnectionEvents {
         connection.close()
     }
 
-    /// Fails the current call if it has timed out.
+    /// Fails the current call if it has timed out, or if its server has moved and is silent here.
     func sweep(_ now: ContinuousClock.Instant) {
-        guard let call, call.isLate(now) else { return }
+        guard let call else { return }
+        // A name that stands for any of several servers may change while its server is working.
+        let isGone =
+            hasMoved && call.request.identity != nil && peer.isQuiet && connection.isReading
+        guard isGone || call.isLate(now) else { return }
         self.call = nil
         close()
-        call.timeOut()
+        pool.closeIdle(to: address)
+        if isGone { call.fail(.closed(address)) } else { call.timeOut() }
+    }
+
+    private func moved() {
+        hasMoved = true
+        outdated()
+    }
+
+    /// Reads the server's answer to the identity check, and returns whether the call goes on.
+    private func checkIdentity(_ head: ResponseHead, of call: ClientCall) -> Bool {
+        awaitsIdentity = false
+        let identity = call.request.identity
+        guard let other = head.header(IdentityHeader.refused) else {
+            peer.noteAccepted(expecting: identity, statement: head.header(IdentityHeader.accepted))
+            return true
+        }
+        self.call = nil
+        close()
+        pool.closeIdle(to: address)
+        call.fail(
+            .connect(address, reason: peer.noteRefused(expecting: identity, statement: other)))
+        return false
     }
 
     // MARK: - Events
@@ -79,6 +122,7 @@ final class ClientConnection: ConnectionEvents {
 
     func received(_ bytes: ByteBuffer) {
         hasReceivedBytes = true
+        peer.noteInput()
         if pending.readableBytes > 0 {
             pending.discardReadBytes()
             pending.writeImmutableBuffer(bytes)
@@ -100,6 +144,7 @@ final class ClientConnection: ConnectionEvents {
 
     func closed(_ error: SocketError?) {
         isOpen = false
+        peer.stopWatching()
         pool.closed(self)
         // Deliver the remaining input, even if reading was paused.
         connection.isReading = true
@@ -159,6 +204,7 @@ final class ClientConnection: ConnectionEvents {
                 guard self.call === call else { return }
                 continue
             }
+            if awaitsIdentity, !checkIdentity(head, of: call) { return }
             self.head = head
             if case .length(let length) = head.framing { remaining = length }
             if head.framing == .chunked { decoder = ChunkedDecoder() }

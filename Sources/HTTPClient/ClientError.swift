@@ -4,7 +4,7 @@
 public enum ClientError: Error, Sendable, Hashable, CustomStringConvertible {
     /// The address is not `host:port`.
     case address(String)
-    /// No connection could be made: nothing of the request reached the server.
+    /// No connection could be made, or another server answered: the request had no effect.
     case connect(String, reason: String)
     /// The connection closed before the response was complete.
     case closed(String)

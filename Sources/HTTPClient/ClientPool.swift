@@ -82,6 +82,13 @@ final class ClientPool {
             closed(address)
             return call.fail(.address(address))
         }
+        if let reason = WrongPeers.shared.refusal(of: address, expecting: call.request.identity) {
+            // The call fails later, as after a dial, so that a queue of calls causes no recursion.
+            return loop.later { [self] in
+                call.fail(.connect(address, reason: reason))
+                closed(address)
+            }
+        }
         loop.connect(host: place.host, port: place.port, within: limits.connect, tls: tls) {
             [self] result in
             switch result {
@@ -90,7 +97,10 @@ final class ClientPool {
                 connection.close()
                 closed(address)
             case .success(let connection):
-                start(call, on: ClientConnection(connection, pool: self, address: address))
+                start(
+                    call,
+                    on: ClientConnection(connection, pool: self, address: address, host: place.host)
+                )
             case .failure(let error):
                 call.fail(.connect(address, reason: reason(of: error)))
                 closed(address)
@@ -110,6 +120,11 @@ final class ClientPool {
         }
         connection.idleSince = loop.now
         lanes.values[lane].idle.append(connection)
+    }
+
+    /// Closes the idle connections to an address, after another one there led to the wrong place.
+    func closeIdle(to address: String) {
+        for connection in lanes[address]?.idle ?? [] { connection.close() }
     }
 
     /// Removes a closed connection.

@@ -24,6 +24,10 @@ public struct ClientRequest {
     public var body: Body
     /// Whether this is a HEAD request, whose response never has a body.
     public var isHead = false
+    /// The id or advertised address of the server that the request is meant for.
+    ///
+    /// If another server answers, the request has no effect and fails with ``ClientError/connect``.
+    public var identity: String?
     /// The inactivity timeout.
     public var timeout = Duration.seconds(30)
 
@@ -66,6 +70,18 @@ public struct ClientRequest {
             head.writeString(value)
         }
         head.writeStaticString("\r\n")
+    }
+
+    /// Returns ``head`` with one more header line, directly after the request line.
+    func head(adding name: StaticString, _ value: String) -> ByteBuffer {
+        var rest = head
+        let end = HeaderLine(head.readableBytesUInt8Span, from: 0)?.next ?? 0
+        guard let line = rest.readSlice(length: end) else { return head }
+        var result = ByteBuffer(capacity: head.readableBytes + 128)
+        result.writeImmutableBuffer(line)
+        ClientRequest.addLine("\(name)", value, to: &result)
+        result.writeImmutableBuffer(rest)
+        return result
     }
 
     /// Whether the request can be resent from the start.

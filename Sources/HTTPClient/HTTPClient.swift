@@ -28,9 +28,17 @@ public final class HTTPClient: Sendable {
     private let pools: PerLoop<ClientPool>
     private let loops: Loops
     private let limits: Limits
+    private let dialsAdvertisedAddresses: Bool
 
     /// Creates a client on `loops`; pass `nil` as `tls` for servers outside the cluster.
-    public init(loops: Loops, limits: Limits = Limits(), tls: TLSEndpoint? = .httpClient) {
+    ///
+    /// With `dialsAdvertisedAddresses`, a request without a ``ClientRequest/identity`` is meant for
+    /// the server that advertises the request's address.
+    public init(
+        loops: Loops, limits: Limits = Limits(), tls: TLSEndpoint? = .httpClient,
+        dialsAdvertisedAddresses: Bool = false
+    ) {
+        self.dialsAdvertisedAddresses = dialsAdvertisedAddresses
         self.limits = limits
         self.loops = loops
         pools = PerLoop(loops) { ClientPool(loop: $0, limits: limits, tls: tls) }
@@ -55,6 +63,8 @@ public final class HTTPClient: Sendable {
     public func open(
         _ request: ClientRequest, on loop: Loop, receiver: any ResponseReceiver
     ) -> ClientCall {
+        var request = request
+        if dialsAdvertisedAddresses, request.identity == nil { request.identity = request.address }
         let call = ClientCall(request, receiver: receiver, loop: loop)
         pools[loop].run(call)
         return call

@@ -1,5 +1,6 @@
 package import Bytes
 package import HTTPServer
+internal import Sockets
 
 /// Relays a client's request to one upstream server, with back-pressure in both directions.
 ///
@@ -32,6 +33,8 @@ package final class ProxyRequest {
     package static let localHeaders: Set<String> = [
         "connection", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding",
         "upgrade", "host", "content-length", "expect", "date", "server",
+        "\(IdentityHeader.expected)",
+        "\(IdentityHeader.accepted)", "\(IdentityHeader.refused)",
     ]
 
     private let exchange: Exchange

@@ -20,6 +20,7 @@ extension ClientRequest {
         }
         var request = self
         request.followed += 1
+        if target != address { request.identity = nil }
         request.address = target
         request.head = rewritten(target, path)
         return request

@@ -70,7 +70,21 @@ extension ConnectionHandler {
             framing = .length(length)
             awaitsContinue = layout.expectsContinue
         }
+        if request.hasHeader("x-weed-peer"), refusesAsWrongPeer(request) { return }
         shared.handle(request, of: self)
+    }
+
+    /// Answers a caller's identity check, and returns whether the request was refused.
+    @inline(never)
+    private func refusesAsWrongPeer(_ request: HTTPRequest) -> Bool {
+        verdict = request.header(IdentityHeader.expected).flatMap {
+            shared.identity?.verdict(on: $0, host: request.header("host") ?? "")
+        }
+        guard let verdict, !verdict.isAccepted else { return false }
+        respond(requestID, 421, .bytes(ByteBuffer(bytes: jsonError(verdict.refusal)))) {
+            $0.addJSONType()
+        }
+        return true
     }
 
     private func startExchange() {

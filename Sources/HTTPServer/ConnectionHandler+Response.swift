@@ -213,6 +213,9 @@ extension ConnectionHandler {
         } else if let name = shared.requestIDGenerator?.next() {
             writer.add(name)
         }
+        if verdict != nil, let verdict = verdict.take() {
+            writer.add(verdict.header, verdict.address)
+        }
         writer.second = UInt64(clamping: shared.dateSecond)
         headers(&writer)
         if !keepAlive {

@@ -59,6 +59,8 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     var keepAlive = true
     /// The `X-Amz-Request-Id` sent by the client.
     var clientRequestID: String?
+    /// The answer to the request's identity check, which the next response carries.
+    var verdict: LocalIdentity.Verdict?
     var awaitsContinue = false
     var framing = BodyFraming.complete
     var reader = BodyReader.waiting

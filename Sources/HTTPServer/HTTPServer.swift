@@ -31,17 +31,18 @@ public final class HTTPServer: Sendable {
     /// `takeover` is a second protocol on the same port, such as Raft, which is recognized by the
     /// first bytes of a connection. `addsRequestIDs` adds an `X-Amz-Request-Id` to each response,
     /// echoed from the request or generated. `isMeasured` enables ``traffic()``, and `tls` secures
-    /// the port. Throws if the port cannot be bound.
+    /// the port. With an `identity`, requests that were meant for another server get 421 and never
+    /// reach `handler`. Throws if the port cannot be bound.
     public static func start(
         host: String, port: Int, loops: Loops, limits: Limits = Limits(),
         logger: Logger, takeover: Takeover? = nil, addsRequestIDs: Bool = false,
-        isMeasured: Bool = false, tls: TLSEndpoint? = nil,
+        isMeasured: Bool = false, tls: TLSEndpoint? = nil, identity: LocalIdentity? = nil,
         handler: any RequestHandler
     ) async throws(SocketError) -> HTTPServer {
         let contexts = PerLoop(loops) { loop in
             LoopContext(
                 loop: loop, limits: limits, handler: handler, logger: logger, takeover: takeover,
-                addsRequestIDs: addsRequestIDs, isMeasured: isMeasured)
+                addsRequestIDs: addsRequestIDs, isMeasured: isMeasured, identity: identity)
         }
         let entrance = ConnectionGate(contexts: contexts, limit: limits.effectiveConnections)
         let listener = try await Listener.start(

@@ -10,6 +10,7 @@ final class LoopContext {
     let limits: Limits
     let logger: Logger
     let takeover: Takeover?
+    let identity: LocalIdentity?
     /// The request statistics, or `nil` if they are disabled.
     private(set) var counter: TrafficCounter?
     private let handler: any RequestHandler
@@ -45,7 +46,7 @@ final class LoopContext {
     init(
         loop: Loop, limits: Limits, handler: any RequestHandler, logger: Logger,
         takeover: Takeover? = nil, addsRequestIDs: Bool = false, isMeasured: Bool = false,
-        wallClock: @escaping () -> Int64 = currentUnixSeconds
+        identity: LocalIdentity? = nil, wallClock: @escaping () -> Int64 = currentUnixSeconds
     ) {
         requestIDGenerator = addsRequestIDs ? RequestIDGenerator() : nil
         self.loop = loop
@@ -53,6 +54,7 @@ final class LoopContext {
         self.handler = handler
         self.logger = logger
         self.takeover = takeover
+        self.identity = identity
         counter = isMeasured ? TrafficCounter() : nil
         self.wallClock = wallClock
     }

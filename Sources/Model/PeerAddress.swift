@@ -12,6 +12,10 @@ public struct PeerAddress: Sendable, Hashable, CustomStringConvertible {
     public let port: Int
     /// Port of the gRPC service.
     public let grpcPort: Int
+    /// The id or advertised address of the server that calls are meant for; `nil` for any server.
+    ///
+    /// Another server that answers at this address refuses the calls. Equality ignores this value.
+    public private(set) var identity: String?
 
     /// Creates an address; a `grpcPort` of 0 selects the default.
     public init(host: String, port: Int, grpcPort: Int = 0) {
@@ -34,6 +38,27 @@ public struct PeerAddress: Sendable, Hashable, CustomStringConvertible {
         guard let grpcPort = HostPort.port(text[text.index(after: end)...]) else { return nil }
         self.init(host: address.host, port: address.port, grpcPort: grpcPort)
     }
+
+    /// Parses an address that the cluster has reported; see ``advertised``.
+    ///
+    /// A positive `grpcPort` replaces the one in `text`.
+    public init?(advertised text: String, grpcPort: Int? = nil) {
+        guard let address = PeerAddress(text) else { return nil }
+        let port = grpcPort.flatMap { $0 > 0 ? $0 : nil } ?? address.grpcPort
+        self = PeerAddress(host: address.host, port: address.port, grpcPort: port).advertised
+    }
+
+    /// Returns this address for calls that only the server with the persistent id `id` may serve.
+    public func expecting(_ id: String) -> PeerAddress {
+        var address = self
+        address.identity = id
+        return address
+    }
+
+    /// This address for calls that only the server that advertises it may serve.
+    ///
+    /// Use it for an address that the cluster has reported. One that a user typed may be an alias.
+    public var advertised: PeerAddress { expecting(http) }
 
     /// The HTTP address, `host:port`, which also identifies the server.
     public var http: String { "\(HostPort(host: host, port: port))" }

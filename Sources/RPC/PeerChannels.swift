@@ -7,7 +7,8 @@ public import WireMessages
 /// A thread-safe pool of gRPC connections to other servers.
 ///
 /// Calls share one connection per address, while each bulk stream gets its own. The next call
-/// reopens a lost connection, without backoff.
+/// reopens a lost connection, without backoff. A call to an address with an
+/// ``Model/PeerAddress/identity`` has no effect on any other server that answers there.
 public final class PeerChannels: Sendable {
     /// The default maximum number of shared connections.
     ///
@@ -84,7 +85,8 @@ public final class PeerChannels: Sendable {
         let bytes = request.framed
         channel.run { [self, loop = channel.loop] in
             let call = ClientCall(
-                path: method.path, timeout: timeout, isForwarded: false, request: bytes, loop: loop)
+                path: method.path, timeout: timeout, isForwarded: false, request: bytes, loop: loop,
+                identity: address.identity)
             call.completion = { [self] result in
                 state.withLock { $0.shared[Key(address)]?.users -= 1 }
                 let response = Result { try Response(call: result.get()) }
@@ -105,7 +107,8 @@ public final class PeerChannels: Sendable {
         let channel = try acquire(address)
         defer { state.withLock { $0.shared[Key(address)]?.users -= 1 } }
         do {
-            return try await body(RPCClient(channel: channel, timeout: timeout))
+            return try await body(
+                RPCClient(channel: channel, timeout: timeout, identity: address.identity))
         } catch {
             throw PeerError(error, from: address)
         }
@@ -133,7 +136,8 @@ public final class PeerChannels: Sendable {
             channel.run { $0.close() }
         }
         do {
-            return try await body(RPCClient(channel: channel, timeout: timeout))
+            return try await body(
+                RPCClient(channel: channel, timeout: timeout, identity: address.identity))
         } catch {
             throw PeerError(error, from: address)
         }
@@ -211,8 +215,6 @@ public final class PeerChannels: Sendable {
         }
         let loop = loops.next()
         return OnLoop(
-            ClientChannel(
-                host: address.host, port: address.grpcPort, loop: loop, silence: silence, tls: tls),
-            on: loop)
+            ClientChannel(to: address, loop: loop, silence: silence, tls: tls), on: loop)
     }
 }

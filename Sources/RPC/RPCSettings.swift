@@ -21,6 +21,10 @@ public enum RPCSettings {
     static let keepaliveTimeout = Duration.seconds(20)
     /// A connection without calls is closed after this time, and opened anew when needed.
     static let idleTime = Duration.seconds(300)
+    /// How long a peer that is suspected to be gone has to answer a ping.
+    static let probeTime = Duration.seconds(3)
+    /// Like ``probeTime``, for a peer whose name already has another address.
+    static let movedProbeTime = Duration.seconds(1)
     /// How long connecting may take.
     static let connectTime = Duration.seconds(5)
 

@@ -63,6 +63,7 @@ package struct RemoteVolumeServer: Sendable {
         let request = VolumeServerPb_VolumeCopyRequest.with {
             $0.volumeID = id
             $0.sourceDataNode = source.long
+            $0.sourceIdentity = source.identity ?? ""
             $0.isJoining = isJoining
         }
         try await channels.stream(address, timeout: Self.copyTimeout) { client in

@@ -32,6 +32,8 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         ///
         /// The choice is stored as a mark in the cluster's id; see `ClusterID.marked`.
         public var marksCluster = false
+        /// If set, this node joins a cluster but creates none, and gives this reason.
+        public var foundingRefusal: String?
         /// Returns whether a state is still unused, meaning that no ids were allocated from it.
         ///
         /// A node may abandon its cluster for another only while the state is unused. If this

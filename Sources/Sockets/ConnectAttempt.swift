@@ -8,6 +8,7 @@ extension Loop {
     /// The addresses of a name are tried in order. The next attempt starts when the previous one
     /// fails or after 250 ms. The timeout `limit` starts after the DNS lookup, which may take up to
     /// 30 s. If the name has cached addresses, they are used once the lookup has taken 50 ms.
+    /// While no address answers, the name is looked up again every second.
     ///
     /// Must be called on the loop. `then` runs once, also on the loop, and the connection delivers
     /// no input before `then` returns.
@@ -30,7 +31,7 @@ extension Loop {
             loop: self, port: port, sources: sources, limit: limit, then: then)
         guard !Names.isNumeric(host) else { return dialing.add([host]) }
         dialing.awaitLookup(fallback: resolver.known(host), isSlow: resolver.isSlow(host))
-        resolver.lookUp(host, then: returning { dialing.resolved($0) })
+        dialing.resolve(host, with: resolver)
     }
 
     /// Runs blocking `work` on `pool` and passes its result to `then` on this loop.
@@ -77,11 +78,14 @@ private final class ConnectAttempt {
     private var isOver = false
     private var limit: LoopTimer?
     private var next: LoopTimer?
+    private var nextLookup: LoopTimer?
 
     /// The delay before the next address is tried in parallel.
     private static let attemptDelay = Duration.milliseconds(250)
     /// The timeout for the DNS lookup of an uncached name; a late result is still cached.
     private static let lookupTimeout = Duration.seconds(30)
+    /// The pause between two lookups, in case the host has moved and its old address is silent.
+    private static let lookupPause = Duration.seconds(1)
 
     init(
         loop: Loop, port: Int, sources: [SocketAddress], limit: Duration,
@@ -110,7 +114,19 @@ private final class ConnectAttempt {
         }
     }
 
-    func resolved(_ response: Resolver.LookupResult) {
+    /// Looks up the host until the attempt is over, and tries each address that is found.
+    func resolve(_ host: String, with resolver: Resolver) {
+        let done = loop.returning { [self] (response: Resolver.LookupResult) in
+            resolved(response)
+            guard !isOver else { return }
+            nextLookup = loop.after(ConnectAttempt.lookupPause) {
+                self.resolve(host, with: resolver)
+            }
+        }
+        resolver.lookUp(host, then: done)
+    }
+
+    private func resolved(_ response: Resolver.LookupResult) {
         switch response {
         case .success(let found): add(found)
         case .failure(let error): if hosts.isEmpty { finish(.failure(error)) }
@@ -185,7 +201,8 @@ private final class ConnectAttempt {
         isOver = true
         limit?.cancel()
         next?.cancel()
-        (limit, next) = (nil, nil)
+        nextLookup?.cancel()
+        (limit, next, nextLookup) = (nil, nil, nil)
         for descriptor in underWay {
             loop.unwatch(descriptor)
             close(descriptor)

@@ -33,8 +33,15 @@ public final class Resolver: Sendable {
         var finishedAt: ContinuousClock.Instant?
         var wasSlow = false
         var waiters: [@Sendable (LookupResult) -> Void] = []
+        /// The addresses at which the wrong server has answered, the latest last.
+        var demoted: [String] = []
 
         var response: LookupResult { addresses.isEmpty ? .failure(failure) : .success(addresses) }
+
+        mutating func order() {
+            demoted = demoted.filter(addresses.contains)
+            addresses = addresses.filter { !demoted.contains($0) } + demoted
+        }
     }
 
     private struct State {
@@ -68,6 +75,25 @@ public final class Resolver: Sendable {
     public func known(_ host: String) -> [String] {
         if Names.isNumeric(host) { return [host] }
         return state.withLock { $0.entries[host]?.addresses ?? [] }
+    }
+
+    /// Moves an address behind the others of its name, because the wrong server answers there.
+    ///
+    /// A name can have its old and its new address for a while.
+    func demote(_ address: IPAddress, of host: String) {
+        state.withLock { state in
+            guard var entry = state.entries[host],
+                let text = entry.addresses.first(where: { IPAddress($0) == address })
+            else { return }
+            entry.demoted = entry.demoted.filter { $0 != text } + [text]
+            entry.order()
+            state.entries[host] = entry
+        }
+    }
+
+    /// Whether a lookup of the name is running.
+    func isLookingUp(_ host: String) -> Bool {
+        state.withLock { $0.entries[host]?.startedAt != nil }
     }
 
     /// Whether the running lookup of a name, or the one before it, took longer than ``grace``.
@@ -126,7 +152,9 @@ public final class Resolver: Sendable {
             defer { state.entries[host] = entry }
             switch outcome {
             case .success(let found) where found.isEmpty: entry.failure = .noSuchHost
-            case .success(let found): entry.addresses = Array(found.prefix(Resolver.addressLimit))
+            case .success(let found):
+                entry.addresses = Array(found.prefix(Resolver.addressLimit))
+                entry.order()
             case .failure(let error): entry.failure = error
             }
             let waiters = entry.waiters

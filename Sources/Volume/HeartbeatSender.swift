@@ -58,8 +58,9 @@ extension VolumeService {
         let dataFiles = directories.all.indices.map { RemovedDataFiles(in: $0, of: self) }
         // Capture the service strongly: a weak reference would slow its reference counting in every
         // request.
+        let failures = logger.countingRepeats()
         let heartbeatSender = HeartbeatSender(every: period) {
-            await self.sendReport()
+            await self.sendReport(logger: failures)
         } check: {
             self.store.sweep(VolumeService.sweptVolumes)
             self.seaweedFS.tick()
@@ -185,10 +186,11 @@ extension VolumeService {
         try? await directories.shared.run { [store] in store.recall(records) }
     }
 
-    private func sendReport() async {
+    private func sendReport(logger: Logger) async {
         guard let master, !isStopping else { return }
         do {
             take(try await master.report(makeReport()))
+            logger.flushRepeats()
         } catch {
             state.withLock {
                 $0.heartbeatFailure = ($0.heartbeatFailure?.since ?? .now, "\(error)")

@@ -204,7 +204,7 @@ public final class VolumeService: Sendable {
         let server = try await HTTPServer.start(
             host: configuration.bindHost, port: configuration.port, loops: loops,
             limits: configuration.limits, logger: logger, addsRequestIDs: true,
-            isMeasured: configuration.isMeasured, tls: .volumeHTTP,
+            isMeasured: configuration.isMeasured, tls: .volumeHTTP, identity: identity,
             handler: VolumeRoutes(service: self))
         state.withLock { $0.server = server }
         address.url = configuration.address(port: server.port)
@@ -274,6 +274,11 @@ public final class VolumeService: Sendable {
 
     /// `host:port` as peers reach this server.
     public var url: String { address.url }
+
+    /// The address and the directory ids by which peers check that they have reached this server.
+    var identity: LocalIdentity {
+        LocalIdentity(address: { [address] in address.url }, ids: { [store] in store.directoryIDs })
+    }
 
     /// `host:port` as clients reach this server.
     public var publicURL: String {

@@ -1,4 +1,5 @@
 import Bytes
+import Model
 import Sockets
 import Synchronization
 import Testing
@@ -89,12 +90,13 @@ import WireMessages
         let loop = Loops.manual().next()
         let (near, far) = (ScriptedSocket(), ScriptedSocket())
         let rules = ServerRules(routes: RPCRoutes(), fast: FastPath(), messageBytes: 1 << 20)
+        let address = PeerAddress(host: "a", port: 1, grpcPort: 1)
         let channel = ClientChannel(
-            host: "a", port: 1, loop: loop, silence: KeepaliveSettings(), tls: .grpcClient)
+            to: address, loop: loop, silence: KeepaliveSettings(), tls: .grpcClient)
         var client: ClientConnection?
         loop.open(near) {
             let connection = ClientConnection(
-                $0, authority: "a:1", silence: KeepaliveSettings(), channel)
+                $0, to: address, silence: KeepaliveSettings(), channel)
             $0.events = connection
             client = connection
         }

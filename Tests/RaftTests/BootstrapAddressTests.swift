@@ -232,6 +232,44 @@ struct BootstrapAddressTests {
         #expect(subject.bootstrap.addresses(of: 2) == ["b:2"])
     }
 
+    @Test(arguments: [PeerList.absent, .list(["a:1", "b:2", "c:3"])])
+    func aMembersNameThatLedToThisNodeIsDialedAgain(_ peers: PeerList) {
+        var subject = Subject(memberOf: [1, 2, 3], peers)
+        subject.run(50)
+        subject.hear(mine(subject), at: "b:2")
+        #expect(!subject.bootstrap.dialTargets.contains("b:2"))
+        subject.run(1000)
+        #expect(subject.bootstrap.dialTargets.contains("b:2"))
+        // Node 3 has the same stale name, and says that it reached this node as b:2.
+        var visitor = Sample.member(3, of: [1, 2, 3])
+        visitor.dialedAs = "b:2"
+        subject.hear(visitor, at: nil)
+        #expect(subject.bootstrap.dialTargets.contains("b:2"))
+        subject.run(2000)
+        #expect(subject.bootstrap.addresses(of: 2) == ["b:2"])
+    }
+
+    @Test func requestsAreNotRoutedThroughAnotherMembersName() {
+        var subject = Subject(memberOf: [1, 2, 3])
+        subject.run(50)
+        subject.hear(Sample.member(3, of: [1, 2, 3], leader: 3), at: "b:2")
+        #expect(subject.bootstrap.addresses(of: 3).first == "c:3")
+    }
+
+    @Test func aNodeThatMustNotFoundAClusterStopsAloneAndWaitsWithPeers() {
+        let alone = Subject(.none) { $0.foundingRefusal = "it has data" }
+        #expect(alone.stops == ["it has data"] && alone.pledge == nil)
+
+        var listed = Subject(.list(["a:1", "b:2"])) { $0.foundingRefusal = "it has data" }
+        listed.hear(Sample.hello(2, .blank, met: [1, 2]), at: "b:2")
+        listed.run(10_000)
+        #expect(listed.pledge == nil && listed.stops.isEmpty)
+        #expect(listed.waiting.contains { $0.hasSuffix("it has data") })
+        #expect(listed.bootstrap.hello(to: 2, dialedAs: "").met.isEmpty)
+        listed.hear(Sample.member(2, of: [2], leader: 2), at: "b:2")
+        #expect(listed.bootstrap.phase == .joining)
+    }
+
     @Test func redirectsAreFollowedButNotForEver() {
         var subject = Subject(.list(["b:2"]))
         subject.hear(Sample.member(2, of: [2, 3]), at: "b:2")

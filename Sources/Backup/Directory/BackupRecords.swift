@@ -127,7 +127,7 @@ struct SourcePosition: Codable, Sendable, Equatable {
     /// The last bytes of the data file before the offset `length`, at most ``anchorBytes``.
     var anchor: Data
 
-    var address: PeerAddress? { PeerAddress(node, grpcPort: grpcPort) }
+    var address: PeerAddress? { PeerAddress(advertised: node, grpcPort: grpcPort) }
 }
 
 /// Reads and writes JSON files with a format version and a checksum.

@@ -45,7 +45,7 @@ package struct RemoteTarget: RestoreTarget {
         ]
         return try await cluster.client.ask(
             Placement.self, "GET", "/vol/placement", parameters, retriesUnreachable: true
-        ).nodes.compactMap { PeerAddress($0) }
+        ).nodes.compactMap { PeerAddress(advertised: $0) }
     }
 
     package func send(

@@ -27,7 +27,7 @@ package struct CatalogVolume: Sendable, Decodable {
 
         package func has(_ issue: VolumeIssue.Kind) -> Bool { issues.contains(issue.rawValue) }
 
-        package var address: PeerAddress? { PeerAddress(node, grpcPort: grpcPort) }
+        package var address: PeerAddress? { PeerAddress(advertised: node, grpcPort: grpcPort) }
     }
 
     /// A server with shards that SeaweedFS wrote.

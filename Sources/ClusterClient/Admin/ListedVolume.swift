@@ -121,10 +121,7 @@ extension AdminSession {
             for (rack, node) in center.rackInfos.flatMap({ rack in
                 rack.dataNodeInfos.map { (rack.id, $0) }
             }) {
-                guard let address = PeerAddress(node.address.isEmpty ? node.id : node.address)
-                else { continue }
-                let server = PeerAddress(
-                    host: address.host, port: address.port, grpcPort: Int(node.grpcPort))
+                guard let server = node.peerAddress else { continue }
                 for shards in node.diskInfos.values.flatMap(\.ecShardInfos) {
                     sharded[
                         shards.id,
@@ -219,5 +216,12 @@ extension AdminSession {
         of id: VolumeID, on node: PeerAddress
     ) async throws(ClientFailure) -> VolumeServerPb_VolumeStatusResponse {
         try await ask(node, VolumeServerPb_VolumeServer.volumeStatus, .with { $0.volumeID = id })
+    }
+}
+
+extension MasterPb_DataNodeInfo {
+    /// The server's address, for calls that no other server may serve.
+    package var peerAddress: PeerAddress? {
+        PeerAddress(advertised: address.isEmpty ? id : address, grpcPort: Int(grpcPort))
     }
 }

@@ -124,7 +124,6 @@ extension AdminSession {
     fileprivate func server(at node: PeerAddress) async throws(ClientFailure) -> PeerAddress? {
         let response = try await ask(MasterPb_Seaweed.volumeList, .with { $0.topologyOnly = true })
         return response.topologyInfo.dataCenterInfos.flatMap(\.rackInfos).flatMap(\.dataNodeInfos)
-            .first { PeerAddress($0.address.isEmpty ? $0.id : $0.address) == node }
-            .map { PeerAddress(host: node.host, port: node.port, grpcPort: Int($0.grpcPort)) }
+            .compactMap(\.peerAddress).first { $0 == node }
     }
 }

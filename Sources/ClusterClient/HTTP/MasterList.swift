@@ -41,12 +41,6 @@ package struct MasterList: Sendable, Equatable {
 }
 
 extension PeerAddress {
-    /// Parses an address whose gRPC port, if known, is stored separately.
-    package init?(_ text: String, grpcPort: Int?) {
-        guard let address = PeerAddress(text) else { return nil }
-        self.init(host: address.host, port: address.port, grpcPort: grpcPort ?? address.grpcPort)
-    }
-
     /// Parses a user-supplied address, ignoring surrounding spaces, `http://` and a trailing `/`.
     ///
     /// `https://` is accepted only if the client is configured for TLS.

@@ -105,8 +105,8 @@ final class MasterGroup: Sendable {
                 view.shownLeader = own
             } else if let leader = raftStatus.leader, leader.id != raftStatus.node {
                 view.shownLeader = configuration.master(leader.address)
-                view.leader =
-                    raftStatus.leaderRoute.flatMap(configuration.master) ?? view.shownLeader
+                let route = raftStatus.leaderRoute.flatMap(configuration.master) ?? view.shownLeader
+                view.leader = route?.expecting(Hexadecimal.text(leader.id))
             } else {
                 view.leader = nil
                 view.shownLeader = nil
@@ -240,6 +240,11 @@ final class MasterGroup: Sendable {
 
     /// This master's Raft node id, as 16 hexadecimal digits.
     var nodeName: String { Hexadecimal.text(state.withLock { $0.raftStatus.node }) }
+
+    /// The address and the node id by which peers check that they have reached this master.
+    var identity: LocalIdentity {
+        LocalIdentity(address: { self.ownAddress.http }, ids: { [self.nodeName] })
+    }
 
     /// The target of a leadership transfer in progress.
     private var successor: PeerAddress? {

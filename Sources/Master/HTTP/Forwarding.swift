@@ -59,7 +59,7 @@ extension MasterHandler {
         }
         let left = core.masters.timeLeftForLeader(since: start)
         let isOver = left <= .zero
-        if let leader = core.leader?.http, leader != failed?.leader || isOver {
+        if let leader = core.leader, leader.http != failed?.leader || isOver {
             return send(
                 request, exchange, to: leader, isRepeatable: !isOver && route.isRepeatable
             ) { reply, mayRepeat in
@@ -72,7 +72,7 @@ extension MasterHandler {
                 // The wait for another leader begins when the first one fails.
                 forward(
                     route, request, exchange, since: failed == nil ? .now : start,
-                    failed: (leader, reply))
+                    failed: (leader.http, reply))
             }
         }
         guard !isOver else { return noLeader(request, exchange, isForwarded: false) }
@@ -94,9 +94,10 @@ extension MasterHandler {
     /// `isRepeatable` says that executing the request twice is harmless. If there is no response to relay,
     /// `onFailure` receives an error reply and whether the request may be sent to another master.
     private func send(
-        _ request: HTTPRequest, _ exchange: Exchange, to leader: String, isRepeatable: Bool,
+        _ request: HTTPRequest, _ exchange: Exchange, to address: PeerAddress, isRepeatable: Bool,
         onFailure: @escaping (Reply, _ mayRepeat: Bool) -> Void
     ) {
+        let leader = address.http
         let proxy = ProxyRequest(
             exchange, bodyLimit: Self.forwardedBodyLimit, expectsContinue: request.hasBody)
         let (lane, id) = (clients.forwarded.lane(exchange.loop), ObjectIdentifier(proxy))
@@ -113,7 +114,7 @@ extension MasterHandler {
                 fail("\(leader) is no longer the leader", mayRepeat: true)
             }
         }
-        proxy.send(message(for: request, to: leader), over: clients.leader) { head in
+        proxy.send(message(for: request, to: address), over: clients.leader) { head in
             lane.observers[id] = nil
             if head.header("x-weed-not-leader") != nil {
                 proxy.discard(head)
@@ -139,7 +140,8 @@ extension MasterHandler {
         }
     }
 
-    private func message(for request: HTTPRequest, to leader: String) -> ClientRequest {
+    private func message(for request: HTTPRequest, to address: PeerAddress) -> ClientRequest {
+        let leader = address.http
         var headers = request.headers.filter { !Self.localHeaders.contains($0.name.lowercased()) }
         headers.append(("X-Weed-Forwarded", core.masters.nodeName))
         if request.isChunked {
@@ -154,6 +156,7 @@ extension MasterHandler {
             address: leader,
             head: ClientRequest.head("\(request.method)", path, to: leader, headers: headers),
             body: request.hasBody ? .pushed(isChunked: request.isChunked) : .none)
+        message.identity = address.identity
         message.isHead = request.method == .head
         message.timeout = Self.forwardTimeout
         return message

@@ -25,7 +25,7 @@ struct MasterClients: Sendable {
         forwarded = ForwardedRequests(loops: loops)
         limits.connect = .seconds(5)
         limits.collected = MasterClients.responseBytes
-        volumes = HTTPClient(loops: loops, limits: limits)
+        volumes = HTTPClient(loops: loops, limits: limits, dialsAdvertisedAddresses: true)
     }
 
     /// Closes every connection; in-flight requests fail.

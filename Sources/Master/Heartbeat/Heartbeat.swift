@@ -13,6 +13,8 @@ struct ServerLink: Sendable {
     let peer: any VolumeServerPeer
     /// The source IP address of the heartbeats.
     var host = ""
+    /// Returns whether the server answers on this stream, and closes the stream if it does not.
+    var isAlive: @Sendable () async -> Bool = { true }
 }
 
 /// The id, addresses, location and directories of a volume server.
@@ -32,6 +34,15 @@ struct ServerIdentity: Sendable, Hashable {
     var directories: Set<String> = []
     /// The directory ids, indexed by ``VolumeInfo/diskID``; an unusable directory has an empty id.
     var disks: [String] = []
+}
+
+extension PeerAddress {
+    /// Returns this address for calls that only the server with these directory ids may serve.
+    ///
+    /// A directory id is used because a server keeps it when two servers swap their addresses.
+    func expecting(directories: [String]) -> PeerAddress {
+        directories.first { !$0.isEmpty }.map(expecting) ?? advertised
+    }
 }
 
 /// A volume server's decoded report to the leader, either full or a delta.
@@ -129,6 +140,7 @@ enum HeartbeatRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     case foreignTopology(server: String, theirs: String, ours: String, adoption: String)
     case duplicateServer(id: String, url: String, other: String)
     case duplicateDirectories(ids: [String], url: String, other: String)
+    case duplicateAddress(url: String, other: String)
     case replaced(server: String)
     case notLeader
 
@@ -152,6 +164,9 @@ enum HeartbeatRefusal: Error, Sendable, Hashable, CustomStringConvertible {
         case .duplicateDirectories(let ids, let url, let other):
             "\(url) and \(other) serve the same directories (\(ids.joined(separator: ", "))): "
                 + "stop one of them; a copied directory needs its own id"
+        case .duplicateAddress(let url, let other):
+            "\(url) and \(other) are different volume servers with one address: give each its own "
+                + "-ip or -port"
         case .replaced(let server):
             "\(server) opened a newer heartbeat stream, which replaces this one"
         case .notLeader: "raft.Server: Not current leader"
@@ -286,8 +301,8 @@ extension Topology {
     ///
     /// - A connected server has the same server id but different directories.
     /// - A connected server at another address has one of the same directory ids, as happens when a
-    ///   directory is copied. A server whose address changed must therefore wait for its old stream
-    ///   to end.
+    ///   directory is copied. The old stream of a server that has moved is ended before this check;
+    ///   see ``Rival``.
     func checkIdentity(
         _ server: ServerIdentity, on connection: ConnectionID
     ) throws(HeartbeatRefusal) -> [ServerKey] {

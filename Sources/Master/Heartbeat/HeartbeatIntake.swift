@@ -40,10 +40,10 @@ extension MasterCore {
             do throws(HeartbeatRefusal) {
                 _ = try shared.topology.checkIdentity(heartbeat.server, on: link.connection)
             } catch {
-                shared.identityConflicts.note(error, of: heartbeat.server.url, now: .now)
+                shared.identityConflicts.note(error, of: heartbeat.server, link, now: .now)
                 throw error
             }
-            shared.identityConflicts.noteAccepted(heartbeat.server.url)
+            shared.identityConflicts.noteAccepted(heartbeat.server, link)
             return shared.topology.serverKey(heartbeat.server.id) == nil
         }
         try await raiseVolumeID(heartbeat)

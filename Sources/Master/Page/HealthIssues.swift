@@ -4,16 +4,37 @@ import Cluster
 import Model
 import Pages
 import Raft
+import Synchronization
 
 extension MasterCore {
     /// Returns all health issues that this master knows of.
     func healthIssues(_ view: ClusterView) -> [HealthIssue] {
-        peerHealthIssues + failedReloads(view) + clusterIssues(view) + accessIssues
+        directoryIssues(view.masters) + peerHealthIssues + failedReloads(view) + clusterIssues(view)
+            + accessIssues
+    }
+
+    /// Reports the masters whose directory is full or has vanished.
+    private func directoryIssues(_ view: MastersView) -> [HealthIssue] {
+        let own = FollowerPoll.Report(
+            address: advertised, directoryProblem: directoryProblem.withLock { $0 })
+        let lostState =
+            view.raftStatus.membership.members.count > 1
+            ? "If its state is lost, restart it with an empty `-mdir` and `-peers=<another master>`."
+            : "If its state is lost, see \"All masters are lost\" in the manual."
+        return ([own] + followers.reports).compactMap { master in
+            master.directoryProblem.map {
+                HealthIssue(
+                    .attention, "Master \(master.address) cannot keep its state", reasons: [$0],
+                    remedy: "Free some space on that disk, or mount it again and restart the "
+                        + "master. \(lostState)")
+            }
+        }
     }
 
     private func failedReloads(_ view: ClusterView) -> [HealthIssue] {
         let masters =
-            (configuration.access.hasFailedReload ? [advertised] : []) + followerReloads.addresses
+            (configuration.access.hasFailedReload ? [advertised] : [])
+            + followers.reports.filter(\.hasFailedReload).map(\.address)
         let servers = view.leader?.view.topology.sortedServers.filter(\.hasFailedReload) ?? []
         let all = masters.map { "master \($0)" } + servers.map { "volume server \($0.url)" }
         return all.isEmpty ? [] : [.failedReload(on: all)]
@@ -46,6 +67,12 @@ extension MasterCore {
                 + " again, each with its `-mdir`. If they are running, check name resolution, the "
                 + "network and their disks. Only if the directories of most masters are "
                 + "permanently lost, see `weed help raft recover`, which can lose recent changes")
+        if view.raftStatus.stopped != nil, configuration.hasVolumeServer,
+            directoryProblem.withLock({ $0 }) != nil
+        {
+            issue.remedy = "This master restarts by itself when its disk has room again."
+            return issue
+        }
         let voters = view.raftStatus.membership.members.count { $0.role == .voter }
         if voters > 1, !view.raftStatus.waiting.isEmpty {
             // Raft's own messages, which are the reason, already say what to do.

@@ -69,7 +69,7 @@ final class PeerSurvey: Sendable {
     /// Returns the versions that are known after a wait of at most ``patience``.
     func versions(_ core: MasterCore) async -> PeerVersions {
         let masters = core.memberRows(core.currentMasters).filter { !$0.isOwn && !$0.isSilent }
-        ask(masters: masters.map(\.address))
+        ask(masters: Dictionary(masters.map { ($0.address, $0.id) }) { first, _ in first })
         ask(servers: core.topology.servers.values.filter { !$0.isSilent }.map(\.link))
         let deadline = ContinuousClock.now + Self.patience
         while true {
@@ -79,7 +79,8 @@ final class PeerSurvey: Sendable {
         }
     }
 
-    private func ask(masters: [String]) {
+    /// Asks the masters, which are given as node ids by address.
+    private func ask(masters: [String: String]) {
         let isDue = state.withLock { state in
             guard !state.masters.isRunning, state.masters.deadline <= .now else { return false }
             state.masters = .started
@@ -88,15 +89,15 @@ final class PeerSurvey: Sendable {
         guard isDue else { return }
         Task {
             await withDiscardingTaskGroup { group in
-                for address in masters {
+                for (address, id) in masters {
                     group.addTask {
-                        let version = await self.version(ofMaster: address)
+                        let version = await self.version(ofMaster: id, at: address)
                         self.state.withLock { $0.versions.masters[address] = version }
                     }
                 }
             }
             state.withLock { state in
-                state.versions.masters = state.versions.masters.filter { masters.contains($0.key) }
+                state.versions.masters = state.versions.masters.filter { masters[$0.key] != nil }
                 state.masters.isRunning = false
             }
             roundEnded.notifyAll()
@@ -104,7 +105,7 @@ final class PeerSurvey: Sendable {
     }
 
     /// Returns `nil` if the master does not respond.
-    private func version(ofMaster address: String) async -> String? {
+    private func version(ofMaster id: String, at address: String) async -> String? {
         let host = PeerAddress(address)?.http ?? address
         // Release 0.1 lacks the first route, and `-disableHttp` turns off the second.
         for path in ["/stats/tls", "/stats/counter"] {
@@ -113,6 +114,7 @@ final class PeerSurvey: Sendable {
                     address: host, head: ClientRequest.head("GET", path, to: host))
                 // The call fails before the waiting request gives up and uses an older response.
                 request.timeout = PeerSurvey.patience * 0.8
+                request.identity = id
                 return request
             }
             guard let response else { return nil }

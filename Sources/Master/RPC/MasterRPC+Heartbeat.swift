@@ -20,6 +20,8 @@ extension MasterRPC {
         ///
         /// The server must reconnect.
         case takenIn
+        /// The stream claims the place of connected servers, which must be asked first.
+        case contested([Rival], ServerIdentity, ServerLink)
         case taken(Heartbeat, isInSync: Bool)
     }
 
@@ -27,6 +29,7 @@ extension MasterRPC {
         request: RPCAsyncSequence<MasterPb_Heartbeat>,
         response: RPCWriter<MasterPb_HeartbeatResponse>, context: ServerContext
     ) async throws {
+        core.serverContacts.wrappingAdd(1, ordering: .relaxed)
         do {
             try await counted {
                 try await whileLeading {
@@ -113,26 +116,37 @@ extension MasterRPC {
         while let encoded = try await messages.nextEncoded() {
             // A reload of the security settings may have removed the server from the white list.
             try require(.join, context)
+            core.serverContacts.wrappingAdd(1, ordering: .relaxed)
             life.begin()
             defer { life.end() }
             // Large messages are applied one at a time across all streams, so sending a response to
             // a slow server from `apply` would delay every stream. `apply` therefore sends at most
             // the stream's first response; later responses are sent below.
-            func apply() async throws -> Applied {
-                try await self.apply(try encoded.decode(), &reader, connection, context, greet)
+            func apply(asksRivals: Bool) async throws -> Applied {
+                let server = hasResponded ? reader.server?.id : nil
+                func run() async throws -> Applied {
+                    try await self.apply(
+                        try encoded.decode(), &reader, connection, context, asksRivals: asksRivals,
+                        greet)
+                }
+                return encoded.byteCount <= IntakeQueue.shortBytes
+                    ? try await run() : try await core.withTurn(of: server, run)
             }
-            let applied: Applied
+            var applied: Applied
             do {
-                applied =
-                    encoded.byteCount <= IntakeQueue.shortBytes
-                    ? try await apply()
-                    : try await core.withTurn(of: hasResponded ? reader.server?.id : nil, apply)
+                applied = try await apply(asksRivals: !hasResponded)
+                // A dead rival takes seconds to time out, which must not hold up other streams.
+                if case .contested(let rivals, let server, let link) = applied {
+                    try await core.challenge(rivals, for: server, on: link)
+                    try Task.checkCancellation()
+                    applied = try await apply(asksRivals: false)
+                }
             } catch let refusal as HeartbeatRefusal {
                 if case .notLeader = refusal { throw refusal }
                 try await refuse(refusal, response)
             }
             switch applied {
-            case .ignored: continue
+            case .ignored, .contested: continue
             case .takenIn: return try await response.write(core.greeting(core.ownAddress))
             case .taken(let heartbeat, let isInSync):
                 NamePrefetch.shared.add(heartbeat.server.url, refresh: !hasResponded)
@@ -151,7 +165,7 @@ extension MasterRPC {
 
     private func apply(
         _ message: MasterPb_Heartbeat, _ reader: inout HeartbeatReader, _ connection: ConnectionID,
-        _ context: ServerContext, _ greet: (String) async throws -> Void
+        _ context: ServerContext, asksRivals: Bool, _ greet: (String) async throws -> Void
     ) async throws -> Applied {
         guard let heartbeat = reader.read(message), let address = PeerAddress(heartbeat.server)
         else {
@@ -159,9 +173,18 @@ extension MasterRPC {
             throw HeartbeatRefusal.nameless
         }
         if heartbeat.isOrphaned, try await core.admitsOrphanedServer(heartbeat) { return .takenIn }
-        let link = ServerLink(
+        var link = ServerLink(
             connection: connection, peer: peers.volumeServer(address), host: context.caller.address
         )
+        if let probe = context.probeClient { link.isAlive = probe }
+        // A server of another cluster is refused in any case, and must not disturb this one.
+        if asksRivals, ["", core.topologyID].contains(heartbeat.topologyID) {
+            try Topology.checkBounds(heartbeat)
+            let rivals = core.shared.withLock {
+                $0.topology.rivals(of: heartbeat.server, on: connection)
+            }
+            guard rivals.isEmpty else { return .contested(rivals, heartbeat.server, link) }
+        }
         let isInSync = try await core.take(heartbeat, from: link) {
             try await greet(heartbeat.server.id)
         }
@@ -172,7 +195,7 @@ extension MasterRPC {
     private func refuse(
         _ refusal: HeartbeatRefusal, _ response: RPCWriter<MasterPb_HeartbeatResponse>
     ) async throws -> Never {
-        core.logger.error("volume server rejected", metadata: ["reason": "\(refusal)"])
+        core.refusalLogger.error("volume server rejected", metadata: ["reason": "\(refusal)"])
         if case .duplicateDirectories(let ids, _, _) = refusal {
             var reply = core.greeting(core.ownAddress)
             reply.duplicatedUuids = ids
@@ -230,7 +253,8 @@ extension MasterRPC {
 extension PeerAddress {
     fileprivate init?(_ server: ServerIdentity) {
         guard let address = PeerAddress(server.url) else { return nil }
-        self.init(host: address.host, port: address.port, grpcPort: server.grpcPort)
+        self = PeerAddress(host: address.host, port: address.port, grpcPort: server.grpcPort)
+            .expecting(directories: server.disks)
     }
 }
 

@@ -15,6 +15,7 @@ extension MasterRPC {
 
     func register(in routes: inout RPCRoutes) {
         routes.gate = RPCGate(refusal: { core.refusal($0, $1) })
+        routes.identity = core.masters.identity
         routes.requiring(.anyone, registerOpen)
         routes.requiring(.assign, registerAssigns)
         routes.requiring(.join, registerTopology)

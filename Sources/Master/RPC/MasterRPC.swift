@@ -41,7 +41,12 @@ struct MasterRPC: RPCService {
     func getMasterConfiguration(
         request: MasterPb_GetMasterConfigurationRequest, context: ServerContext
     ) async throws -> MasterPb_GetMasterConfigurationResponse {
-        .with {
+        if request.isVolumeServer, ["", core.topologyID].contains(request.topologyID),
+            core.mayJoin(context.caller)
+        {
+            core.serverContacts.wrappingAdd(1, ordering: .relaxed)
+        }
+        return .with {
             let gateway = core.configuration.metricsGateway
             $0.metricsAddress = gateway?.url ?? ""
             $0.metricsIntervalSeconds = UInt32(gateway?.intervalSeconds ?? 15)
@@ -54,6 +59,8 @@ struct MasterRPC: RPCService {
             $0.topologyEpoch = core.masters.topologyEpoch
             $0.masters = core.masters.memberNames
             $0.isReloadFailing = core.configuration.access.hasFailedReload
+            $0.serverContacts = core.serverContacts.load(ordering: .relaxed)
+            $0.directoryProblem = core.directoryProblem.withLock { $0 } ?? ""
         }
     }
 

@@ -40,12 +40,7 @@ private struct GRPCEndpoint: RPCEndpoint {
             services: [MasterRPC(core: core, peers: calls)], loops: loops, tls: .masterGRPC,
             maxRequestBytes: RPCSettings.heartbeatBytes, fast: core.fastPath,
             connectionLimit: Topology.serverLimit + RPCServer.connectionLimit, logger: core.logger)
-        let polling = Task {
-            while (try? await Task.sleep(for: FollowerReloads.interval)) != nil {
-                let followers = core.masters.masterAddresses.filter { $0 != core.ownAddress }
-                await core.followerReloads.poll(core.isLeading ? followers : [], over: channels)
-            }
-        }
+        let polling = Task { await core.followers.run(core, over: channels) }
         return GRPCEndpoint(server: server, channels: channels, polling: polling)
     }
 

@@ -14,6 +14,8 @@ public struct MasterConfiguration: Sendable {
     public var isAdvertisedExplicitly = false
     /// The other masters of the cluster.
     public var peers = PeerList.absent
+    /// If set, this master joins a cluster but creates none, and gives this reason.
+    public var foundingRefusal: String?
     /// The initial election timeout and Raft heartbeat interval.
     public var raft = RaftSettings()
     /// Whether to keep the format of the masters' state, so that they can still be downgraded.

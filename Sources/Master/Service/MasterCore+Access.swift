@@ -31,6 +31,13 @@ extension MasterCore {
         return isEnforced ? refused(.permissionDenied) : nil
     }
 
+    /// Returns whether a volume server would be allowed to join, without reporting a refusal.
+    func mayJoin(_ caller: Caller) -> Bool {
+        let policy = policy
+        return policy.grants(.join, to: caller) { masters.isMemberHost(caller.address) }
+            || isEnforced(policy) == false
+    }
+
     /// Returns whether unauthorized calls to join, assign or lock are refused.
     ///
     /// Unless the policy decides this itself, they are refused if the cluster id has the

@@ -36,7 +36,13 @@ final class MasterCore: Sendable {
     ///
     /// They are reported as a health issue.
     let unlistedCallers = UnlistedCallers()
-    let followerReloads = FollowerReloads()
+    let followers = FollowerPoll()
+    /// The number of heartbeats and of searches for the leader that have reached this master.
+    let serverContacts = Atomic<UInt64>(0)
+    /// What is wrong with this master's directory, as of the last check.
+    let directoryProblem = Mutex<String?>(nil)
+    /// The logger for refusals, which volume servers provoke again with every retry.
+    let refusalLogger: Logger
 
     /// Creates a master, which begins to observe `consensus` when ``start()`` is called.
     init(
@@ -48,6 +54,7 @@ final class MasterCore: Sendable {
         self.configuration = configuration
         self.consensus = consensus
         self.logger = logger
+        refusalLogger = logger.countingRepeats()
         self.events = events
         isSuccessor =
             !configuration.hasVolumeServer

@@ -79,7 +79,7 @@ public final class MasterService: Sendable {
                     magic: RaftPreface.magic, tls: (.masterRaft, RaftPreface.tlsRefusal)
                 ) {
                     node.accept($0, firstBytes: $1)
-                }, tls: .masterHTTP,
+                }, tls: .masterHTTP, identity: core.masters.identity,
                 handler: MasterHandler(core: core, clients: clients))
             server = bound
             let remote = try await startRemote(core, bound.port)
@@ -112,6 +112,7 @@ public final class MasterService: Sendable {
         // Do not set the flag when taking over from SeaweedFS, because existing callers may be
         // missing from the allow list and would be locked out.
         settings.marksCluster = !SeaweedFSMasterState.isThere(in: configuration.directory)
+        settings.foundingRefusal = configuration.foundingRefusal
         settings.isUntouched = { $0.maxVolumeID == 0 }
         do {
             return try await RaftNode.open(settings, logger: logger)
@@ -196,6 +197,7 @@ public final class MasterService: Sendable {
             started.append(Task { [core] in await core.followLocations(source) })
             started.append(Task { [core] in await core.recallLocations(source) })
         }
+        started.append(core.watchDirectory(on: lane))
         if let task = core.watchOwnAddress() { started.append(task) }
         tasks.withLock { $0 = started }
     }
@@ -204,6 +206,23 @@ public final class MasterService: Sendable {
 extension MasterCore {
     /// The polling interval of ``watchOwnAddress()``.
     private static let addressSeconds = 2
+
+    /// The interval between two checks of the master's directory.
+    private static let directoryInterval = Duration.seconds(2)
+
+    /// Starts a task that keeps ``directoryProblem`` up to date, and logs its changes.
+    fileprivate func watchDirectory(on lane: WorkerPool) -> Task<Void, Never> {
+        let directory = StateDirectory(configuration.directory)
+        return Task { [self] in
+            repeat {
+                let found = (try? await lane.run { directory.problem() }) ?? nil
+                guard !Task.isCancelled,
+                    directoryProblem.withLock({ exchange(&$0, with: found) }) != found
+                else { continue }
+                if let found { logger.error(found) } else { logger.notice("-mdir has recovered") }
+            } while (try? await Task.sleep(for: MasterCore.directoryInterval)) != nil
+        }
+    }
 
     /// Starts a task that polls until the machine has a non-loopback address to advertise.
     ///

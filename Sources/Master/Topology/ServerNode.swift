@@ -213,7 +213,8 @@ struct ServerNode {
             return (name: name, path: String(decoding: bytes, as: UTF8.self))
         }
         facts = ConnectedServer(
-            key: key, id: id, address: location.address, publicURL: publicURL,
+            key: key, id: id, address: location.address.expecting(directories: disks),
+            publicURL: publicURL,
             location: Location(dataCenter: dataCenter, rack: rack), directories: usable,
             diskTypes: maxVolumes.keys.sorted(), takesDirectives: takesDirectives,
             storesShards: storesShards, isSilent: isSilent, peerFailures: peerFailures)

@@ -4,6 +4,8 @@ internal import Sockets
 /// The client side of a gRPC call, including its wait for a connection; confined to one event loop.
 final class ClientCall {
     let path: String
+    /// The identity of the server that the call is meant for; see `PeerAddress.identity`.
+    let identity: String?
     private let timeout: Duration?
     private let isForwarded: Bool
     /// The single request message; `nil` if requests are streamed.
@@ -20,8 +22,10 @@ final class ClientCall {
     private var hasFinished = false
 
     init(
-        path: String, timeout: Duration?, isForwarded: Bool, request: [UInt8]?, loop: Loop
+        path: String, timeout: Duration?, isForwarded: Bool, request: [UInt8]?, loop: Loop,
+        identity: String? = nil
     ) {
+        self.identity = identity
         self.path = path
         self.timeout = timeout
         self.isForwarded = isForwarded
@@ -39,6 +43,7 @@ final class ClientCall {
     func start() {
         guard let timeout else { return }
         deadline = loop.after(timeout) { [weak self] in
+            self?.stream?.timedOut()
             self?.end(RPCError(code: .deadlineExceeded, message: "deadline exceeded"))
         }
     }
@@ -54,11 +59,15 @@ final class ClientCall {
         ]
         if let timeout { head.add("grpc-timeout", Framing.timeout(timeout)) }
         if isForwarded { head.add(ForwardedCall.key, "1") }
+        let check = connection.peer.header(expecting: identity)
+        if let check { head.add("\(IdentityHeader.expected)", check) }
+        connection.peer.noteOutput()
         guard let id = connection.request(head) else {
             return end(
                 RPCError(code: .unavailable, message: "the connection accepts no more calls"))
         }
-        let stream = ClientStream(id: id, connection: connection, call: self)
+        let stream = ClientStream(
+            id: id, connection: connection, call: self, awaitsIdentity: check != nil)
         self.stream = stream
         connection.begin(stream)
         if let request {
@@ -126,13 +135,23 @@ final class ClientStream: HTTP2Stream {
     static let refused = RPCError(
         code: .unavailable, message: "the server has too many concurrent calls")
 
+    private static let acceptedHeader = "\(IdentityHeader.accepted)"
+    private static let refusedHeader = "\(IdentityHeader.refused)"
+
     private var call: ClientCall?
     private weak var connection: ClientConnection?
     private var httpStatus = ""
     private var status: Int?
     private var message = ""
+    /// Whether the call asks the server for its identity, and has no answer yet.
+    private var awaitsIdentity: Bool
+    private var statement: (address: String, isAccepted: Bool)?
+    /// The connection's count of reads when the call began.
+    private let readsAtStart: UInt64
 
-    init(id: Int32, connection: ClientConnection, call: ClientCall) {
+    init(id: Int32, connection: ClientConnection, call: ClientCall, awaitsIdentity: Bool) {
+        self.awaitsIdentity = awaitsIdentity
+        readsAtStart = connection.reads
         self.call = call
         self.connection = connection
         super.init(id: id, session: connection, isResponse: false)
@@ -146,8 +165,27 @@ final class ClientStream: HTTP2Stream {
         case ":status": httpStatus = text
         case "grpc-status": status = Int(text)
         case "grpc-message": message = Framing.percentDecoded(text)
+        case ClientStream.acceptedHeader: statement = (text, true)
+        case ClientStream.refusedHeader: statement = (text, false)
         default: break
         }
+    }
+
+    override func headEnded(isLast: Bool) {
+        guard exchange(&awaitsIdentity, with: false), let call, let connection else { return }
+        guard let statement, !statement.isAccepted else {
+            return connection.peer.noteAccepted(
+                expecting: call.identity, statement: statement?.address)
+        }
+        let reason = connection.peer.noteRefused(
+            expecting: call.identity, statement: statement.address)
+        connection.retire()
+        call.end(RPCError(code: .unavailable, message: reason))
+    }
+
+    /// Has the connection checked if nothing has arrived on it during the whole call.
+    func timedOut() {
+        if connection?.reads == readsAtStart { connection?.retireIfSilent() }
     }
 
     override func received(_ message: [UInt8]) { call?.receive(message) }

@@ -1,23 +1,24 @@
-internal import Bytes
+internal import Model
 internal import Sockets
 
 /// Connects and reconnects to one gRPC server on demand, confined to one event loop.
 final class ClientChannel {
-    private let host: String
-    private let port: Int
+    private let address: PeerAddress
     private let loop: Loop
     private let silence: KeepaliveSettings
     private let tls: TLSEndpoint
+    /// The connection for new calls.
     private var connection: ClientConnection?
+    /// All open connections, including those that only finish their calls.
+    private var connections: [ClientConnection] = []
     /// Calls that wait for the connection.
     private var waiting: [ClientCall] = []
     private var isDialing = false
     private var isClosed = false
 
-    init(host: String, port: Int, loop: Loop, silence: KeepaliveSettings, tls: TLSEndpoint) {
+    init(to address: PeerAddress, loop: Loop, silence: KeepaliveSettings, tls: TLSEndpoint) {
         self.tls = tls
-        self.host = host
-        self.port = port
+        self.address = address
         self.loop = loop
         self.silence = silence
     }
@@ -29,10 +30,15 @@ final class ClientChannel {
         }
         call.start()
         if let connection { return call.begin(on: connection) }
+        if let reason = WrongPeers.shared.refusal(of: address.http, expecting: call.identity) {
+            return call.end(RPCError(code: .unavailable, message: reason))
+        }
         waiting.append(call)
         guard !isDialing else { return }
         isDialing = true
-        loop.connect(host: host, port: port, within: RPCSettings.connectTime, tls: tls) {
+        loop.connect(
+            host: address.host, port: address.grpcPort, within: RPCSettings.connectTime, tls: tls
+        ) {
             self.dialed($0)
         }
     }
@@ -44,16 +50,16 @@ final class ClientChannel {
         switch result {
         case .success(let socket) where isClosed: socket.close()
         case .success(let socket):
-            let name = host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
-            let connection = ClientConnection(socket, authority: name, silence: silence, self)
+            let connection = ClientConnection(socket, to: address, silence: silence, self)
             self.connection = connection
+            connections.append(connection)
             socket.events = connection
             for call in calls { call.begin(on: connection) }
             connection.flush()
         case .failure(let error):
             let problem = RPCError(
                 code: .unavailable,
-                message: "gRPC port \(port) cannot be reached: \(error)")
+                message: "gRPC port \(address.grpcPort) cannot be reached: \(error)")
             for call in calls { call.end(problem) }
         }
     }
@@ -61,6 +67,12 @@ final class ClientChannel {
     /// Stops using `connection` for new calls.
     func forget(_ connection: ClientConnection) {
         if self.connection === connection { self.connection = nil }
+    }
+
+    /// Releases a connection that has closed.
+    func remove(_ connection: ClientConnection) {
+        forget(connection)
+        connections.removeAll { $0 === connection }
     }
 
     /// Fails current and future calls.
@@ -71,73 +83,7 @@ final class ClientChannel {
         for call in calls {
             call.end(RPCError(code: .unavailable, message: "this server is stopping"))
         }
-        connection?.connection.close()
+        for open in connections { open.connection.close() }
         connection = nil
-    }
-}
-
-/// A connection to another server.
-final class ClientConnection: HTTP2Connection {
-    /// The value of the `:authority` header.
-    let authority: String
-    private var channel: ClientChannel?
-    /// The error message for calls that are in flight when the connection closes.
-    private(set) var lossReason = "the connection was lost"
-    private var hasReceived = false
-
-    /// The error that ends long-lived streams after a TLS change, so that their callers reconnect.
-    static let outdatedError = RPCError(code: .unavailable, message: "the TLS settings changed")
-
-    init(
-        _ connection: Connection, authority: String, silence: KeepaliveSettings,
-        _ channel: ClientChannel
-    ) {
-        self.authority = authority
-        self.channel = channel
-        super.init(connection, isServer: false, silence: silence)
-    }
-
-    override func received(_ bytes: ByteBuffer) {
-        if !hasReceived, bytes.readableBytesView.starts(with: "HTTP/1.".utf8) {
-            lossReason =
-                bytes.readableBytesView.contains("requires TLS".utf8)
-                ? "the server requires TLS: set grpc.ca and a certificate in security.toml"
-                : "the peer answered with HTTP/1: is this the gRPC port?"
-        }
-        hasReceived = true
-        super.received(bytes)
-    }
-
-    override func closed(_ error: SocketError?) {
-        if let error, error.isHandshakeFailure { lossReason = "\(error)" }
-        super.closed(error)
-    }
-
-    /// Retires this connection after a change of TLS settings; it closes after its last call.
-    override func outdated() {
-        channel?.forget(self)
-        let endless = ["/SendHeartbeat", "/KeepConnected"]
-        for stream in Array(streams.values) where endless.contains(where: stream.path.hasSuffix) {
-            stream.refuse(ClientConnection.outdatedError)
-        }
-        closeWhenIdle()
-    }
-
-    private func closeWhenIdle() {
-        guard !streams.isEmpty else { return connection.closeWhenWritten() }
-        loop.after(.milliseconds(250)) { self.closeWhenIdle() }
-    }
-
-    override func goingAway() { channel?.forget(self) }
-
-    override func ticked() {
-        guard isIdle(for: RPCSettings.idleTime) else { return }
-        channel?.forget(self)
-        connection.close()
-    }
-
-    override func lost(_ error: SocketError?) {
-        channel?.forget(self)
-        channel = nil
     }
 }

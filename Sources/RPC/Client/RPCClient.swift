@@ -6,6 +6,8 @@ public struct RPCClient: Sendable {
     let channel: OnLoop<ClientChannel>
     /// The timeout of each call; `nil` for long-lived streams.
     let timeout: Duration?
+    /// The identity of the server that the calls are meant for; see `PeerAddress.identity`.
+    var identity: String?
 
     /// The maximum number of attempts at a unary call that fails with `REFUSED_STREAM`.
     private static let attempts = 8
@@ -95,7 +97,7 @@ private struct OpenCall: Sendable {
         let call = OnLoop(
             ClientCall(
                 path: path, timeout: client.timeout, isForwarded: isForwarded, request: request,
-                loop: loop), on: loop)
+                loop: loop, identity: client.identity), on: loop)
         let inbox = Inbox { count in call.run { $0.release(count) } }
         let outbox = Outbox { call.run { $0.fetch() } }
         (self.call, self.inbox, self.outbox) = (call, inbox, outbox)

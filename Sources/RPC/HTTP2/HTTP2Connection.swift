@@ -19,6 +19,11 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
     /// Whether nghttp2 is processing input, during which flushes are deferred.
     private var isReceiving = false
     private var secondBegan: ContinuousClock.Instant
+    /// The number of socket reads, by which a caller can tell whether anything has arrived.
+    private(set) var reads: UInt64 = 0
+    /// The callers of ``probe(within:_:)`` that wait for the current ping.
+    private var probes: [(Bool) -> Void] = []
+    private var probeTimer: LoopTimer?
 
     init(_ connection: Connection, isServer: Bool, silence: KeepaliveSettings) {
         self.connection = connection
@@ -39,6 +44,7 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
 
     func received(_ bytes: ByteBuffer) {
         silentTicks = 0
+        reads &+= 1
         let seconds = (loop.now - secondBegan).components.seconds
         if seconds > 0 {
             allowIdleFrames(after: seconds)
@@ -66,7 +72,30 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
         ticking?.cancel()
         ticking = nil
         end()
+        endProbes(isAlive: false)
         lost(error)
+    }
+
+    /// Pings the peer, and tells `then` whether it has sent anything within `limit`.
+    ///
+    /// Concurrent probes share one ping and its time limit.
+    func probe(within limit: Duration, _ then: @escaping (_ isAlive: Bool) -> Void) {
+        guard ticking != nil else { return then(false) }
+        probes.append(then)
+        guard probeTimer == nil else { return }
+        probeTimer = loop.after(limit) { [self, reads] in endProbes(isAlive: self.reads != reads) }
+        ping()
+        flush()
+    }
+
+    override func pingAcknowledged() {
+        // The callers may close the connection, which must not happen while nghttp2 is reading.
+        if probeTimer != nil { loop.later { self.endProbes(isAlive: true) } }
+    }
+
+    private func endProbes(isAlive: Bool) {
+        probeTimer.take()?.cancel()
+        for then in exchange(&probes, with: []) { then(isAlive) }
     }
 
     /// Writes pending frames while the socket is writable.

@@ -145,7 +145,7 @@ extension HeartbeatClient {
                 if ["", own.topologyID].contains(response.topologyID) { return nil }
                 look.foreign = ForeignMaster(
                     master: master, cluster: String(response.topologyID.prefix(64)), own: own)
-                look.leader = PeerAddress(response.leader)
+                look.leader = PeerAddress(advertised: response.leader)
             }
             return look
         }
@@ -183,7 +183,7 @@ extension HeartbeatClient {
         } catch {
             guard error.kind == .refused else { return error.kind == .unreachable ? nil : false }
             // A master that denies access has not decided yet, and its white list may be corrected.
-            logger.warning("cannot join cluster \(found.cluster): \(error)")
+            retryLogger.warning("cannot join cluster \(found.cluster): \(error)")
             return nil
         }
         guard let response, response.topologyID == found.cluster,

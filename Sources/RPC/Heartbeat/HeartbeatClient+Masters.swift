@@ -29,7 +29,7 @@ extension HeartbeatClient {
         let watch = Task { await watchMasters() }
         defer { watch.cancel() }
         var pauses = SearchBackoff()
-        var redirections = 0
+        var (redirections, shortStreams) = (0, 0)
         var next: FoundLeader?
         var last: PeerAddress?
         while !isOver {
@@ -46,25 +46,31 @@ extension HeartbeatClient {
                     continue
                 }
             }
+            let began = ContinuousClock.now
             let end = await report(to: leader)
             last = leader.address
-            if end.wasMember { pauses = SearchBackoff() }
+            if end.wasMember {
+                shortStreams = .now - began < HeartbeatClient.steadyStream ? shortStreams + 1 : 0
+                if shortStreams == 0 { retryLogger.flushRepeats() }
+            }
+            let wasSteady = end.wasMember && shortStreams <= HeartbeatClient.shortStreamLimit
+            if wasSteady { pauses = SearchBackoff() }
             if let other = end.redirection {
-                redirections = end.wasMember ? 1 : redirections + 1
+                redirections = wasSteady ? 1 : redirections + 1
                 if redirections <= HeartbeatClient.quickRedirections {
-                    next = FoundLeader(address: other, topologyID: leader.topologyID)
+                    next = FoundLeader(address: other.advertised, topologyID: leader.topologyID)
                     continue
                 }
             }
             redirections = 0
             left(end.problem)
             // An established stream broke. Retry at once, as there may be a new leader.
-            if end.wasMember, !end.isDuplicate { continue }
+            if wasSteady, !end.isDuplicate { continue }
             if end.isDuplicate {
-                logger.error("\(end.problem)")
+                retryLogger.error("\(end.problem)")
                 try? await Task.sleep(for: HeartbeatClient.duplicatePause)
             }
-            await pauses.take(isShort: end.isUnreachable)
+            await pauses.take(isShort: end.isUnreachable && !end.wasMember)
         }
         left("this server is stopping")
     }
@@ -215,7 +221,8 @@ extension HeartbeatClient {
         _ master: PeerAddress, within limit: Duration = HeartbeatClient.responseTimeout
     ) async throws(PeerError) -> FoundLeader {
         let response = try await channels.call(
-            master, timeout: limit, MasterPb_Seaweed.getMasterConfiguration, .init())
+            master, timeout: limit, MasterPb_Seaweed.getMasterConfiguration,
+            .with { ($0.isVolumeServer, $0.topologyID) = (true, memory.topologyID) })
         let topologyID = response.topologyID
         if let foreign = foreign(topologyID, response.topologyEpoch, master) { throw foreign }
         // Trust the list of masters only if the cluster id matches or is absent. A server that has
@@ -223,7 +230,7 @@ extension HeartbeatClient {
         if topologyID.isEmpty || topologyID == memory.topologyID {
             remember(learn(masters: response.masters, topologyID: "", isLeading: false))
         }
-        guard let leader = PeerAddress(response.leader) else {
+        guard let leader = PeerAddress(advertised: response.leader) else {
             throw PeerError(.failed, "\(master) has no leader")
         }
         return FoundLeader(

@@ -73,6 +73,12 @@ public final class HeartbeatClient: Sendable {
     ///
     /// The timeout grows after each expiry, because quick retries would overload a busy new leader.
     static let maxResponseTimeout = Duration.seconds(18)
+    /// How long a stream must last to count as a success, which resets the backoff.
+    ///
+    /// A master that accepts each stream and ends it at once would otherwise cause a busy loop.
+    static let steadyStream = Duration.seconds(1)
+    /// The number of consecutive shorter streams after which reconnects back off.
+    static let shortStreamLimit = 3
     /// The maximum number of masters that are tracked.
     static let masterLimit = 32
     /// The maximum size of an address or id from a master; longer ones are ignored.
@@ -122,6 +128,8 @@ public final class HeartbeatClient: Sendable {
     public let configuration: HeartbeatConfiguration
     let channels: PeerChannels
     let logger: Logger
+    /// The logger for what every reconnect would report again.
+    let retryLogger: Logger
     let state: Mutex<State>
 
     /// Creates a client, which stays idle until the first ``update(_:)``.
@@ -131,6 +139,7 @@ public final class HeartbeatClient: Sendable {
         self.configuration = configuration
         self.channels = channels
         self.logger = logger
+        retryLogger = logger.countingRepeats()
         state = Mutex(State(memory: configuration.memory))
     }
 
@@ -277,7 +286,7 @@ public final class HeartbeatClient: Sendable {
             return (isNew, state.waiters.values)
         }
         for waiter in waiters { waiter.resume() }
-        if isNew { logger.info("sending heartbeats to master \(master)") }
+        if isNew { retryLogger.info("sending heartbeats to master \(master)") }
     }
 
     /// How often an established stream has broken, by the master's address.
@@ -296,6 +305,6 @@ public final class HeartbeatClient: Sendable {
             state.disconnections[master.http, default: 0] += 1
             return true
         }
-        if wasMember { logger.warning("heartbeat failed: \(problem)") }
+        if wasMember { retryLogger.warning("heartbeat failed: \(problem)") }
     }
 }

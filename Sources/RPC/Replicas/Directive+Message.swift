@@ -20,7 +20,7 @@ extension Directive {
         }
         let sources = try message.sources.map { source throws(StepError) in
             ReplicaPeer(
-                address: try known(PeerAddress(source.address), "kind of address"),
+                address: try known(PeerAddress(advertised: source.address), "kind of address"),
                 openID: source.openID, fence: source.hasFence ? source.fence : nil)
         }
         let action: Action

@@ -1,4 +1,5 @@
 public import Access
+public import Sockets
 public import WireMessages
 
 /// A set of gRPC method handlers.
@@ -26,6 +27,8 @@ public struct RPCRoutes: Sendable {
     private(set) var permissions: [String: Permission] = [:]
     /// Authorizes calls; if `nil`, all calls are allowed.
     public var gate: RPCGate?
+    /// Refuses calls that were meant for another server; if `nil`, the server states no identity.
+    public var identity: LocalIdentity?
 
     /// Calls `register`, and requires `permission` for the methods that it adds.
     ///
@@ -140,6 +143,10 @@ public struct ServerContext: Sendable {
     public let remotePeer: String
     /// The client's identity, for the access policy.
     public internal(set) var caller: Caller
+    /// Pings the client of a call with streamed requests, and returns whether the call is still open.
+    ///
+    /// The connection of a client that does not answer within three seconds is closed.
+    package internal(set) var probeClient: (@Sendable () async -> Bool)?
 
     /// Creates the context for a client.
     public init(address: String, port: Int, hasCertificate: Bool = false) {

@@ -19,6 +19,8 @@ final class ServerCall: HTTP2Stream {
     private var isCall = false
     private var encoding = "identity"
     private var timeout: String?
+    /// The answer to the call's identity check, if it has one.
+    private var verdict: LocalIdentity.Verdict?
 
     private var method: ServerRules.Method?
     /// Whether ``admitEarly()`` has run.
@@ -63,6 +65,8 @@ final class ServerCall: HTTP2Stream {
         switch name.count {
         case 5 where isNamed(":path"): path = text()
         case 7 where isNamed(":method"): isPost = value.count == 4 && starts(with: "POST")
+        case 11 where isNamed(IdentityHeader.expected):
+            verdict = rules.identity?.verdict(on: text())
         case 12 where isNamed("content-type"): isCall = starts(with: "application/grpc")
         case 12 where isNamed("grpc-timeout"): timeout = text()
         case 13 where isNamed("grpc-encoding"): encoding = text()
@@ -78,6 +82,9 @@ final class ServerCall: HTTP2Stream {
             return
         }
         guard isCall else { return refuse(with: Framing.unsupported) }
+        if let verdict, !verdict.isAccepted {
+            return refuse(RPCError(code: .unavailable, message: verdict.refusal))
+        }
         guard isPost else {
             return refuse(
                 RPCError(code: .invalidArgument, message: "gRPC requires the POST method"))
@@ -250,9 +257,24 @@ final class ServerCall: HTTP2Stream {
         let inbox = Inbox { count in box.run { $0.release(count) } }
         self.inbox = inbox
         let outbox = openOutbox()
-        run {
-            try await respond(inbox, outbox, $0)
+        run { context in
+            var context = context
+            context.probeClient = {
+                await withCheckedContinuation { waiter in
+                    box.run { $0.probeClient { waiter.resume(returning: $0) } }
+                }
+            }
+            try await respond(inbox, outbox, context)
             return nil
+        }
+    }
+
+    private func probeClient(_ then: @escaping (Bool) -> Void) {
+        guard let connection else { return then(false) }
+        connection.probe(within: RPCSettings.probeTime) { [self] isAlive in
+            if !isAlive { connection.connection.close() }
+            // A client that has given up the call reset it before it answered the ping.
+            then(isAlive && self.connection != nil && !hasResponded && !hasInputEnded)
         }
     }
 
@@ -294,7 +316,7 @@ final class ServerCall: HTTP2Stream {
     private func sendHead() {
         guard !hasSentHead, !hasResponded else { return }
         hasSentHead = true
-        session?.respond(id, Framing.responseHead, hasBody: true)
+        respond(with: Framing.responseHead, hasBody: true)
         session?.flush()
     }
 
@@ -345,7 +367,7 @@ final class ServerCall: HTTP2Stream {
         if hasSentHead {
             session?.resume(id)
         } else {
-            session?.respond(id, Framing.responseHead, hasBody: true)
+            respond(with: Framing.responseHead, hasBody: true)
         }
         session?.flush()
     }
@@ -353,8 +375,14 @@ final class ServerCall: HTTP2Stream {
     /// Sends a response that consists only of headers.
     private func refuse(with head: HeaderList) {
         markResponded()
-        session?.respond(id, head, hasBody: false)
+        respond(with: head, hasBody: false)
         session?.flush()
+    }
+
+    private func respond(with head: HeaderList, hasBody: Bool) {
+        var head = head
+        if let verdict { head.add("\(verdict.header)", verdict.address) }
+        session?.respond(id, head, hasBody: hasBody)
     }
 
     override func closed(_ code: nghttp2_error_code) {

@@ -42,6 +42,7 @@ final class ServerConnection: HTTP2Connection {
     private var isStopping = false
 
     override func pingAcknowledged() {
+        super.pingAcknowledged()
         guard isStopping else { return }
         isStopping = false
         submitGoAway()
@@ -77,6 +78,7 @@ final class ServerRules: Sendable {
     /// The methods by `:path`.
     let methods: [String: Method]
     let gate: RPCGate?
+    let identity: LocalIdentity?
     let room = RequestMemoryBudget()
     let register = ConnectionRegistry()
 
@@ -89,6 +91,7 @@ final class ServerRules: Sendable {
         }
         self.methods = methods
         gate = routes.gate
+        identity = routes.identity
     }
 }
 

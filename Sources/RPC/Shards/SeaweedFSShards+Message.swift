@@ -26,10 +26,9 @@ extension RemoteMaster: SeaweedFSShardLocator {
             .with { $0.volumeID = volume })
         return response.shardIDLocations.flatMap { shard in
             shard.locations.compactMap { place -> ShardLocation? in
-                guard let http = PeerAddress(place.url) else { return nil }
-                let server = PeerAddress(
-                    host: http.host, port: http.port, grpcPort: Int(place.grpcPort))
-                return ShardLocation(number: Int(shard.shardID), server: server)
+                PeerAddress(advertised: place.url, grpcPort: Int(place.grpcPort)).map {
+                    ShardLocation(number: Int(shard.shardID), server: $0)
+                }
             }
         }
     }

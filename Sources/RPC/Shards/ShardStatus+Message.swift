@@ -40,7 +40,8 @@ extension ShardStatus {
 
 extension ShardLocation {
     init?(_ message: VolumeServerPb_ShardLocation) {
-        guard message.number < ShardRatio.totalLimit, let server = PeerAddress(message.address)
+        guard message.number < ShardRatio.totalLimit,
+            let server = PeerAddress(advertised: message.address)
         else { return nil }
         self.init(number: Int(message.number), server: server)
     }

@@ -69,6 +69,8 @@ extension Bootstrap {
             if isLone, isDialing, now < probeUntil + settings.requestTimeout { return }
             join(found.identity, at: found.address)
             say(BootstrapMessages.found(found.identity, found.address, found.leader))
+        } else if let refusal = settings.foundingRefusal {
+            if unresolvedNames.isEmpty, isAlone { stop(refusal) }
         } else if let offer = hellos.lazy.compactMap(\.genesis)
             .first(where: { $0.membership[self.me] != nil })
         {

@@ -11,12 +11,21 @@ extension Bootstrap {
     /// Returns the status messages that explain why this node is waiting or needs attention.
     func currentLines(_ now: Milliseconds) -> [RepeatedLogLine] {
         switch phase {
-        case .blank: isListed ? formingLines(now) : seekingLines
+        case .blank: refusalLines ?? (isListed ? formingLines(now) : seekingLines)
         case .pledged: pledgedLines + foreignLines
         case .joining: joiningLines + foreignLines
         case .member: memberLines(now) + foreignLines
         case .removed: []
         }
+    }
+
+    /// The status message of a blank node that would create a cluster but must not.
+    private var refusalLines: [RepeatedLogLine]? {
+        guard let refusal = settings.foundingRefusal, isListed, severalClustersLine == nil else {
+            return nil
+        }
+        let text = "waiting for a master in -peers that has its state: \(refusal)"
+        return [RepeatedLogLine(subject: "forming", text: text, severity: .error)]
     }
 
     /// The status message of a node that has stopped serving.

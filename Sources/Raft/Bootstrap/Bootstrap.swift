@@ -33,6 +33,8 @@ public struct Bootstrap: Sendable {
     var inboundPeers: [InboundPeer] = []
     /// The addresses found to lead to this process, in addition to those in the settings.
     var ownNames: [String] = []
+    /// When ``recheckOwnNames(_:)`` is due.
+    var recheckAt: Milliseconds = 0
     var names: [ListedName]
     /// The addresses of members found behind a load balancer; see ``takeDueSamples(now:)``.
     var discovered: [String] = []
@@ -176,6 +178,8 @@ public struct Bootstrap: Sendable {
         hello.peers = settings.peers.addresses
         hello.met =
             phase == .blank || phase == .pledged ? met : phase == .member ? foreignPeers : []
+        // Other blank nodes create a cluster only with nodes that report having met them.
+        if phase == .blank, settings.foundingRefusal != nil { hello.met = [] }
         if phase == .pledged { hello.genesis = genesis }
         guard phase != .blank else { return hello }
         hello.members = membership.members
@@ -284,6 +288,7 @@ extension Bootstrap {
     mutating func settle(_ now: Milliseconds) {
         if stopReason == nil {
             expireObservations(now)
+            recheckOwnNames(now)
             learnOwnAddresses()
             decide(now)
             refreshContacts()

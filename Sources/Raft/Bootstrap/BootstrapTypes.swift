@@ -19,6 +19,10 @@ public struct BootstrapSettings: Sendable, Hashable {
     ///
     /// The name may soon resolve to more masters.
     public var pairDelay: Milliseconds = 5000
+    /// If set, this node joins a cluster but takes no part in creating one, for this reason.
+    public var foundingRefusal: String?
+    /// The interval at which another member's address that led to this node is dialed again.
+    public var recheckInterval: Milliseconds = 1000
     /// The name of the master's directory (`-mdir`), for messages.
     public var directory: String
     /// The interval at which a status line, such as "no quorum", is logged again.

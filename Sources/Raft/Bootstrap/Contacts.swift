@@ -136,7 +136,10 @@ extension Bootstrap {
         for (contact, hello) in responses where isDirect(contact.address, to: hello) {
             add(contact.address)
         }
-        for (contact, _) in responses { add(contact.address) }
+        // Another member's name leads to this node only until DNS catches up.
+        for (contact, _) in responses where !isRecorded(contact.address, forOtherThan: node) {
+            add(contact.address)
+        }
         let recorded = membership[node]
         for visitor in inboundPeers where visitor.hello.node == node {
             let isOlder = visitor.hello.addressVersion < (recorded?.addressVersion ?? 0)
@@ -193,6 +196,7 @@ extension Bootstrap {
                     $0.hello.node == member.id && isDirect($0.contact.address, to: $0.hello)
                 }
                 needed += isResponding ? Array(known.prefix(1)) : known
+                if !isResponding, isBorrowed(member.address) { needed.append(member.address) }
             }
         }
         if phase == .joining { needed += joiningVia + hints.map(\.address) }
@@ -220,7 +224,36 @@ extension Bootstrap {
             // the peer may have resolved the name wrongly.
             let contact = contacts.first { $0.address == address }
             if phase == .blank, contact?.failure == nil { continue }
-            isMe(address)
+            if !isBorrowed(address) { isMe(address) }
+        }
+    }
+
+    /// Returns whether the Raft log gives an address to a member other than `node`.
+    private func isRecorded(_ address: String, forOtherThan node: NodeID) -> Bool {
+        membership.members.contains { $0.address == address && $0.id != node }
+    }
+
+    /// Returns whether an address is another member's, so that it can lead here only by mistake.
+    private func isBorrowed(_ address: String) -> Bool {
+        phase == .member && isRecorded(address, forOtherThan: me) && address != advertise
+            && !settings.ownAddresses.contains { $0.lowercased() == address.lowercased() }
+    }
+
+    /// Has the addresses of other members dialed again, if they have led to this process.
+    ///
+    /// That happens while names lag behind a change of addresses. Two masters that each kept the
+    /// other's name as their own would never connect, and could not elect a leader.
+    mutating func recheckOwnNames(_ now: Milliseconds) {
+        guard now >= recheckAt else { return }
+        recheckAt = now + settings.recheckInterval
+        for address in ownNames where isBorrowed(address) {
+            guard let position = contacts.firstIndex(where: { $0.address == address && $0.isSelf })
+            else {
+                // The last dial has not led here again.
+                ownNames.removeAll { $0 == address }
+                continue
+            }
+            contacts[position].isSelf = false
         }
     }
 

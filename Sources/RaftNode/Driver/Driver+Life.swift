@@ -21,6 +21,7 @@ extension Driver {
                 ownAddresses: Self.ownAddresses(host: host, port: port),
                 directory: configuration.directory)
             settings.describeMachine()
+            settings.foundingRefusal = configuration.foundingRefusal
             var random = SystemRandomNumberGenerator()
             let fresh = ClusterID(using: &random)
             bootstrap = Bootstrap(

@@ -1,4 +1,5 @@
 import Bytes
+import Model
 import Raft
 import Sockets
 import Synchronization
@@ -45,6 +46,8 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
     private let deliver: @Sendable (PeerConnection, Received) -> Void
     /// The number of bytes passed to `write` and not yet written to the socket.
     private let queued = Atomic(0)
+    /// The state of the dialed name; `nil` for an inbound connection.
+    private let peer: DialedPeer?
     private var reader: FrameReader
     private var isOpen = false
     private var hasHandshake = false
@@ -66,6 +69,9 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         self.deliver = deliver
         remoteHost = socket.remoteAddress
         localHost = socket.localAddress
+        peer = dialed.flatMap { name in
+            HostPort(name).map { DialedPeer(socket, host: $0.host, name: name) }
+        }
         reader = FrameReader(awaitsPreface: dialed == nil)
         socket.setUserTimeout(.milliseconds(max(stallLimit, 50)))
         socket.setMinRetransmitTimeout(PeerConnection.retransmitPause)
@@ -119,6 +125,13 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         isOpen = true
         deliver(self, .opened)
         loop.after(PeerConnection.handshakeTimeout) { [weak self] in self?.handshakeTimedOut() }
+        // Requests are forwarded to the name that reached the leader, so a connection to another
+        // master than the name's owner must not outlast the name's address.
+        peer?.watchName(on: loop) { [weak self] in
+            self?.peer?.isConfirmed == false
+        } moved: { [weak self] in
+            if self?.peer?.isConfirmed == false { self?.fail("its name has another address now") }
+        }
         if firstBytes.readableBytes > 0 { received(firstBytes) }
     }
 
@@ -139,6 +152,7 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
 
     func received(_ bytes: ByteBuffer) {
         guard failure == nil else { return }
+        peer?.noteInput()
         reader.append(bytes)
         do {
             while let frame = try reader.next() { try take(frame) }
@@ -158,6 +172,7 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
     func closed(_ error: SocketError?) {
         guard isOpen else { return }
         isOpen = false
+        peer?.stopWatching()
         if let error, failure == nil {
             failure = error.isTimeout ? "disconnected: peer stopped acknowledging data" : "\(error)"
         }
@@ -170,6 +185,7 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         case .hello, .probe:
             let hello = try Hello(decoding: frame.payload)
             hasHandshake = true
+            peer?.noteAccepted(expecting: nil, statement: hello.advertise)
             reader.limit = frame.kind == .hello ? Frame.limit : Frame.handshakeLimit
             deliver(self, .greeting(hello, isProbe: frame.kind == .probe))
         case .goodbye:

@@ -216,8 +216,9 @@ final class Transport {
         guard let index = links.firstIndex(where: { $0.connection === connection }) else { return }
         let link = links.remove(at: index)
         if let hello = link.hello, !link.isProbe {
-            logger.info(
-                "connection lost",
+            // A name that leads to this node itself is dialed again every second.
+            logger.log(
+                hello.boot == link.said?.boot ? .debug : .info, "connection lost",
                 metadata: ["master": "\(connection.name)", "reason": "\(reason)"])
             for dial in dials.indices where dials[dial].node == hello.node {
                 dials[dial].isLost = !reaches(hello.node)

@@ -164,8 +164,7 @@ extension VolumeRPCService {
         try checkMaintenance()
         let id = request.volumeID
         // A tool gets a full replica, because its source may be in another cluster than this server.
-        let (source, status) = try await fileStatus(
-            of: id, at: request.sourceDataNode, acceptsThin: request.isJoining)
+        let (source, status) = try await sourceStatus(request)
         let isByTool = !request.isMoving && !request.isJoining
         let order = VolumeCopyOptions(
             request, asksToJoin: isByTool ? try await hasCatalog("copy volume \(id)") : false)
@@ -234,15 +233,16 @@ extension VolumeRPCService {
 
     typealias FileStatus = VolumeServerPb_ReadVolumeFileStatusResponse
 
-    /// Fetches the status of a volume's files from another server.
-    func fileStatus(
-        of id: VolumeID, at address: String, acceptsThin: Bool
+    /// Fetches the status of a volume's files from the source of a copy.
+    private func sourceStatus(
+        _ request: VolumeServerPb_VolumeCopyRequest
     ) async throws -> (source: PeerAddress, status: FileStatus) {
-        guard let channels, let source = PeerAddress(address) else {
-            throw noServer(address)
+        guard let channels, var source = PeerAddress(request.sourceDataNode) else {
+            throw noServer(request.sourceDataNode)
         }
+        if !request.sourceIdentity.isEmpty { source = source.expecting(request.sourceIdentity) }
         let status = try await VolumeTransfer.status(
-            of: id, at: source, channels, acceptsThin: acceptsThin)
+            of: request.volumeID, at: source, channels, acceptsThin: request.isJoining)
         return (source, status)
     }
 
@@ -309,6 +309,6 @@ extension VolumeRPCService {
 
 extension VolumePlace {
     var address: PeerAddress? {
-        PeerAddress(url).map { PeerAddress(host: $0.host, port: $0.port, grpcPort: grpcPort) }
+        PeerAddress(advertised: url, grpcPort: grpcPort)
     }
 }

@@ -41,6 +41,7 @@ struct VolumeRPCService: RPCService {
 
     func register(in routes: inout RPCRoutes) {
         routes.gate = gate
+        routes.identity = service.identity
         routes.requiring(.peer, registerMethods)
     }
 

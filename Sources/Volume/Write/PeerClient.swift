@@ -16,7 +16,7 @@ final class PeerClient: Sendable {
         self.loops = loops
         self.access = access
         self.directories = directories
-        http = HTTPClient(loops: loops)
+        http = HTTPClient(loops: loops, dialsAdvertisedAddresses: true)
     }
 
     /// Returns the token that lets this server change a file on a peer, or `nil` without a signing key.

@@ -846,6 +846,8 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
     public var masters: [String] = []
     public var topologyEpoch: UInt64 = 0
     public var isReloadFailing = false
+    public var directoryProblem = ""
+    public var serverContacts: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -863,6 +865,8 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
         case 1002: try reader.read(&masters)
         case 1003: try reader.read(&topologyEpoch)
         case 1004: try reader.read(&isReloadFailing)
+        case 1005: try reader.read(&directoryProblem)
+        case 1006: try reader.read(&serverContacts)
         default: reader.keep()
         }
     }
@@ -880,6 +884,8 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
         writer.write(1002, masters)
         writer.write(1003, topologyEpoch)
         writer.write(1004, isReloadFailing)
+        writer.write(1005, directoryProblem)
+        writer.write(1006, serverContacts)
     }
 }
 
@@ -1248,8 +1254,21 @@ public struct MasterPb_VolumeMarkReadonlyResponse: WireMessage {
 }
 
 public struct MasterPb_GetMasterConfigurationRequest: WireMessage {
+    public var isVolumeServer = false
+    public var topologyID = ""
     public var unknownFields: [UInt8] = []
     public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1001: try reader.read(&isVolumeServer)
+        case 1002: try reader.read(&topologyID)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1001, isVolumeServer)
+        writer.write(1002, topologyID)
+    }
 }
 
 public struct MasterPb_ReleaseAdminTokenResponse: WireMessage {

@@ -14,6 +14,7 @@ public struct VolumeServerPb_VolumeCopyRequest: WireMessage {
     public var ioBytePerSecond: Int64 = 0
     public var isMoving = false
     public var isJoining = false
+    public var sourceIdentity = ""
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -27,6 +28,7 @@ public struct VolumeServerPb_VolumeCopyRequest: WireMessage {
         case 7: try reader.read(&ioBytePerSecond)
         case 1001: try reader.read(&isMoving)
         case 1002: try reader.read(&isJoining)
+        case 1003: try reader.read(&sourceIdentity)
         default: reader.keep()
         }
     }
@@ -40,6 +42,7 @@ public struct VolumeServerPb_VolumeCopyRequest: WireMessage {
         writer.write(7, ioBytePerSecond)
         writer.write(1001, isMoving)
         writer.write(1002, isJoining)
+        writer.write(1003, sourceIdentity)
     }
 }
 

@@ -22,10 +22,7 @@ struct ConnectedServers: Sendable {
         for center in listing.topologyInfo.dataCenterInfos {
             for rack in center.rackInfos {
                 for node in rack.dataNodeInfos {
-                    let text = node.address.isEmpty ? node.id : node.address
-                    guard let address = PeerAddress(text, grpcPort: Int(node.grpcPort)) else {
-                        continue
-                    }
+                    guard let address = node.peerAddress else { continue }
                     let types = node.diskInfos.values.filter { $0.freeVolumeCount > 0 }.map(\.type)
                     servers.append(
                         Server(

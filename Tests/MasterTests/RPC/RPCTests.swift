@@ -168,6 +168,47 @@ import WireMessages
         }
     }
 
+    @Test(arguments: [
+        ("dir-of-127.0.0.1:8081", "serve the same directories"), ("new", "with one address"),
+    ])
+    func aServerThatAnswersIsNotEvictedFromItsAddress(_ directory: String, _ reason: String)
+        async throws
+    {
+        let server = FakeServer("127.0.0.1:8081")
+        try await withMaster([server]) { core, channels, address in
+            _ = try await connected(server, channels, address) { _ in
+                let connection = core.topology.servers.values.map(\.link.connection)
+                var message = full(server)
+                message.locationUuids = [directory]
+                let sent = message
+                let error = await #expect(throws: PeerError.self) {
+                    try await channels.stream(address) { client in
+                        try await client.bidirectional(
+                            MasterPb_Seaweed.sendHeartbeat,
+                            requests: { try await $0.write(sent) },
+                            responses: { response in for try await _ in response {} })
+                    }
+                }
+                #expect(error?.description.contains(reason) == true)
+                #expect(core.topology.servers.values.map(\.link.connection) == connection)
+            }
+        }
+    }
+
+    @Test(arguments: ["a:1", "moved:1"])
+    func aServerThatDoesNotAnswerIsReplaced(_ url: String) async throws {
+        let core = try await makeCore()
+        var server = ServerIdentity(id: "a", url: "a:1", directories: ["d"], disks: ["d"])
+        let dead = ServerLink(connection: 1, peer: FakeServer("a:1"), isAlive: { false })
+        try await core.take(Heartbeat(server: server), from: dead)
+        server.url = url
+        let link = ServerLink(connection: 2, peer: FakeServer(url))
+        try await core.challenge(core.topology.rivals(of: server, on: 2), for: server, on: link)
+        #expect(core.topology.servers.isEmpty)
+        try await core.take(Heartbeat(server: server), from: link)
+        #expect(core.topology.servers.values.map(\.url) == [url])
+    }
+
     @Test func gatewaysAreKnownToPingsWhileTheyAreConnected() async throws {
         try await withMaster { core, channels, address in
             @Sendable func ping(_ type: String) async throws -> MasterPb_PingResponse {

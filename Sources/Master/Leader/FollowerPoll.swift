@@ -1,0 +1,84 @@
+import Log
+import Model
+import RPC
+import Raft
+import Synchronization
+import WireMessages
+
+/// What the leader learns by polling its followers, because Raft messages carry no such status.
+final class FollowerPoll: Sendable {
+    /// The time between two polls, and the timeout of each call.
+    static let interval = Duration.seconds(3)
+
+    /// One follower's answer.
+    struct Report: Sendable {
+        var address: String
+        /// Whether the last reload of its security settings failed.
+        var hasFailedReload = false
+        /// What is wrong with its `-mdir`, if anything.
+        var directoryProblem: String?
+        /// Its ``MasterCore/serverContacts``.
+        var serverContacts: UInt64 = 0
+    }
+
+    private let latest = Mutex<[NodeID: Report]>([:])
+
+    /// The last report of each follower, sorted by address.
+    var reports: [Report] { latest.withLock { $0.values.sorted { $0.address < $1.address } } }
+
+    /// Polls while `core` leads, and hands over if volume servers reach only the followers.
+    func run(_ core: MasterCore, over channels: PeerChannels) async {
+        var isolation = LeaderIsolation()
+        var term: Term?
+        while (try? await Task.sleep(for: FollowerPoll.interval)) != nil {
+            let status = core.masters.view.raftStatus
+            if exchange(&term, with: status.term) != status.term { isolation = LeaderIsolation() }
+            let followers = status.membership.members.filter { $0.id != status.node }
+            let answers = await ask(core.isLeading ? followers : [], core, channels)
+            let voters = answers.filter { status.membership.isVoter($0.key) }
+            let successor = isolation.successor(
+                own: core.serverContacts.load(ordering: .relaxed),
+                followers: voters.mapValues(\.serverContacts))
+            guard let successor, let address = answers[successor]?.address else { continue }
+            core.logger.warning(
+                "volume servers reach another master but not this one: transferring leadership",
+                metadata: ["master": address])
+            do throws(ProposalError) {
+                try await core.consensus.transfer(to: successor)
+            } catch {
+                core.logger.warning("leadership not transferred", metadata: ["reason": "\(error)"])
+            }
+        }
+    }
+
+    /// Returns the answers of `followers`; one that does not respond keeps its last known report.
+    private func ask(_ followers: [Member], _ core: MasterCore, _ channels: PeerChannels) async
+        -> [NodeID: Report]
+    {
+        let answers = await withTaskGroup(of: (NodeID, Report?).self) { group in
+            for follower in followers {
+                guard let address = core.configuration.master(follower.address) else { continue }
+                let target = address.expecting(Hexadecimal.text(follower.id))
+                group.addTask { (follower.id, await FollowerPoll.report(of: target, channels)) }
+            }
+            return await group.reduce(into: [NodeID: Report]()) { $0[$1.0] = $1.1 }
+        }
+        latest.withLock { latest in
+            latest = latest.filter { id, _ in followers.contains { $0.id == id } }
+                .merging(answers) { $1 }
+        }
+        return answers
+    }
+
+    private static func report(of follower: PeerAddress, _ channels: PeerChannels) async -> Report?
+    {
+        let response = try? await channels.call(
+            follower, timeout: interval, MasterPb_Seaweed.getMasterConfiguration, .init())
+        return response.map {
+            Report(
+                address: follower.http, hasFailedReload: $0.isReloadFailing,
+                directoryProblem: $0.directoryProblem.isEmpty ? nil : $0.directoryProblem,
+                serverContacts: $0.serverContacts)
+        }
+    }
+}
