@@ -7,10 +7,12 @@ package import WireMessages
 
 /// An admin command's connection to the leader and the volume servers, of weed or of SeaweedFS.
 package struct AdminSession: Sendable {
-    /// The leader at the start of the session.
-    package let leader: PeerAddress
+    private let firstLeader: PeerAddress
     package let channels: PeerChannels
     package let client: ClusterClient
+
+    /// The leader as last found.
+    package var leader: PeerAddress { client.finder.remembered?.leader ?? firstLeader }
 
     /// How long to wait for a leader; a planned leadership transfer takes much less.
     private static let leaderTimeout = Duration.seconds(10)
@@ -29,7 +31,7 @@ package struct AdminSession: Sendable {
             client async throws(ClientFailure) in
             let channels = PeerChannels(loops: Loops.shared)
             let cluster = AdminSession(
-                leader: try await awaitLeader(masters, client), channels: channels, client: client)
+                firstLeader: try await awaitLeader(client), channels: channels, client: client)
             let result: Result<Value, ClientFailure>
             do throws(ClientFailure) {
                 result = .success(try await body(cluster))
@@ -41,55 +43,17 @@ package struct AdminSession: Sendable {
         }
     }
 
-    private static func awaitLeader(
-        _ masters: MasterList, _ client: ClusterClient
-    ) async throws(ClientFailure) -> PeerAddress {
+    private static func awaitLeader(_ client: ClusterClient) async throws(ClientFailure)
+        -> PeerAddress
+    {
         let end = ContinuousClock.now + leaderTimeout
         while true {
-            if let leader = try await findLeader(masters, client) { return leader }
+            if let leader = try await client.findLeader() { return leader }
             guard ContinuousClock.now < end else {
                 throw ClientFailure("no leader: run `weed cluster status` for details")
             }
             try? await Task.sleep(for: ClusterClient.pause)
         }
-    }
-
-    /// Returns the leader's address, or `nil` if masters respond but there is no leader.
-    package static func findLeader(
-        _ masters: MasterList, _ client: ClusterClient
-    ) async throws(ClientFailure) -> PeerAddress? {
-        var reasons: [String] = []
-        for master in masters.masters {
-            let response: ClusterClient.Response
-            do throws(ClusterError) {
-                response = try await client.ask(
-                    "finding the leader", ClusterRequest(master.http, "/cluster/status"))
-            } catch {
-                reasons.append(error.why)
-                continue
-            }
-            guard let status = MasterStatus(response) else {
-                reasons.append(
-                    response.requiresTLS
-                        ? "\(master.http) requires TLS: \(ClusterClient.tlsRemedy)"
-                        : response.isRefusalOrFault
-                            ? "\(master.http): \(response.failure)"
-                            : "\(master.http) is not a master: it returned status \(response.status)"
-                )
-                continue
-            }
-            guard let leader = status.leader.flatMap({ PeerAddress($0) }) else { continue }
-            guard status.isLeader == true else { return leader }
-            // Prefer the address that was just reached to the one that the leader advertises.
-            let isUsual = master.grpcPort == master.port + PeerAddress.grpcOffset
-            return PeerAddress(
-                host: master.host, port: master.port,
-                grpcPort: isUsual ? leader.grpcPort : master.grpcPort)
-        }
-        guard reasons.count < masters.masters.count else {
-            throw ClientFailure("\(ClusterError.noMaster(reasons))")
-        }
-        return nil
     }
 }
 
@@ -99,7 +63,9 @@ extension AdminSession {
         _ method: UnaryMethod<Request, Response>, _ request: Request,
         within timeout: Duration? = AdminSession.timeout
     ) async throws(ClientFailure) -> Response {
-        try await ask(leader, method, request, within: timeout)
+        try await client.withLeader(leader) { leader async throws(ClientFailure) in
+            try await ask(leader, method, request, within: timeout)
+        }
     }
 
     package func ask<Request, Response>(

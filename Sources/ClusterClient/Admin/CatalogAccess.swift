@@ -79,8 +79,9 @@ extension AdminSession {
     /// Fetches the leader's health report, or returns `nil` for SeaweedFS.
     func healthSummary() async throws(ClientFailure) -> HealthSummary? {
         // Only the leader knows the volumes, and followers do not forward this request.
-        let summary = try await client.asking(only: leader).find(
-            HealthSummary.self, at: "/cluster/report")
+        let summary = try await client.withLeader(leader) { leader async throws(ClientFailure) in
+            try await client.asking(only: leader).find(HealthSummary.self, at: "/cluster/report")
+        }
         guard summary?.isLeader != false else {
             throw ClientFailure("\(leader.http) is no longer the leader: try again")
         }

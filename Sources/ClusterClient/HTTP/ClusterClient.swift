@@ -7,8 +7,7 @@ internal import Sockets
 
 /// The HTTP client with which commands reach masters and volume servers of weed or SeaweedFS.
 package struct ClusterClient: Sendable {
-    /// `host:port` of the masters, tried in this order.
-    package let masters: [String]
+    private let list: MasterList
     /// Whether to log every request to the console.
     let isVerbose: Bool
     /// Receives notices, for example about long waits; `nil` discards them.
@@ -42,15 +41,21 @@ package struct ClusterClient: Sendable {
         let http = HTTPClient(loops: loops, limits: limits)
         defer { http.shutdown() }
         let client = ClusterClient(
-            masters: masters.addresses, isVerbose: isVerbose, console: console, http: http,
+            list: masters, isVerbose: isVerbose, console: console, http: http,
             loops: loops)
         return try Work.run { () async throws(ClientFailure) in try await body(client) }
     }
 
+    /// `host:port` of the masters.
+    package var masters: [String] { list.addresses }
+
+    var finder: LeaderFinder { LeaderFinder(masters: list.masters, client: self) }
+
     /// Returns a client that contacts only `master`.
     func asking(only master: PeerAddress) -> ClusterClient {
         ClusterClient(
-            masters: [master.http], isVerbose: isVerbose, console: console, http: http, loops: loops
+            list: MasterList(masters: [master]), isVerbose: isVerbose, console: console, http: http,
+            loops: loops
         )
     }
 
@@ -159,28 +164,5 @@ package struct ClusterClient: Sendable {
                     what: what, address: request.address, why: ClusterError.reason(error))
             }
         }
-    }
-
-    /// Returns the response and address of the first master that knows a leader.
-    ///
-    /// If none does, returns the last 502 or 503 response.
-    package func askMaster(
-        _ what: String, _ path: String, method: String = "GET"
-    ) async throws(ClusterError) -> (Response, String) {
-        var reasons: [String] = []
-        var waiting: (Response, String)?
-        for master in masters {
-            do throws(ClusterError) {
-                let response = try await ask(what, ClusterRequest(master, path, method: method))
-                // A master without a leader responds with 502 or 503. Another may have a leader.
-                guard [502, 503].contains(response.status) else { return (response, master) }
-                waiting = (response, master)
-            } catch {
-                guard case .unreachable(_, _, let why) = error else { throw error }
-                reasons.append("\(master): \(why)")
-            }
-        }
-        if let waiting { return waiting }
-        throw .noMaster(reasons)
     }
 }

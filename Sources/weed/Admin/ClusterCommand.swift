@@ -34,9 +34,7 @@ enum ClusterCommand {
                 masters: masters, responseLimit: Status.responseLimit
             ) {
                 client async throws(CommandFailure) in
-                // Without a leader, the report of the first reachable master explains why.
-                let leader = try await AdminSession.findLeader(masters, client)?.http
-                return try await Status.ask(leader, client)
+                try await client.healthReport(of: client.findLeader())
             }
             guard !response.isRefusalOrFault else {
                 throw CommandFailure("cannot get the health report: \(response.failure)")
@@ -68,21 +66,6 @@ enum ClusterCommand {
             guard report.isHealthy else {
                 throw CommandFailure("the leader changed during the check: run it again")
             }
-        }
-
-        private static func ask(
-            _ leader: String?, _ client: ClusterClient
-        ) async throws(CommandFailure) -> ClusterClient.Response {
-            var problem: ClusterError?
-            for address in leader.map({ [$0] }) ?? client.masters {
-                do throws(ClusterError) {
-                    return try await client.ask(
-                        "cluster status", ClusterRequest(address, "/cluster/report"))
-                } catch {
-                    problem = error
-                }
-            }
-            throw CommandFailure(problem.map { "\($0)" } ?? "no master address given")
         }
     }
 }

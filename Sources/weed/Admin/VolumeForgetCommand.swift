@@ -90,9 +90,8 @@ extension VolumeAdmin {
                     "\(node.http) is still a member of volume \(ids.ranges): repair or forget those first"
                 )
             }
-            let request = ClusterRequest(cluster.leader.http, "/cluster/report")
-            let report = try await cluster.client.ask("listing servers", request).decoded(
-                Report.self)
+            let report = try await cluster.client.healthReport(of: cluster.leader)
+                .decoded(Report.self)
             guard report?.absentServers?.contains(where: { $0.address == node.http }) == true else {
                 throw CommandFailure(
                     "\(node.http) is not listed as disconnected; see `weed status`")

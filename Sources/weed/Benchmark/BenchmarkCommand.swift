@@ -108,10 +108,11 @@ struct BenchmarkCommand: Previewable {
 
     func run() throws {
         OpenFiles.raiseLimit()
+        let masters = try ClusterClient.ordered(master)
         var plan = BenchmarkPlan(
-            master: master.masters[0], size: size, collection: collection,
+            master: masters[0], size: size, collection: collection,
             replication: replication, forcesSync: forcesSync, seed: seed)
-        if master.masters.count > 1 { plan.choice = MasterFailover(master.masters) }
+        if masters.count > 1 { plan.choice = MasterFailover(masters) }
         let loops = Loops(count: min(concurrency, threads ?? Processors.threads))
         var limits = HTTPClient.Limits()
         limits.connections = concurrency

@@ -14,10 +14,12 @@ extension RaftCommand {
         /// The maximum number of attempts during a leader change, and the pause between them.
         static let attempts = 15
         static let pause = Duration.milliseconds(200)
+        /// The timeout for asking the masters what they are waiting for.
+        static let statusTimeout = Duration.seconds(1)
 
-        /// Sends a request to the leader through the first reachable master.
+        /// Sends a request to the leader through any master that responds.
         func ask(_ request: AdminRequest) throws(CommandFailure) -> AdminResponse {
-            let masters = masters.addresses
+            let masters = try ClusterClient.ordered(masters).map(\.http)
             return try Work.run { () async throws(CommandFailure) in
                 var reasons: [String] = []
                 for master in masters {
@@ -57,7 +59,7 @@ extension RaftCommand {
         /// Returns the Raft members, or throws if none are known yet.
         func members() throws(CommandFailure) -> [AdminMember] {
             guard case .members(let members) = try ask(.list), !members.isEmpty else {
-                let found = try MasterStatus.ask(masters)
+                let found = try MasterStatus.ask(masters, within: MasterOnline.statusTimeout)
                 var lines: [String] = []
                 for address in masters.addresses {
                     lines += (found[address]?.waiting ?? []).map { "\(address): \($0)" }

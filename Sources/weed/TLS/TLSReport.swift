@@ -1,3 +1,4 @@
+internal import Cluster
 internal import ClusterClient
 internal import Model
 internal import Sockets
@@ -55,9 +56,12 @@ struct TLSReport: Decodable, Sendable {
         guard let leader, await ask(leader.http, client)?.mode ?? "off" != "off" else { return nil }
         let addresses = (cluster.masters.map(\.address) + (cluster.servers ?? []).map(\.address))
             .compactMap { PeerAddress($0)?.http }
+        // Waiting for a hung master would only repeat what the report says.
+        let silent = cluster.masters.filter { $0.state == NodeState.unresponsive.rawValue }
+        let asked = addresses.filter { address in !silent.contains { $0.address == address } }
         var reports: [String: TLSReport] = [:]
         await withTaskGroup(of: (String, TLSReport?).self) { group in
-            for (index, address) in addresses.enumerated() {
+            for (index, address) in asked.enumerated() {
                 if index >= concurrency, let (done, report) = await group.next() {
                     reports[done] = report
                 }
