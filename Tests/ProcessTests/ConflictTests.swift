@@ -106,5 +106,36 @@ extension BlackBox {
             let unmounted = try start("empty", "b")
             #expect(unmounted.wait() == 78 && unmounted.errors.contains("mount the disk"))
         }
+
+        @Test("a master without its state founds no second cluster beside its data unless told to")
+        func secondCluster() throws {
+            let root = files.temporaryDirectory.appending(path: "weed-founding-\(UUID())")
+            defer { try? files.removeItem(at: root) }
+            let (state, data) = (
+                root.appending(path: "state").path, root.appending(path: "data").path
+            )
+            func start(_ flags: String...) throws -> Child {
+                try Child(Child.serverArguments(root) + flags)
+            }
+            func foundsCluster(_ server: Child) throws -> Bool {
+                try server.waitUntil("it is ready") { $0.contains("try it:") }
+                server.signal(SIGTERM)
+                #expect(server.wait() == 0)
+                return server.errors.contains("new cluster")
+            }
+            #expect(try foundsCluster(start("-dir=\(state),\(data)")))
+            let empty = root.appending(path: "empty").path
+            let refused = [
+                try start("-dir=\(data)"), try start("-dir=\(data)", "-master.peers=None"),
+                try start("-dir=\(data)", "-master.dir=\(empty)"),
+                try Child(["master", "-mdir=\(data)", "-ip=127.0.0.1", "-port=0"]),
+            ]
+            for server in refused {
+                #expect(server.wait() == 78 && server.errors.contains("newCluster"))
+            }
+            #expect(!files.fileExists(atPath: "\(data)/raft") && !files.fileExists(atPath: empty))
+            #expect(try !foundsCluster(start("-dir=\(state),\(data)")))
+            #expect(try foundsCluster(start("-dir=\(data)", "-master.newCluster")))
+        }
     }
 }

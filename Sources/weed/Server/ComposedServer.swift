@@ -32,8 +32,8 @@ enum ComposedServer {
         _ configuration: ServerConfiguration, _ context: ServerProcess.Context
     ) async throws(CommandFailure) -> ServerProcess.Running {
         let process = configuration.process
-        let master = try await MasterPart.start(
-            configuration.master, process, context, flag: "master.port", hasVolumeServer: true)
+        let supervised = try await SupervisedMaster(configuration.master, process, context)
+        let master = supervised.first
         let volume: VolumePart
         do throws(CommandFailure) {
             var settings = configuration.volume
@@ -42,7 +42,7 @@ enum ComposedServer {
                 settings, process, context, prefix: "volume.",
                 volumeSizeLimit: configuration.master.volumeSizeLimit)
         } catch {
-            await master.stop()
+            await supervised.stop()
             throw error
         }
         var facts = volume.facts(process)
@@ -66,7 +66,9 @@ enum ComposedServer {
                 return StartReport(facts, took: $0, listening: context.listening).lines
             },
             loadNewVolumes: { try await volume.service.loadNewVolumes() },
-            stops: [{ _ = await volume.leave() }, { await master.stop() }, { await volume.stop() }])
+            stops: [
+                { _ = await volume.leave() }, { await supervised.stop() }, { await volume.stop() },
+            ])
     }
 }
 

@@ -28,16 +28,21 @@ struct MasterPart: Sendable {
     /// Starts the master, and returns once it is serving requests.
     ///
     /// `flag` is the name of the port's flag, for error messages. `hasVolumeServer` says that this
-    /// process also runs a volume server.
+    /// process also runs a volume server. `failed` is called if the master stops for a reason that a
+    /// restart may remove; by default, that ends the process.
     static func start(
         _ settings: MasterSettings, _ process: ProcessSettings, _ context: ServerProcess.Context,
-        flag: String, hasVolumeServer: Bool = false
+        flag: String, hasVolumeServer: Bool = false,
+        failed: (@Sendable (CommandFailure) -> Void)? = nil
     ) async throws(CommandFailure) -> MasterPart {
         var configuration = MasterConfiguration(settings, process)
         configuration.hasVolumeServer = hasVolumeServer
         if let departure = context.departure {
             try leaveOwnCluster(for: departure, &configuration, context.logger)
         }
+        configuration.foundingRefusal = try settings.founding.refusal(
+            for: settings.directory, hasPeers: !configuration.peers.addresses.isEmpty,
+            logger: context.logger)
         let sourceSearch = dialFromListedAddress(settings, process)
         let loops = Loops(count: max(1, process.threads / 2))
         do {
@@ -45,7 +50,8 @@ struct MasterPart: Sendable {
                 configuration, loops: loops, remoteLoops: context.loops,
                 logger: context.logger
             ) { code, message in
-                context.fail(code == 78 ? .state(message) : CommandFailure(message))
+                guard code != 78 else { return context.fail(.state(message)) }
+                (failed ?? context.fail)(CommandFailure(message))
             }
             service.onDeparture(context.restart)
             if let path = SecurityFile.find("master.toml") {

@@ -20,8 +20,13 @@ final class MetricsSources: Sendable {
     init(access: AccessControl) { self.access = access }
 
     /// Registers a component under the name that it has in SeaweedFS's metrics.
+    ///
+    /// A component that has restarted replaces its earlier self.
     func add(_ part: String, _ write: @escaping Source) {
-        sources.withLock { $0.append((part, write)) }
+        sources.withLock { sources in
+            sources.removeAll { $0.part == part }
+            sources.append((part, write))
+        }
     }
 
     /// Renders the process metrics and those of all components, or of the component named `only`.

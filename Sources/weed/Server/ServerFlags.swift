@@ -99,6 +99,7 @@ struct MasterFlags {
     let defaultReplication: String
     let garbageThreshold: Double
     let peers: String
+    let createsCluster: Bool
     let raft: RaftFlags
     let vacuumIntervalSeconds: Int
     let repairAfterSeconds: Int
@@ -146,6 +147,10 @@ struct MasterFlags {
             forms when the list includes this master and all listed masters respond; otherwise \
             this master joins their cluster.
             """)
+        createsCluster = flags.isOn(
+            prefix + "newCluster",
+            "Create a cluster although the data beside the master belongs to one. Use it for one "
+                + "start, after the state of all masters is lost.")
         raft = RaftFlags(flags, prefix: prefix)
         vacuumIntervalSeconds = flags.value(
             prefix + "vacuumIntervalSeconds", default: 840,

@@ -17,7 +17,7 @@ struct ServerProcess: Sendable {
         let metrics: MetricsSources
         /// The cluster to join, if the components were restarted so that the master can switch
         /// clusters; otherwise `nil`.
-        let departure: Departure?
+        var departure: Departure?
         /// Restarts all components gracefully, so that the master can join another cluster.
         let restart: @Sendable (Departure) -> Void
         /// Stops the process gracefully after a fatal error; only the first failure is reported.

@@ -76,9 +76,16 @@ struct MasterSettings: Sendable {
     var raft: RaftSettings
     /// The peers whose gRPC port is not the default.
     var peersWithCustomGRPCPort: [PeerAddress]
+    var founding: FoundingGuard
 
-    init(_ flags: MasterFlags, _ process: ProcessSettings, directory: String) throws {
+    /// Validates the flags; `data` has the directories of the same process's volume server.
+    init(_ flags: MasterFlags, _ process: ProcessSettings, directory: String, data: [String] = [])
+        throws
+    {
         let prefix = flags.prefix
+        founding = FoundingGuard(
+            dataDirectories: data + [directory], flag: prefix + "newCluster",
+            isAllowed: flags.createsCluster)
         self.directory = directory
         ports = try (
             Checked.port(flags.port, "\(prefix)port"),
