@@ -34,6 +34,8 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         public var marksCluster = false
         /// If set, this node joins a cluster but creates none, and gives this reason.
         public var foundingRefusal: String?
+        /// If set, the id of the only cluster that the node joins.
+        public var onlyCluster: String?
         /// Returns whether a state is still unused, meaning that no ids were allocated from it.
         ///
         /// A node may abandon its cluster for another only while the state is unused. If this

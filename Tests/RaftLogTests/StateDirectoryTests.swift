@@ -13,6 +13,7 @@ import Testing
         #expect(!StateDirectory.hasCluster(root.path))
         try #require(unsafe rename(root.file("raft"), root.file("moved")) == 0)
         #expect(directory.problem()?.contains("has vanished") == true)
+        log.close()
         try RaftLog(directory: root.file("raft")).close()
         #expect(directory.problem()?.contains("has vanished") == true)
     }

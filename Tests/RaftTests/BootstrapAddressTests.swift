@@ -270,6 +270,18 @@ struct BootstrapAddressTests {
         #expect(listed.bootstrap.phase == .joining)
     }
 
+    @Test func aNodeWithDataJoinsOnlyTheClusterOfThatData() {
+        for (cluster, joins) in [(Sample.identity.cluster.description, true), ("another", false)] {
+            var subject = Subject(.list(["a:1", "b:2"])) {
+                ($0.foundingRefusal, $0.onlyCluster) = ("it has data", cluster)
+            }
+            subject.hear(Sample.member(2, of: [2], leader: 2), at: "b:2")
+            subject.run(10_000)
+            #expect(subject.bootstrap.phase == (joins ? .joining : .blank))
+            #expect(subject.waiting.contains { $0.contains("b:2 belongs to another") } == !joins)
+        }
+    }
+
     @Test func redirectsAreFollowedButNotForEver() {
         var subject = Subject(.list(["b:2"]))
         subject.hear(Sample.member(2, of: [2, 3]), at: "b:2")

@@ -18,7 +18,7 @@ import Testing
         let wrongPeers = WrongPeers()
         var peer: DialedPeer?
         var isWaiting = false
-        var moves = 0
+        var (moves, doubts) = (0, 0)
 
         init() async {
             resolver = Resolver(reuse: .zero) { [names] _ in
@@ -35,6 +35,8 @@ import Testing
                     isWaiting
                 } moved: { [unowned self] in
                     moves += 1
+                } doubted: { [unowned self] in
+                    doubts += 1
                 }
             }
         }
@@ -44,6 +46,7 @@ import Testing
             for _ in 0..<2 * seconds {
                 if !isSilent { peer?.noteInput() }
                 loop.advance(by: DialedPeer.tickInterval)
+                loop.settle()
                 while resolver.isLookingUp("a.test") { await Task.yield() }
             }
         }
@@ -101,6 +104,17 @@ import Testing
         dialed.names.addresses.withLock { $0 = ["10.0.0.2"] }
         await dialed.run(seconds: 3)
         #expect(dialed.moves == 1)
+    }
+
+    @Test func aQuietServerIsDoubtedOnceItsNameHasGainedAnAddress() async {
+        let dialed = await Dialed()
+        dialed.peer?.noteAccepted(expecting: nil, statement: "a.test:80")
+        dialed.isWaiting = true
+        await dialed.run(seconds: 10, isSilent: true)
+        #expect(dialed.doubts == 0)
+        dialed.names.addresses.withLock { $0 = ["10.0.0.1", "10.0.0.2"] }
+        await dialed.run(seconds: 4, isSilent: true)
+        #expect(dialed.doubts > 0 && dialed.moves == 0)
     }
 
     @Test func aRefusingAddressIsTriedLast() async {

@@ -148,8 +148,11 @@ def wrong_identity(context):
             ("a public address of 10,000", report(2, field(3, "p" * 10_000))),
         ):
             with Link(port) as link:
-                answer = tell(link, message, 20)
-                link.wait(answer, 20)
+                answer = tell(link, message, 0.5)
+                # The first server answers pings, as a live one does. A silent one would be replaced.
+                for _ in range(200):
+                    first.pump(0)
+                    link.wait(answer, 0.1)
                 faults.append(refused(what, answer))
                 if what in ("a foreign cluster", "the same id elsewhere"):
                     context.note(f"{what}: {answer.message[:200]}")

@@ -4,10 +4,14 @@ internal import Platform
 package enum StoreFiles {
     /// Whether a directory has volumes, their indexes or a master's state.
     @Sendable package static func holdsData(_ directory: String) -> Bool {
+        holdsMaster(directory) || holdsVolumes(directory)
+    }
+
+    /// Whether a directory has volumes or their indexes.
+    package static func holdsVolumes(_ directory: String) -> Bool {
         let names = (try? PosixDisk().list(directory)) ?? []
         let endings = [".dat", ".idx", ".lmdb", ".ecx", ".vif"]
-        return holdsMaster(directory)
-            || names.contains { endings.contains(where: $0.hasSuffix) && isReserved($0) }
+        return names.contains { endings.contains(where: $0.hasSuffix) && isReserved($0) }
     }
 
     /// Whether a directory has a master's state.

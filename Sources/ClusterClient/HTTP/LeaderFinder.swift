@@ -17,7 +17,7 @@ struct LeaderFinder: Sendable {
         let master: String
         /// The leader, if that master knows one.
         var leader: PeerAddress?
-        /// Why no master returned its status, if none did. Requests may still get a better error.
+        /// Why no master returned its status, if none did; requests may still get a better error.
         var failure: ClusterError?
     }
 

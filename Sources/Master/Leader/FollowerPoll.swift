@@ -34,7 +34,10 @@ final class FollowerPoll: Sendable {
             let status = core.masters.view.raftStatus
             if exchange(&term, with: status.term) != status.term { isolation = LeaderIsolation() }
             let followers = status.membership.members.filter { $0.id != status.node }
-            let answers = await ask(core.isLeading ? followers : [], core, channels)
+            // Without a leader, every master asks, since a full disk may be the reason.
+            let asks = core.isLeading || status.leader == nil
+            let answers = await ask(asks ? followers : [], core, channels)
+            guard core.isLeading else { continue }
             let voters = answers.filter { status.membership.isVoter($0.key) }
             let successor = isolation.successor(
                 own: core.serverContacts.load(ordering: .relaxed),
@@ -59,7 +62,10 @@ final class FollowerPoll: Sendable {
             for follower in followers {
                 guard let address = core.configuration.master(follower.address) else { continue }
                 let target = address.expecting(Hexadecimal.text(follower.id))
-                group.addTask { (follower.id, await FollowerPoll.report(of: target, channels)) }
+                group.addTask {
+                    let report = await FollowerPoll.report(of: target, channels)
+                    return (follower.id, report)
+                }
             }
             return await group.reduce(into: [NodeID: Report]()) { $0[$1.0] = $1.1 }
         }

@@ -25,8 +25,9 @@ extension MasterCore {
             master.directoryProblem.map {
                 HealthIssue(
                     .attention, "Master \(master.address) cannot keep its state", reasons: [$0],
-                    remedy: "Free some space on that disk, or mount it again and restart the "
-                        + "master. \(lostState)")
+                    remedy:
+                        "If its disk is full, free some space. If the disk is missing, mount it and "
+                        + "restart the master. \(lostState)")
             }
         }
     }

@@ -16,6 +16,8 @@ public struct MasterConfiguration: Sendable {
     public var peers = PeerList.absent
     /// If set, this master joins a cluster but creates none, and gives this reason.
     public var foundingRefusal: String?
+    /// If set, the id of the only cluster that this master joins.
+    public var onlyCluster: String?
     /// The initial election timeout and Raft heartbeat interval.
     public var raft = RaftSettings()
     /// Whether to keep the format of the masters' state, so that they can still be downgraded.

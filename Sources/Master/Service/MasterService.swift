@@ -113,6 +113,7 @@ public final class MasterService: Sendable {
         // missing from the allow list and would be locked out.
         settings.marksCluster = !SeaweedFSMasterState.isThere(in: configuration.directory)
         settings.foundingRefusal = configuration.foundingRefusal
+        settings.onlyCluster = configuration.onlyCluster
         settings.isUntouched = { $0.maxVolumeID == 0 }
         do {
             return try await RaftNode.open(settings, logger: logger)

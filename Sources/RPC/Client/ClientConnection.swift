@@ -28,6 +28,10 @@ final class ClientConnection: HTTP2Connection {
             self?.streams.isEmpty == false
         } moved: { [weak self] in
             self?.moved()
+        } doubted: { [weak self] in
+            self?.closeIfSilent(
+                for: RPCSettings.probeTime,
+                reason: "it does not respond, and its name has a new address")
         }
     }
 
@@ -60,7 +64,11 @@ final class ClientConnection: HTTP2Connection {
             peer.stopWatching()
             replace(because: RPCError(code: .unavailable, message: reason))
         }
-        probe(within: RPCSettings.movedProbeTime) { [self] isAlive in
+        closeIfSilent(for: RPCSettings.movedProbeTime, reason: reason)
+    }
+
+    private func closeIfSilent(for limit: Duration, reason: String) {
+        probe(within: limit) { [self] isAlive in
             guard !isAlive else { return }
             lossReason = reason
             connection.close()

@@ -153,10 +153,15 @@ extension Bootstrap {
         actions.append(.persistPledge(genesis))
     }
 
-    /// The clusters that have a responding member in `-peers`.
+    /// Returns whether this node may join a peer's cluster; a stale name can lead to any cluster.
+    func mayJoin(_ hello: Hello) -> Bool {
+        settings.onlyCluster.map { $0 == hello.identity?.cluster.description } ?? true
+    }
+
+    /// The clusters that this node may join and that have a responding member in `-peers`.
     var foundClusters: [ClusterID] {
         var found: [ClusterID] = []
-        for (_, hello) in respondingListed where hello.phase == .member {
+        for (_, hello) in respondingListed where hello.phase == .member && mayJoin(hello) {
             if let cluster = hello.identity?.cluster, !found.contains(cluster) {
                 found.append(cluster)
             }
@@ -169,7 +174,9 @@ extension Bootstrap {
     private var foundCluster: (identity: ClusterIdentity, address: String, leader: Member?)? {
         var found: (identity: ClusterIdentity, address: String, leader: Member?)?
         func consider(_ hello: Hello, _ address: String) {
-            guard hello.phase == .member, let identity = hello.identity else { return }
+            guard hello.phase == .member, mayJoin(hello), let identity = hello.identity else {
+                return
+            }
             if let known = found, known.identity.epoch >= identity.epoch { return }
             found = (identity, address, hello.leader)
         }

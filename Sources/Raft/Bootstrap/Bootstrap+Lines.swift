@@ -21,10 +21,12 @@ extension Bootstrap {
 
     /// The status message of a blank node that would create a cluster but must not.
     private var refusalLines: [RepeatedLogLine]? {
-        guard let refusal = settings.foundingRefusal, isListed, severalClustersLine == nil else {
-            return nil
-        }
-        let text = "waiting for a master in -peers that has its state: \(refusal)"
+        let foreign = respondingListed.first { $0.hello.phase == .member && !mayJoin($0.hello) }
+        guard let refusal = settings.foundingRefusal,
+            foreign != nil || isListed && severalClustersLine == nil
+        else { return nil }
+        let other = foreign.map { " (\($0.contact.address) belongs to another cluster)" } ?? ""
+        let text = "waiting for a master in -peers that has its state\(other): \(refusal)"
         return [RepeatedLogLine(subject: "forming", text: text, severity: .error)]
     }
 

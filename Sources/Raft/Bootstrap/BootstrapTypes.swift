@@ -21,6 +21,8 @@ public struct BootstrapSettings: Sendable, Hashable {
     public var pairDelay: Milliseconds = 5000
     /// If set, this node joins a cluster but takes no part in creating one, for this reason.
     public var foundingRefusal: String?
+    /// If set, the id of the only cluster that this node joins; `foundingRefusal` says why.
+    public var onlyCluster: String?
     /// The interval at which another member's address that led to this node is dialed again.
     public var recheckInterval: Milliseconds = 1000
     /// The name of the master's directory (`-mdir`), for messages.

@@ -22,6 +22,7 @@ extension Driver {
                 directory: configuration.directory)
             settings.describeMachine()
             settings.foundingRefusal = configuration.foundingRefusal
+            settings.onlyCluster = configuration.onlyCluster
             var random = SystemRandomNumberGenerator()
             let fresh = ClusterID(using: &random)
             bootstrap = Bootstrap(

@@ -19,6 +19,8 @@ package final class DialedPeer {
     private let name: String
     private let host: String
     private let address: IPAddress?
+    /// The addresses that the name had when it was dialed.
+    private let firstAddresses: [String]
     private let resolver: Resolver
     private let wrongPeers: WrongPeers
     /// Whether the server states its identity; `nil` until it has responded.
@@ -41,6 +43,7 @@ package final class DialedPeer {
         self.name = name
         self.host = host
         address = connection.remoteIP
+        firstAddresses = resolver.known(host)
         self.resolver = resolver
         self.wrongPeers = wrongPeers
     }
@@ -92,21 +95,24 @@ package final class DialedPeer {
 
     /// Calls `moved` every few seconds while the host name lacks the connection's address.
     ///
+    /// While the server is quiet and its name has gained an address, `doubted` is called instead.
     /// The name is looked up only when there is a doubt: the server is in use and not confirmed, or
     /// it is quiet while `isWaiting`. A confirmed server that responds causes no DNS queries.
     package func watchName(
-        on loop: Loop, isWaiting: @escaping () -> Bool, moved: @escaping () -> Void
+        on loop: Loop, isWaiting: @escaping () -> Bool, moved: @escaping () -> Void,
+        doubted: @escaping () -> Void = {}
     ) {
         guard !Names.isNumeric(host) else { return }
         timer = loop.every(DialedPeer.tickInterval) { [weak self] in
-            if self?.tick(isWaiting: isWaiting()) == true { moved() }
+            guard let self, tick(isWaiting: isWaiting()) else { return }
+            if hasMoved { moved() } else { doubted() }
         }
     }
 
     /// Stops watching the name; call it when the connection has closed.
     package func stopWatching() { timer.take()?.cancel() }
 
-    /// Returns whether a move is to be reported now.
+    /// Returns whether a move or a doubt is to be reported now.
     private func tick(isWaiting: Bool) -> Bool {
         quietTicks += 1
         ticksUntilLookup -= 1
@@ -115,10 +121,14 @@ package final class DialedPeer {
             (ticksUntilLookup, hasInputSinceLookup) = (DialedPeer.lookupTicks, false)
             resolver.lookUp(host)
         }
-        guard ticksUntilReport <= 0, hasMoved else { return false }
+        guard ticksUntilReport <= 0, hasMoved || isWaiting && isQuiet && hasNewAddress else {
+            return false
+        }
         ticksUntilReport = DialedPeer.lookupTicks
         return true
     }
+
+    private var hasNewAddress: Bool { !resolver.known(host).allSatisfy(firstAddresses.contains) }
 
     /// Whether the last successful lookup of the name lacked the connection's address.
     package var hasMoved: Bool {

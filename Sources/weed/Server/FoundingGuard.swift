@@ -30,7 +30,7 @@ struct FoundingGuard: Sendable {
             }
             return nil
         }
-        guard !isAllowed, let (data, cluster) = firstMember else { return nil }
+        guard !isAllowed, let (data, cluster) = firstMember(of: dataDirectories) else { return nil }
         let refusal =
             "\(data) belongs to cluster \(cluster), but \(directory) has no state of its master, so "
             + "no new cluster is created: mount the disk with that state, and list its directory. If "
@@ -39,9 +39,14 @@ struct FoundingGuard: Sendable {
         return refusal
     }
 
-    /// The first data directory that belongs to a cluster, and the id of that cluster.
-    private var firstMember: (String, String)? {
-        for directory in dataDirectories {
+    /// The cluster of this machine's volumes; a server without volumes may move to any cluster.
+    var clusterOfVolumes: String? {
+        firstMember(of: dataDirectories.filter(StoreFiles.holdsVolumes))?.1
+    }
+
+    /// Returns the first directory that belongs to a cluster, and the id of that cluster.
+    private func firstMember(of directories: [String]) -> (String, String)? {
+        for directory in directories {
             // The volume server reports a file that cannot be read.
             let memory = try? ClusterFile.read("\(directory)/\(ClusterFile.name)")
             if let id = memory?.topologyID, !id.isEmpty {

@@ -43,6 +43,9 @@ struct MasterPart: Sendable {
         configuration.foundingRefusal = try settings.founding.refusal(
             for: settings.directory, hasPeers: !configuration.peers.addresses.isEmpty,
             logger: context.logger)
+        if configuration.foundingRefusal != nil {
+            configuration.onlyCluster = settings.founding.clusterOfVolumes
+        }
         let sourceSearch = dialFromListedAddress(settings, process)
         let loops = Loops(count: max(1, process.threads / 2))
         do {

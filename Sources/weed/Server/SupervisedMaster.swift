@@ -71,12 +71,13 @@ final class SupervisedMaster: Sendable {
             }
             logger.warning("the master has stopped and will restart; the volume server goes on")
             repeat {
-                guard (try? await Task.sleep(for: pause)) != nil else { return }
-                while (try? await checker.run { StateDirectory.isFull(directory) }) == true {
-                    guard (try? await Task.sleep(for: SupervisedMaster.firstPause)) != nil else {
-                        return
-                    }
-                }
+                var isFull: Bool
+                repeat {
+                    isFull = (try? await checker.run { StateDirectory.isFull(directory) }) == true
+                    // A full disk explains the failure, so there is no reason to back off.
+                    if isFull { pause = SupervisedMaster.firstPause }
+                    guard (try? await Task.sleep(for: pause)) != nil else { return }
+                } while isFull
                 pause = min(pause * 2, SupervisedMaster.longestPause)
                 // A task of its own lets the master finish its shutdown if this one is cancelled.
                 await Task { await self.part.withLock { $0.take() }?.stop() }.value

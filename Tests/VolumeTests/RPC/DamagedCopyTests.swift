@@ -14,11 +14,11 @@ import WireMessages
 
     /// A master that names one replica.
     private struct Master: FakeMaster {
-        let replica: PeerAddress
+        let url: String
+        let grpcPort: Int
 
         func places(of volume: VolumeID) async throws(PeerError) -> [VolumePlace] {
-            let url = "\(replica.host):\(replica.port + 1)"
-            return [VolumePlace(url: url, publicURL: url, grpcPort: replica.grpcPort)]
+            [VolumePlace(url: url, publicURL: url, grpcPort: grpcPort)]
         }
     }
 
@@ -81,7 +81,9 @@ import WireMessages
                 let records = try await fill(source)
                 for number in [0, 3] { try zero(records[number], on: source) }
                 try zero(try await fill(other)[2], on: other)
-                try await VolumeRPCTests.run(master: Master(replica: other.address)) { target in
+                let master = Master(
+                    url: other.fixture.service.url, grpcPort: other.address.grpcPort)
+                try await VolumeRPCTests.run(master: master) { target in
                     try await target.peer.deleteVolume(3)
                     _ = try await VolumeCopyTests.copy(from: source.address.long, to: target)
                     #expect(try await read(target) == [11, 404, 3, 4])
