@@ -12,6 +12,14 @@ package enum ReadMode: String, Sendable, CaseIterable {
     case redirect
 }
 
+/// Who may read a deleted file with `?readDeleted=true`, until a vacuum removes it.
+package enum DeletedFileReaders: String, Sendable, CaseIterable {
+    /// Everyone who could read the file before, as in SeaweedFS.
+    case anyone
+    /// Only callers who may write, and nobody on the public port.
+    case writers
+}
+
 /// The startup settings of a volume server.
 public struct VolumeConfiguration: Sendable {
     /// Address to listen on.
@@ -36,6 +44,7 @@ public struct VolumeConfiguration: Sendable {
     public var fileSizeLimit: UInt64 = 256 << 20
     /// How reads of volumes on other servers are handled.
     package var readMode = ReadMode.proxy
+    package var deletedFileReaders = DeletedFileReaders.anyone
     /// The access control for requests.
     public var access = AccessControl()
     /// Addresses of the masters, for messages and pages.

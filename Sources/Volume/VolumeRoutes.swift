@@ -1,4 +1,5 @@
 import Access
+import Bytes
 import HTTPServer
 import Model
 import Needles
@@ -29,7 +30,11 @@ struct VolumeRoutes: RequestHandler {
 
     private func route(_ request: HTTPRequest, _ exchange: Exchange, _ target: Target) {
         switch request.method {
-        case .get, .head: service.read(request, exchange, target)
+        case .get, .head:
+            if service.limitsDeletedRead(request), !service.mayWrite(request, exchange) {
+                return service.read(request.withoutDeletedFiles, exchange, target)
+            }
+            service.read(request, exchange, target)
         case .post, .put: write(request, exchange, target)
         case .delete: delete(request, exchange, target)
         case .options:
@@ -80,6 +85,7 @@ struct PublicRoutes: RequestHandler {
         let service = routes.service
         switch request.method {
         case .get, .head:
+            let request = service.limitsDeletedRead(request) ? request.withoutDeletedFiles : request
             service.read(request, exchange, request.withPath { Target(path: $0) })
         case .options: service.options(request, exchange, methods: "GET, OPTIONS")
         default:
@@ -91,6 +97,14 @@ struct PublicRoutes: RequestHandler {
 }
 
 extension HTTPRequest {
+    /// The same read, for which a deleted file is absent, also on a server that it is passed to.
+    ///
+    /// The request is not refused, because SeaweedFS's filers send `readDeleted=true` routinely.
+    fileprivate var withoutDeletedFiles: HTTPRequest {
+        // The first value of a parameter counts.
+        movingToQuery(form: ByteBuffer(staticString: "readDeleted=false"))
+    }
+
     /// The error message for a path that is not a file id.
     fileprivate var pathError: String {
         let text = path.dropFirst()

@@ -44,6 +44,20 @@ extension VolumeService {
         }
     }
 
+    /// Returns whether a read asks for a deleted file, which only writers may do on this server.
+    func limitsDeletedRead(_ request: HTTPRequest) -> Bool {
+        request.hasQuery && configuration.deletedFileReaders == .writers
+            && ReadQuery(request.query).includesDeleted
+    }
+
+    /// Returns whether the caller is admitted, or holds a write token for the request's file.
+    func mayWrite(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
+        let (caller, policy) = (Caller(exchange), policy)
+        if policy.admits(caller) { return true }
+        return policy.grants(.write, to: caller) && policy.writeTokens.hasKey
+            && (try? policy.writeTokens.verify(request.token, for: request.path)) != nil
+    }
+
     /// Responds with 401 and returns `false`.
     private func refuse(
         _ caller: Caller, _ policy: AccessPolicy, _ request: HTTPRequest, _ exchange: Exchange

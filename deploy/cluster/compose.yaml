@@ -28,6 +28,7 @@ x-volume: &volume
   environment:
     WEED_IP_BIND: 0.0.0.0
     WEED_WHITELIST: 172.28.0.0/24,127.0.0.1
+    WEED_READDELETED: writers
     WEED_MSERVER: master1:9333,master2:9333,master3:9333
   healthcheck:
     test: [CMD, curl, -fsS, "http://127.0.0.1:8080/readyz"]

@@ -149,6 +149,7 @@ spec:
             - -ip=$(POD).weed-volume.$(NAMESPACE).svc
             - -ip.bind=0.0.0.0
             - -whiteList=10.0.0.0/8,127.0.0.1
+            - -readDeleted=writers
             - -mserver=weed-master-0.weed-master.$(NAMESPACE).svc:9333,weed-master-1.weed-master.$(NAMESPACE).svc:9333,weed-master-2.weed-master.$(NAMESPACE).svc:9333
           env:
             - name: POD

@@ -1452,7 +1452,9 @@ components:
     readDeleted:
       name: readDeleted
       in: query
-      description: Reads a deleted file, until its volume is vacuumed.
+      description: >-
+        Reads a deleted file, until its volume is vacuumed. With `-readDeleted=writers`, it is ignored on `-port.public` and for
+        callers who may not write.
       schema: {type: boolean}
     proxied:
       name: proxied

@@ -45,6 +45,7 @@ enum SyncChoice: Sendable, Equatable, FlagValue, CustomStringConvertible {
 }
 
 extension ReadMode: FlagValue {}
+extension DeletedFileReaders: FlagValue {}
 
 /// The free space below which a directory stops accepting writes.
 ///

@@ -201,6 +201,7 @@ struct VolumeFlags {
     let indexDirectory: String?
     let disk: String
     let readMode: ReadMode
+    let readDeleted: DeletedFileReaders
     let fileSizeLimitMB: Int
     let compactionMBps: Int
     let maintenanceMBps: Int
@@ -253,6 +254,9 @@ struct VolumeFlags {
         readMode = flags.value(
             prefix + "readMode", default: .proxy,
             "How to serve reads of volumes on other servers: local, proxy or redirect.")
+        readDeleted = flags.value(
+            prefix + "readDeleted", default: .anyone,
+            "Who may read a deleted file with ?readDeleted=true: anyone, or writers.")
         fileSizeLimitMB = flags.value(
             prefix + "fileSizeLimitMB", default: 256,
             "Maximum file size in megabytes. Values above 2047, the most that fits, count as 2047.")

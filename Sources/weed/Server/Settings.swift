@@ -176,6 +176,7 @@ struct VolumeSettings: Sendable {
     var cachedBytesPerSecond: Int
     /// How to serve reads of volumes on other servers.
     var readMode: ReadMode
+    var deletedFileReaders: DeletedFileReaders
     /// The fsync policy.
     var sync: SyncChoice
     var dataCenter: String
@@ -230,6 +231,7 @@ struct VolumeSettings: Sendable {
         cachedBytesPerSecond = try VolumeSettings.rateLimit(
             flags.cachedUploadMBps, "\(prefix)cachedUploadMBps")
         readMode = flags.readMode
+        deletedFileReaders = flags.readDeleted
         sync = store.sync
         dataCenter = store.dataCenter
         rack = store.rack

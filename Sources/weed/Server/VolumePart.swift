@@ -45,6 +45,11 @@ struct VolumePart: Sendable {
         do {
             var configuration = VolumeConfiguration(settings, process)
             if let volumeSizeLimit { configuration.store.volumeSizeLimit = volumeSizeLimit }
+            if configuration.publicPort != nil, configuration.deletedFileReaders == .anyone {
+                context.logger.warning(
+                    "anyone can read deleted files on -\(prefix)port.public until the next vacuum: "
+                        + "set -\(prefix)readDeleted=writers")
+            }
             let recall = DirectoryHistoryQuery(
                 masters: settings.masters.addresses,
                 server: HostPort(host: process.address.host, port: settings.ports.http),
@@ -221,6 +226,7 @@ extension VolumeConfiguration {
         fixesOrientation = settings.images.fixesOrientation
         fileSizeLimit = settings.fileSizeLimit
         readMode = settings.readMode
+        deletedFileReaders = settings.deletedFileReaders
         access = process.access.control
         masters = settings.masters.addresses
         limits.idleSeconds = process.idleSeconds
