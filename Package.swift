@@ -39,7 +39,8 @@ let package = Package(
         .executableTarget(
             name: "weed",
             dependencies: [
-                "Access", "Backup", "Bytes", "Cluster", "ClusterClient", "Flags", "HTTPClient",
+                "Access", "Backup", "Bytes", "CRuntime", "Cluster", "ClusterClient", "Flags",
+                "HTTPClient",
                 "HTTPServer", "Images", "Log", "Master", "Metrics", "Model", "Needles", "Platform",
                 "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Security", "Sockets",
                 "Volume", "WireMessages",
@@ -123,6 +124,7 @@ let package = Package(
             name: "CNGHTTP2", pkgConfig: "libnghttp2", providers: [.apt(["libnghttp2-dev"])]),
         .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
         .target(name: "CPosix"),
+        .target(name: "CRuntime"),
 
         // MARK: Tests
         tests("AccessTests", ["Access", "Digests", "Sockets"]),

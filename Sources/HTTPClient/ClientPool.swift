@@ -96,6 +96,10 @@ final class ClientPool {
                 call.fail(.cancelled(call.address))
                 connection.close()
                 closed(address)
+            case .success(let connection) where !connection.fitsRequestBudget:
+                call.fail(.connect(address, reason: reason(of: .noDescriptor)))
+                connection.close()
+                closed(address)
             case .success(let connection):
                 start(
                     call,

@@ -1,36 +1,106 @@
+internal import Log
+internal import Platform
 internal import Sockets
 internal import Synchronization
 
-/// Admits new connections up to a limit and attaches a `ConnectionHandler` to each.
+/// Admits new connections and attaches a `ConnectionHandler` to each.
+///
+/// Other servers use the same port as clients, and must get through when clients have filled it.
+/// A connection beyond the clients' share is therefore admitted on probation, until its first
+/// request shows who is calling.
 struct ConnectionGate: Sendable {
-    private let contexts: PerLoop<LoopContext>
-    private let limit: Int
-    private let open = ConnectionCount()
+    /// Who has sent a request; a false claim gains only a connection, and no permission.
+    enum Caller {
+        /// Another server, which keeps its connection.
+        case peer
+        /// A health check or a status query, which gets one response.
+        case monitor
+        case client
 
-    init(contexts: PerLoop<LoopContext>, limit: Int) {
-        self.contexts = contexts
-        self.limit = limit
-    }
+        private static let monitorPaths: Set = [
+            "/healthz", "/readyz", "/cluster/healthz", "/metrics", "/status", "/cluster/status",
+            "/cluster/report",
+        ]
 
-    /// Sets a new connection up, or refuses it when there are too many.
-    func begin(_ connection: Connection) {
-        guard open.enter(limit: limit) else { return connection.close() }
-        _ = ConnectionHandler(connection, shared: contexts[connection.loop]) { [open] in
-            open.leave()
+        init(_ request: HTTPRequest) {
+            let isReplication = request.query.items.contains { $0 == ("type", "replicate") }
+            if isReplication || request.hasHeader("x-weed-peer") {
+                self = .peer
+            } else {
+                self = Caller.monitorPaths.contains(request.path) ? .monitor : .client
+            }
         }
     }
+
+    /// The state of a connection that must still show that it comes from a peer.
+    final class Probation {
+        private let gate: ConnectionGate
+        private let cause: String
+
+        fileprivate init(_ gate: ConnectionGate, cause: String) {
+            self.gate = gate
+            self.cause = cause
+        }
+
+        /// The error message for a client.
+        var refusal: String { "too many connections, try again: \(cause)" }
+
+        func noteRefusal() { gate.noteRefusal(cause) }
+    }
+
+    /// How many connections are admitted on probation beyond the limit.
+    private static let peerConnections = 4096
+    /// How long a connection on probation may take to send its first request.
+    private static let probationTime = Duration.seconds(1)
+
+    private let contexts: PerLoop<LoopContext>
+    private let limit: Int
+    private let logger: Logger
+    private let open = ConnectionCount()
+
+    init(contexts: PerLoop<LoopContext>, limit: Int, logger: Logger) {
+        self.contexts = contexts
+        self.limit = limit
+        self.logger = logger.countingRepeats()
+    }
+
+    /// Sets a new connection up, or closes it when there is no room even for a peer.
+    func begin(_ connection: Connection) {
+        let surplus = open.enter() - limit
+        guard surplus <= ConnectionGate.peerConnections else {
+            open.leave()
+            noteRefusal(limitText)
+            return connection.close()
+        }
+        let handler = ConnectionHandler(connection, shared: contexts[connection.loop]) { [open] in
+            open.leave()
+        }
+        guard surplus > 0 || connection.admittedAs == .peer else { return }
+        handler.probation = Probation(
+            self, cause: surplus > 0 ? limitText : "\(SocketError.noDescriptor)")
+        connection.loop.after(ConnectionGate.probationTime) { [weak handler] in
+            guard let handler, handler.phase != .closed, let probation = handler.probation else {
+                return
+            }
+            probation.noteRefusal()
+            handler.close()
+        }
+    }
+
+    /// Logs that a connection was turned away.
+    func noteRefusal(_ reason: String) {
+        logger.warning("connections refused", metadata: ["reason": reason])
+    }
+
+    private var limitText: String { "the limit is \(limit) connections per port" }
 }
 
 /// Counts open connections over all event loops.
 private final class ConnectionCount: Sendable {
     private let count = Atomic(0)
 
-    /// Increments the count, or returns false if it has reached `limit`.
-    func enter(limit: Int) -> Bool {
-        if count.wrappingAdd(1, ordering: .relaxed).newValue <= limit { return true }
-        count.wrappingSubtract(1, ordering: .relaxed)
-        return false
-    }
+    /// Increments the count, and returns its new value.
+    func enter() -> Int { count.wrappingAdd(1, ordering: .relaxed).newValue }
 
     func leave() {
         count.wrappingSubtract(1, ordering: .relaxed)

@@ -71,7 +71,29 @@ extension ConnectionHandler {
             awaitsContinue = layout.expectsContinue
         }
         if request.hasHeader("x-weed-peer"), refusesAsWrongPeer(request) { return }
+        if probation != nil, refusesAsSurplus(request) { return }
         shared.handle(request, of: self)
+    }
+
+    /// Judges the first request of a connection that came while the server was full, and returns
+    /// whether it was refused.
+    @inline(never)
+    private func refusesAsSurplus(_ request: HTTPRequest) -> Bool {
+        guard let probation = probation.take() else { return false }
+        switch ConnectionGate.Caller(request) {
+        case .peer: return false
+        case .monitor:
+            keepAlive = false
+            return false
+        case .client:
+            keepAlive = false
+            probation.noteRefusal()
+            respond(requestID, 503, .bytes(ByteBuffer(bytes: jsonError(probation.refusal)))) {
+                $0.addJSONType()
+                $0.add("Retry-After", "1")
+            }
+            return true
+        }
     }
 
     /// Answers a caller's identity check, and returns whether the request was refused.

@@ -45,6 +45,8 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     /// The number of unsent bytes at the last stall check.
     var unsentBefore = 0
     var hasInputEnded = false
+    /// Set while the server is full and the connection has not shown that it comes from a peer.
+    var probation: ConnectionGate.Probation?
     let inputEnd = InputEnd()
 
     // The request being served.

@@ -44,13 +44,11 @@ public final class HTTPServer: Sendable {
                 loop: loop, limits: limits, handler: handler, logger: logger, takeover: takeover,
                 addsRequestIDs: addsRequestIDs, isMeasured: isMeasured, identity: identity)
         }
-        let entrance = ConnectionGate(contexts: contexts, limit: limits.effectiveConnections)
+        let entrance = ConnectionGate(contexts: contexts, limit: limits.connections, logger: logger)
         let listener = try await Listener.start(
             host: host, port: port, on: loops,
             tls: tls.map { TLSAcceptor($0, secondary: takeover?.secondary) },
-            refused: { error in
-                logger.warning("connections refused", metadata: ["reason": "\(error)"])
-            }, accept: { entrance.begin($0) })
+            refused: { entrance.noteRefusal("\($0)") }, accept: { entrance.begin($0) })
         for loop in loops.all { loop.execute { contexts[loop].startSweeping() } }
         return HTTPServer(listener: listener, contexts: contexts, loops: loops.all)
     }

@@ -1,5 +1,3 @@
-internal import Glibc
-
 /// The size limits and timeouts of an HTTP server.
 public struct Limits: Sendable {
     /// The maximum size of a head (request line and headers); a larger one gets status 431.
@@ -12,9 +10,7 @@ public struct Limits: Sendable {
     public var stallTimeout = Duration.seconds(30)
     /// How long idle connections stay open at shutdown, so that requests in transit do not fail.
     public var lastRequestTime = Duration.milliseconds(50)
-    /// The maximum number of open connections; further ones are closed immediately.
-    ///
-    /// The effective limit leaves at least a quarter of the process's descriptors for files.
+    /// The maximum number of open connections from clients; further ones get status 503.
     public var connections = 16_384
     /// The maximum number of unread body bytes to discard before closing the connection instead.
     public var drainBytes = 1 << 20
@@ -56,16 +52,6 @@ public struct Limits: Sendable {
     var sweepInterval: Duration {
         let shortest = min(headTimeout, min(idleTimeout, stallTimeout))
         return min(.seconds(1), max(.milliseconds(10), shortest / 4))
-    }
-
-    /// `connections`, capped at three quarters of the descriptor limit.
-    var effectiveConnections: Int {
-        var limit = rlimit()
-        guard unsafe getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else {
-            return connections
-        }
-        let descriptors = Int(clamping: limit.rlim_cur)
-        return min(connections, max(1, descriptors - descriptors / 4))
     }
 }
 

@@ -32,7 +32,7 @@ final class WorkerProcess: Sendable {
         close(input.descriptor)
         close(output.descriptor)
         let reap = { @Sendable [pid] in _ = waitpid(pid, nil, 0) }
-        if !SystemThread.detachIfPossible(name: "image-exit", reap) { reap() }
+        SystemThread.offload(name: "image-exit", reap)
     }
 
     /// The number of tasks that the worker has started.

@@ -110,6 +110,8 @@ extension Logger {
 enum StandardError {
     /// Writes a line in one system call if possible, so that concurrent lines do not interleave.
     static func write(_ line: String) {
-        _ = Descriptor.writeAll(Array(PathText.shown(line + "\n").utf8), to: STDERR_FILENO)
+        let bytes = Array(PathText.shown(line + "\n").utf8)
+        if let queue = LogQueue.standardError { return queue.write(bytes) }
+        _ = Descriptor.writeAll(bytes, to: STDERR_FILENO)
     }
 }

@@ -103,6 +103,8 @@ public protocol Disk: Sendable {
     func fileSystemID(at path: String) -> UInt64?
     /// Whether the file system that holds a path is mounted read-only.
     func isReadOnly(at path: String) -> Bool
+    /// How many more files the path's file system can hold; `nil` if it states no limit.
+    func freeInodes(at path: String) -> UInt64?
 }
 
 /// How a file is opened.
@@ -126,6 +128,9 @@ extension Disk {
 
     /// Returns `false` by default.
     public func isReadOnly(at path: String) -> Bool { false }
+
+    /// Returns `nil` by default.
+    public func freeInodes(at path: String) -> UInt64? { nil }
 
     /// Reads a whole file; throws if it is larger than `limit` bytes.
     public func readFile(_ path: String, limit: Int = 1 << 20) throws(DiskError) -> [UInt8] {

@@ -39,6 +39,14 @@ public struct DiskError: Error, Sendable, Equatable, CustomStringConvertible {
     /// A message such as `pwrite /data/3.dat: No space left on device (errno 28)`.
     public var description: String {
         let text = unsafe String(cString: strerror(code))
-        return "\(call) \(path): \(text) (errno \(code))"
+        return "\(call) \(path): \(text) (errno \(code))" + advice
+    }
+
+    private var advice: String {
+        switch code {
+        case ENOSPC where call.hasPrefix("open"): "; check the free inodes too (df -i)"
+        case EFBIG where call != "read": "; check the limit on file sizes (ulimit -f)"
+        default: Shortage.advice(for: code)
+        }
     }
 }

@@ -31,6 +31,10 @@ public struct PosixDisk: Disk {
             unsafe Glibc.open(directory, PosixDisk.nameless | O_RDWR | O_CLOEXEC, 0o600)
         }
         if descriptor >= 0 {
+            guard DescriptorBudget.allows(descriptor, for: .request) else {
+                close(descriptor)
+                throw DiskError(call: "open O_TMPFILE", path: directory, code: EMFILE)
+            }
             return PosixFile(descriptor: descriptor, path: directory + "/(nameless)")
         }
         guard errno == EOPNOTSUPP || errno == EISDIR || errno == EINVAL else {
@@ -121,10 +125,29 @@ public struct PosixDisk: Disk {
         return unsafe stat(path, &status) == 0 ? UInt64(status.st_dev) : nil
     }
 
-    /// `ST_RDONLY` of `statvfs(3)`.
+    /// `ST_RDONLY` of `statvfs(3)`, or whether ext4 has stopped writing after an error.
     public func isReadOnly(at path: String) -> Bool {
         var status = statvfs()
-        return unsafe statvfs(path, &status) == 0 && status.f_flag & UInt(ST_RDONLY) != 0
+        guard unsafe statvfs(path, &status) == 0 else { return false }
+        if status.f_flag & UInt(ST_RDONLY) != 0 { return true }
+        // Newer kernels leave that flag unset on such an ext4. Opening a file that every data
+        // directory has shows the state without changing anything.
+        guard unsafe weed_file_system_type(path) == PosixDisk.ext4 else { return false }
+        let file = unsafe Glibc.open(path + "/vol_dir.uuid", O_WRONLY | O_NONBLOCK | O_CLOEXEC)
+        guard file >= 0 else { return errno == EROFS }
+        close(file)
+        return false
+    }
+
+    /// The type number of ext4 in `statfs(2)`.
+    private static let ext4: Int64 = 0xef53
+
+    /// The inodes available to an unprivileged user, from `statvfs(3)`.
+    public func freeInodes(at path: String) -> UInt64? {
+        var status = statvfs()
+        guard unsafe statvfs(path, &status) == 0, status.f_files > 0 else { return nil }
+        // A FUSE or network file system may state a total, and nothing about the rest.
+        return networkFileSystem(at: path) == nil ? UInt64(status.f_favail) : nil
     }
 
     /// Returns the total bytes and those available to an unprivileged user, from `statvfs(3)`.

@@ -15,25 +15,35 @@ public enum SystemThread {
     }
 
     /// Starts a thread with signals blocked; `name` is truncated to 15 bytes.
+    ///
+    /// If the system refuses a thread for ten seconds, the process exits with a message.
     public static func start(name: String, _ body: @escaping @Sendable () -> Void) -> Handle {
-        let (thread, result) = create(name: name, body)
-        precondition(result == 0, "no thread could be started: errno \(result)")
-        return Handle(thread: thread)
+        while true {
+            let (thread, result) = create(name: name, body)
+            if result == 0 { return Handle(thread: thread) }
+            Shortage.noteMissingThread(canGoOn: false)
+            usleep(100_000)
+        }
     }
 
     /// Like ``start(name:_:)``, but returns `nil` if no thread can be created.
     static func startIfPossible(name: String, _ body: @escaping @Sendable () -> Void) -> Handle? {
         let (thread, result) = create(name: name, body)
-        return result == 0 ? Handle(thread: thread) : nil
+        if result == 0 { return Handle(thread: thread) }
+        Shortage.noteMissingThread(canGoOn: true)
+        return nil
     }
 
     /// Starts a detached thread; returns `false` if no thread can be created.
     package static func detachIfPossible(
         name: String, _ body: @escaping @Sendable () -> Void
     ) -> Bool {
-        let (thread, result) = create(name: name, body)
-        if result == 0 { pthread_detach(thread) }
-        return result == 0
+        startIfPossible(name: name, body)?.detach() != nil
+    }
+
+    /// Runs blocking work on a detached thread or, if none can be created, on the caller's.
+    package static func offload(name: String, _ body: @escaping @Sendable () -> Void) {
+        if !detachIfPossible(name: name, body) { body() }
     }
 
     private static func create(

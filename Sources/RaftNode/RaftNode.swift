@@ -243,14 +243,12 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         await withCheckedContinuation { continuation in
             driver.post(.end(.close(saving: saving)) { continuation.resume() })
         }
-        let closer = WorkerPool(name: "raft-close", count: 1)
         await withCheckedContinuation { continuation in
-            closer.submit { [storage = driver.storage] in
+            SystemThread.offload(name: "raft-close") { [storage = driver.storage] in
                 storage.close()
                 continuation.resume()
             }
         }
-        closer.shutdown()
         await loops.shutdown()
     }
 }

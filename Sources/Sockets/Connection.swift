@@ -1,6 +1,7 @@
 public import Bytes
 internal import CPosix
 internal import Glibc
+package import Platform
 
 /// A TCP connection, with or without TLS.
 ///
@@ -19,6 +20,10 @@ public final class Connection {
     var generation: UInt32 = 0
     let peer: PeerName
     var localName: String?
+    /// Whom the descriptor of an accepted connection may serve; `nil` for a dialed one.
+    package internal(set) var admittedAs: DescriptorBudget.Use?
+    /// Whether the descriptor may be kept for a request's outgoing call; ask right after dialing.
+    package var fitsRequestBudget: Bool { DescriptorBudget.allows(descriptor, for: .request) }
 
     /// Encrypts and decrypts; `nil` for plaintext.
     var tls: TLSSession?
@@ -308,6 +313,7 @@ public final class Connection {
         endpoint?.release(self)
         loop.remove(self)
         if let script { script.close() } else { Glibc.close(descriptor) }
+        if admittedAs != nil { DescriptorBudget.countConnections(-1) }
         filling = ByteBuffer()
         outgoing.drop()
         loop.ended.append(self)

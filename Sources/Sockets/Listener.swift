@@ -1,5 +1,6 @@
 internal import CPosix
 internal import Glibc
+internal import Platform
 internal import Synchronization
 
 /// Accepts TCP connections on a port.
@@ -22,8 +23,8 @@ public final class Listener: Sendable {
     /// Binds `host:port` (port 0 picks a free one) and accepts until ``close()``.
     ///
     /// For a host name, all of its local addresses are bound; `::` also accepts IPv4. `accept` runs
-    /// on the connection's loop and must set its `events`. `refused` reports accept errors, usually
-    /// descriptor exhaustion, at most once a second. With `tls`, `accept` is called after the
+    /// on the connection's loop and must set its `events`. `refused` reports connections that were
+    /// closed at once, usually for lack of descriptors, at most once a second. With `tls`, `accept` is called after the
     /// handshake, and only for connections that the policy admits.
     public static func start(
         host: String, port: Int, on loops: Loops, tls: TLSAcceptor? = nil,
@@ -142,9 +143,15 @@ private final class Acceptor {
             var port: UInt16 = 0
             let socket = unsafe weed_accept(descriptor, &bytes, &port)
             if socket >= 0 {
+                let isClient = DescriptorBudget.allows(socket, for: .client)
+                guard isClient || DescriptorBudget.allows(socket, for: .peer) else {
+                    close(socket)
+                    tell(.noDescriptor)
+                    continue
+                }
                 let peer = PeerName(bytes, port: port)
                 if !peer.address.isLoopback { pacing?.resume(on: socket) }
-                handOut(socket, peer)
+                handOut(socket, peer, as: isClient ? .client : .peer)
                 continue
             }
             switch errno {
@@ -156,10 +163,12 @@ private final class Acceptor {
         return true
     }
 
-    private func handOut(_ socket: CInt, _ peer: PeerName) {
+    private func handOut(_ socket: CInt, _ peer: PeerName, as use: DescriptorBudget.Use) {
+        DescriptorBudget.countConnections(1)
         let loop = loops.next()
         loop.execute { [accept] in
             let connection = Connection(descriptor: socket, peer: peer, loop: loop)
+            connection.admittedAs = use
             accept(connection)
             connection.begin()
         }

@@ -68,8 +68,9 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
         epoll = isManual ? -1 : epoll_create1(CInt(EPOLL_CLOEXEC))
         wakeupDescriptor = isManual ? -1 : eventfd(0, CInt(EFD_CLOEXEC | EFD_NONBLOCK))
         guard !isManual else { return }
-        precondition(
-            epoll >= 0 && wakeupDescriptor >= 0, "no event loop could be made: errno \(errno)")
+        guard epoll >= 0, wakeupDescriptor >= 0 else {
+            Shortage.exit("cannot create an event loop: \(SocketError(code: errno))")
+        }
         // The eventfd is edge-triggered, so it never has to be drained.
         let events = EPOLLIN.rawValue | EPOLLET.rawValue
         _ = weed_epoll_set(epoll, EPOLL_CTL_ADD, wakeupDescriptor, events, Loop.wakeupToken)

@@ -45,7 +45,7 @@ public final class Loops: Sendable {
         for loop in all { loop.stop() }
         await withCheckedContinuation { continuation in
             // Joining blocks, so it runs on a separate thread.
-            SystemThread.detach(name: "loops-end") {
+            SystemThread.offload(name: "loops-end") {
                 for thread in ending { thread.join() }
                 continuation.resume()
             }

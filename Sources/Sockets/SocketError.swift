@@ -1,4 +1,5 @@
 internal import Glibc
+internal import Platform
 
 /// An error from a socket, a DNS lookup or TLS.
 public struct SocketError: Error, Sendable, Equatable, CustomStringConvertible {
@@ -43,6 +44,9 @@ public struct SocketError: Error, Sendable, Equatable, CustomStringConvertible {
     /// The operation timed out.
     public static let timedOut = SocketError(code: ETIMEDOUT)
 
+    /// The process has no file descriptor to spare.
+    package static let noDescriptor = SocketError(code: EMFILE)
+
     /// Whether the error is a timeout.
     public var isTimeout: Bool { code == ETIMEDOUT }
 
@@ -54,6 +58,6 @@ public struct SocketError: Error, Sendable, Equatable, CustomStringConvertible {
         if let tlsReason { return tlsReason }
         if code == 0 { return "no such host" }
         if code < 0 { return unsafe String(cString: gai_strerror(code)) }
-        return unsafe String(cString: strerror(code))
+        return unsafe String(cString: strerror(code)) + Shortage.advice(for: code)
     }
 }

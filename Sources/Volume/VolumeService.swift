@@ -321,7 +321,7 @@ extension WorkerPool {
     /// Finishes the queued jobs and stops the threads, without blocking the cooperative pool.
     func end() async {
         await withCheckedContinuation { continuation in
-            SystemThread.detach(name: "pool-end") {
+            SystemThread.offload(name: "pool-end") {
                 self.shutdown()
                 continuation.resume()
             }

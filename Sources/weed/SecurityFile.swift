@@ -9,7 +9,7 @@ internal import Security
 enum SecurityFile {
     /// The directories and environment variables that supply the settings.
     static let sources = SecuritySources(
-        configDirectory: (try? configDirectory(in: Weed.arguments))?.directory
+        configDirectory: (try? configDirectory(in: ProcessSetup.arguments))?.directory
             ?? Weed.variable(directoryVariable).flatMap { $0.isEmpty ? nil : $0 },
         directories: SecuritySources.standardDirectories(home: Weed.variable("HOME")),
         environment: ProcessInfo.processInfo.environment, readFile: { try SettingsText.read($0) })

@@ -119,6 +119,10 @@ extension Terminal {
 
     /// Erases the status line and writes to a standard stream; returns `errno` on failure.
     static func write(_ bytes: [UInt8], to descriptor: CInt) -> CInt? {
+        if descriptor == STDERR_FILENO, let queue = LogQueue.standardError {
+            queue.write(bytes)
+            return nil
+        }
         // Skip the lock for a pipe, which can block and must not hold up the other stream.
         guard isatty(descriptor) == 1 else { return Descriptor.writeAll(bytes, to: descriptor) }
         return isStatusShown.withLock { isShown in

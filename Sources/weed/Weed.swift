@@ -46,20 +46,11 @@ enum Weed {
     /// The exit code is 0 on success, 1 on failure, 2 for a usage error, and 78 if the
     /// configuration or the state on disk must be fixed first.
     static func main() {
+        let arguments = ProcessSetup.arguments
         if arguments == [ImageWorker.argument] { Glibc.exit(ImageWorker.run()) }
         Terminal.prepare()
+        ProcessSetup.prepare()
         Glibc.exit(run(arguments))
-    }
-
-    /// The command line without the program's name.
-    static var arguments: [String] {
-        unsafe UnsafeBufferPointer(start: CommandLine.unsafeArgv, count: Int(CommandLine.argc))
-            .dropFirst().map { argument in
-                // Decode losslessly, because file names need not be valid UTF-8.
-                guard let text = unsafe argument else { return "" }
-                return PathText.text(
-                    unsafe Array(UnsafeRawBufferPointer(start: text, count: strlen(text))))
-            }
     }
 
     /// The value of an environment variable; `nil` when it is not set.
@@ -115,8 +106,9 @@ enum Weed {
                 Terminal.error(text)
                 return 2
             case .run(let task, let notes):
-                if let server = task as? any ServerRunnable, server.process.isLogJSON {
-                    Terminal.writeJSON()
+                if let server = task as? any ServerRunnable {
+                    if server.process.isLogJSON { Terminal.writeJSON() }
+                    ProcessSetup.prepareServer()
                 }
                 for note in notes { Terminal.error("weed: \(note)", .warning) }
                 if let server = task as? any ServerRunnable { try TLSSetup.startServer(server) }

@@ -143,6 +143,27 @@ import Testing
         }
     }
 
+    @Test func aFullServerRefusesClientsAndServesPeersAndHealthChecks() async throws {
+        var limits = Limits()
+        limits.connections = 1
+        try await withServer(limits: limits, handler: Self.ok) { server in
+            let first = try Client(port: server.port)
+            #expect(try first.ask(get).status == 200)
+            let surplus = try Client(port: server.port)
+            #expect(try surplus.ask(get).status == 503)
+            #expect(try surplus.isClosedByServer())
+            let monitor = try Client(port: server.port)
+            #expect(try monitor.ask("GET /healthz HTTP/1.1\r\nHost: h\r\n\r\n").status == 200)
+            #expect(try monitor.isClosedByServer())
+            for head in ["/1?type=replicate HTTP/1.1", "/1 HTTP/1.1\r\nX-Weed-Peer: h"] {
+                let peer = try Client(port: server.port)
+                #expect(try peer.ask("GET \(head)\r\nHost: h\r\n\r\n").status == 200)
+                #expect(try peer.ask(get).status == 200)
+            }
+            #expect(try first.ask(get).status == 200)
+        }
+    }
+
     @Test func manyClientsThatComeAndGo() async throws {
         var limits = Limits()
         limits.connections = 50

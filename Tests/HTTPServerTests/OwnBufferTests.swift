@@ -186,15 +186,4 @@ import Testing
             #expect(kept.all.allSatisfy { $0.head.storageCapacity <= 1024 })
         }
     }
-
-    @Test func connectionsAreNoMoreThanDescriptors() {
-        var limit = rlimit()
-        _ = unsafe getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
-        var limits = Limits()
-        limits.connections = .max
-        #expect(limits.effectiveConnections <= Int(clamping: limit.rlim_cur))
-        #expect(limits.effectiveConnections > 0)
-        limits.connections = 3
-        #expect(limits.effectiveConnections == 3)
-    }
 }

@@ -230,10 +230,15 @@ class Disks(DiskTest):
         self.eventually(lambda: self.status().returncode == 0, "a healthy cluster")
 
 
-if __name__ == "__main__":
+def isolate():
+    """Restarts the running script in mount and network namespaces of its own."""
     if MARKER not in os.environ:
         unshare = ["unshare", "--mount", *([] if os.geteuid() == 0 else ["--map-root-user"])]
         os.execvpe("unshare", [*unshare, sys.executable, *sys.argv], {**os.environ, MARKER: "1"})
     if not private_network.enter():
         sys.exit("small_disk: cannot create a network namespace")
+
+
+if __name__ == "__main__":
+    isolate()
     unittest.main()

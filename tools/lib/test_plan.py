@@ -105,6 +105,7 @@ def full() -> list[Step]:
             "masters-check": "tools/masters-check --rounds 1 --genesis 2 --kills 3 --stops 1 --minutes 0.1 --busy",
             "crash-images": "tools/crash-images --lives 1 --images 25",
             "addresses": "Tests/System/addresses.py --only shuffle,clone,hung_follower,full_server --rounds 1",
+            "shortages": "Tests/System/shortages.py",
             "cluster-check": "tools/cluster-check --only placement,loss,wipe --limit 300",
             "move-check": "tools/move-check --only move,crash --moves 4 --crashes 3",
             "erasure": "Tests/System/erasure.py --only three_servers --megabytes 2 --repair-now",

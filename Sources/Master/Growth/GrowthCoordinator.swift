@@ -57,7 +57,7 @@ final class GrowthCoordinator: Sendable {
         self.masters = masters
         self.creator = creator
         self.timeout = timeout
-        self.logger = logger
+        self.logger = logger.countingRepeats()
     }
 
     var inFlight: [Growth] { growths.withLock { Array($0.values) } }

@@ -1,8 +1,9 @@
+internal import Log
 internal import Model
 internal import Platform
 internal import Synchronization
 
-/// Stops writes to the volumes of one directory while its disk is low on space.
+/// Stops writes to the volumes of one directory while its disk is low on space or fails writes.
 final class SpaceGate: Sendable {
     private let isLow = Atomic(false)
     private let text = Mutex<String?>(nil)
@@ -108,6 +109,8 @@ struct DirectorySpace: Sendable {
         var total: UInt64 = 0
         var available: UInt64 = 0
         var isReadOnly = false
+        /// The verdict of the directory's ``WriteProbe``.
+        var writeFailure: String?
         /// The space that compactions need, in bytes.
         ///
         /// `largest` is the space needed to compact the largest volume. `reserved` is the space
@@ -255,6 +258,7 @@ struct DirectorySpace: Sendable {
         let space = try disk.space(at: directory.path)
         (sample.total, sample.available) = (space.total, space.available)
         sample.isReadOnly = readOnly.contains(number) || disk.isReadOnly(at: directory.path)
+        sample.writeFailure = workers[number].monitor?.writes.failure
         if directory.keepsRoomToVacuum {
             sample.missingReserve = gates[number].reserve?.missingBytes(of: space.total) ?? 0
         }
@@ -268,18 +272,42 @@ struct DirectorySpace: Sendable {
         let (path, gate) = (directory.path, gates[number])
         let floor = directory.freeSpaceFloor ?? configuration.freeSpaceFloor
         let extra = directory.keepsRoomToVacuum ? vacuumBytes + sample.missingReserve : nil
+        let least = floor.bytes(of: sample.total) + (extra ?? 0)
+        // A lack of space explains failed writes, and has its own remedy.
+        let writeFailure = sample.available < least ? nil : sample.writeFailure
         let flips =
-            sample.isReadOnly
-            ? gate.close(
-                "\(path) is on a read-only file system: its volumes serve reads only; make it "
-                    + "writable and restart")
-            : gate.update(
-                at: path, total: sample.total, free: sample.available, floor: floor,
-                vacuumBytes: extra, names: configuration.settingNames)
-        let status = DirectoryStatus(
+            if sample.isReadOnly {
+                gate.close(
+                    "\(path) is on a read-only file system: its volumes serve reads only; make it "
+                        + "writable and restart")
+            } else if let writeFailure {
+                gate.close(writeFailure)
+            } else {
+                gate.update(
+                    at: path, total: sample.total, free: sample.available, floor: floor,
+                    vacuumBytes: extra, names: configuration.settingNames)
+            }
+        var status = DirectoryStatus(
             path: path, all: sample.total, used: sample.total - min(sample.available, sample.total),
             free: sample.available, problem: gate.reason)
-        return (Reading(status: status, floor: floor.bytes(of: sample.total) + (extra ?? 0)), flips)
+        status.failsWrites = writeFailure != nil
+        return (Reading(status: status, floor: least), flips)
+    }
+
+    /// Runs the ``WriteProbe`` of a directory, and logs a change; blocks.
+    func probeWrites(_ number: Int, logger: Logger) {
+        let status = latest.state.withLock { $0.readings[number].status }
+        // On a full disk, the probe would take the space that deletes need.
+        guard let probe = workers[number].monitor?.writes,
+            status.problem == nil || status.failsWrites
+        else { return }
+        let before = probe.failure
+        probe.run(in: status.path, on: workers[number].disk)
+        switch (before, probe.failure) {
+        case (nil, let failure?): logger.error("\(failure)")
+        case (_?, nil): logger.notice("\(status.path) takes writes again")
+        default: break
+        }
     }
 
     /// Returns whether periodic checkpoints may run in a directory.

@@ -47,7 +47,7 @@ extension VolumeStore {
         if configuration.stallTimeout == nil {
             done.complete(work())
         } else {
-            SystemThread.detach(name: "closing") { done.complete(work()) }
+            SystemThread.offload(name: "closing") { done.complete(work()) }
         }
         return done
     }

@@ -1,3 +1,4 @@
+internal import Platform
 internal import Synchronization
 
 /// Detects when the disk of one directory stalls, meaning that a call exceeds its timeout.
@@ -11,6 +12,7 @@ package final class DiskMonitor: Sendable {
     private static let missLimit = 192
 
     package let path: String
+    let writes = WriteProbe()
     private let isShared: Bool
     private let reason: String
     private let shortCalls: CallTimer
@@ -60,6 +62,20 @@ package final class DiskMonitor: Sendable {
     /// Runs and monitors a call that may take a minute even on a healthy disk.
     func measureLong<R, Failure>(_ call: () throws(Failure) -> R) throws(Failure) -> R {
         try longCalls.measure(call)
+    }
+
+    /// Like ``measure(_:)``, for a call that writes up to the file offset `end`.
+    func measureWrite<R>(upTo end: UInt64 = 0, _ call: () throws(DiskError) -> R) throws(DiskError)
+        -> R
+    {
+        try writes.observe(upTo: end) { () throws(DiskError) in try measure(call) }
+    }
+
+    /// Like ``measureLong(_:)``, for a call that writes up to the file offset `end`.
+    func measureLongWrite<R>(upTo end: UInt64 = 0, _ call: () throws(DiskError) -> R)
+        throws(DiskError) -> R
+    {
+        try writes.observe(upTo: end) { () throws(DiskError) in try measureLong(call) }
     }
 
     /// Whether the device's queue may be full, so that an event loop must not start reads.

@@ -2,24 +2,27 @@ internal import Platform
 internal import Synchronization
 
 /// A wrapper around a disk that lets a ``DiskMonitor`` time the calls, to detect a slow or stalled
-/// disk.
+/// disk, and that reports failed writes to its ``WriteProbe``.
 struct MonitoredDisk: Disk {
     let base: any Disk
     let monitor: DiskMonitor
 
     func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> any DiskFile {
-        MonitoredFile(
-            try monitor.measure { () throws(DiskError) in try base.open(path, mode) }, monitor)
+        let open = { () throws(DiskError) in try base.open(path, mode) }
+        let creates = mode == .create || mode == .createOrTruncate
+        return MonitoredFile(
+            try creates ? monitor.measureWrite(open) : monitor.measure(open), monitor)
     }
 
     func openNameless(in directory: String) throws(DiskError) -> any DiskFile {
         MonitoredFile(
-            try monitor.measure { () throws(DiskError) in try base.openNameless(in: directory) },
+            try monitor.measureWrite { () throws(DiskError) in try base.openNameless(in: directory)
+            },
             monitor)
     }
 
     func rename(_ path: String, to newPath: String) throws(DiskError) {
-        try monitor.measureLong { () throws(DiskError) in try base.rename(path, to: newPath) }
+        try monitor.measureLongWrite { () throws(DiskError) in try base.rename(path, to: newPath) }
     }
 
     func remove(_ path: String) throws(DiskError) {
@@ -27,7 +30,7 @@ struct MonitoredDisk: Disk {
     }
 
     func syncDirectory(_ path: String) throws(DiskError) {
-        try monitor.measure { () throws(DiskError) in try base.syncDirectory(path) }
+        try monitor.measureWrite { () throws(DiskError) in try base.syncDirectory(path) }
     }
 
     func list(_ path: String) throws(DiskError) -> [String] {
@@ -45,6 +48,8 @@ struct MonitoredDisk: Disk {
     func fileSystemID(at path: String) -> UInt64? { base.fileSystemID(at: path) }
 
     func isReadOnly(at path: String) -> Bool { monitor.measure { base.isReadOnly(at: path) } }
+
+    func freeInodes(at path: String) -> UInt64? { monitor.measure { base.freeInodes(at: path) } }
 }
 
 /// An open file of a ``MonitoredDisk``.
@@ -100,19 +105,24 @@ final class MonitoredFile: DiskFile {
 
     func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) {
         noteWrite(UInt64(bytes.byteCount))
-        try monitor.measure { () throws(DiskError) in try base.write(bytes, at: offset) }
+        try monitor.measureWrite(upTo: offset + UInt64(bytes.byteCount)) { () throws(DiskError) in
+            try base.write(bytes, at: offset)
+        }
     }
 
     func write(_ parts: [UnsafeRawBufferPointer], at offset: UInt64) throws(DiskError) {
         let bytes = unsafe parts.reduce(0) { $0 + $1.count }
         noteWrite(UInt64(bytes))
-        try monitor.measure { () throws(DiskError) in try unsafe base.write(parts, at: offset) }
+        try monitor.measureWrite(upTo: offset + UInt64(bytes)) { () throws(DiskError) in
+            try unsafe base.write(parts, at: offset)
+        }
     }
 
     func writeUncached(
         _ parts: [UnsafeRawBufferPointer], at offset: UInt64, through buffer: DirectBuffer
     ) throws(DiskError) {
-        try monitor.measure { () throws(DiskError) in
+        let bytes = unsafe parts.reduce(0) { $0 + $1.count }
+        try monitor.measureWrite(upTo: offset + UInt64(bytes)) { () throws(DiskError) in
             try unsafe base.writeUncached(parts, at: offset, through: buffer)
         }
     }
@@ -131,9 +141,9 @@ final class MonitoredFile: DiskFile {
         let (start, end) = (synced.load(ordering: .relaxed), written.load(ordering: .relaxed))
         defer { synced.max(end, ordering: .relaxed) }
         guard end &- start <= MonitoredFile.shortSyncBytes else {
-            return try monitor.measureLong { () throws(DiskError) in try base.sync() }
+            return try monitor.measureLongWrite { () throws(DiskError) in try base.sync() }
         }
-        try monitor.measure { () throws(DiskError) in try base.sync() }
+        try monitor.measureWrite { () throws(DiskError) in try base.sync() }
     }
 
     func truncate(to length: UInt64) throws(DiskError) {
@@ -141,7 +151,7 @@ final class MonitoredFile: DiskFile {
     }
 
     func reserve(at offset: UInt64, length: UInt64) throws(DiskError) {
-        try monitor.measureLong { () throws(DiskError) in
+        try monitor.measureLongWrite(upTo: offset + length) { () throws(DiskError) in
             try base.reserve(at: offset, length: length)
         }
     }
@@ -155,7 +165,7 @@ final class MonitoredFile: DiskFile {
     ) throws(DiskError) {
         noteWrite(length)
         let source = (source as? MonitoredFile)?.base ?? source
-        try monitor.measureLong { () throws(DiskError) in
+        try monitor.measureLongWrite(upTo: offset + length) { () throws(DiskError) in
             try base.copy(from: source, at: sourceOffset, to: offset, length: length)
         }
     }

@@ -138,6 +138,8 @@ public struct DirectoryStatus: Sendable, Equatable {
     public let all, used, free: UInt64
     /// The reason why the directory refuses writes and new volumes, if it does.
     public let problem: String?
+    /// Whether writes fail although the disk has room.
+    package var failsWrites = false
 
     /// Creates a status.
     public init(path: String, all: UInt64, used: UInt64, free: UInt64, problem: String?) {

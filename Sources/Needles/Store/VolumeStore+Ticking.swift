@@ -15,8 +15,8 @@ extension VolumeStore {
 
     func beginTicking() {
         for number in workers.indices where space.failures[number] == nil {
-            workers[number].ticker.submit { [table, space, configuration] in
-                VolumeStore.tick(number, table, space, configuration)
+            workers[number].ticker.submit { [table, space, configuration, logger] in
+                VolumeStore.tick(number, table, space, configuration, logger)
             }
         }
         SystemThread.detach(name: "watch") { [table, monitors, bypass, logger] in
@@ -38,7 +38,8 @@ extension VolumeStore {
 
     /// Runs one directory's periodic syncs, space checks and checkpoints until the store closes.
     private static func tick(
-        _ number: Int, _ table: Table, _ space: DirectorySpace, _ configuration: StoreConfiguration
+        _ number: Int, _ table: Table, _ space: DirectorySpace, _ configuration: StoreConfiguration,
+        _ logger: Logger
     ) {
         var pause = tickMilliseconds
         if case .interval(let milliseconds) = configuration.sync {
@@ -61,6 +62,7 @@ extension VolumeStore {
             sinceMeasurement += pause
             if sinceMeasurement >= spaceMilliseconds {
                 sinceMeasurement = 0
+                space.probeWrites(number, logger: logger)
                 space.measure(number)
                 space.restoreReserve(number)
             }

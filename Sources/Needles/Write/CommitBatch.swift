@@ -361,7 +361,8 @@ struct CommitBatch: ~Copyable {
                 "a failed write could not be rolled back (\(error)); restart after checking the disk"
             )
         }
-        if !error.isNoSpace {
+        // A limit says nothing against the disk, and the directory's gate keeps track of it.
+        if !error.isNoSpace, error.code != DiskError.fileTooLarge {
             volume.becomeReadOnly("writing failed (\(error)); restart after checking the disk")
         }
         return reason

@@ -52,7 +52,9 @@ public final class RPCServer: Sendable {
             let listener = try await Listener.start(
                 host: host.isEmpty ? "0.0.0.0" : host, port: port, on: loops,
                 tls: tls.map { TLSAcceptor($0) },
-                refused: { logger.warning("cannot accept a gRPC connection: \($0)") },
+                refused: { [logger = logger.countingRepeats()] in
+                    logger.warning("cannot accept a gRPC connection: \($0)")
+                },
                 accept: { accept($0, rules, connectionLimit, logger) })
             return RPCServer(listener, rules.register)
         } catch {

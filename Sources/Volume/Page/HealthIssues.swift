@@ -81,6 +81,12 @@ extension VolumeService {
                     .unwritable, "\(path) is on a read-only file system", reasons: [problem],
                     remedy: "Check the disk, remount it writable and restart this server.")
             }
+            if let problem = row.status.problem, row.status.failsWrites {
+                return HealthIssue(
+                    .unwritable, "Writes to \(path) fail", reasons: [problem],
+                    remedy:
+                        "Check the disk, its inodes and quotas, and the directory's permissions.")
+            }
             if let problem = row.status.problem {
                 return HealthIssue(
                     .unwritable, "The disk of \(path) is full: its volumes reject uploads",

@@ -42,7 +42,7 @@ actor SecurityReloader {
         defer { publish() }
         do {
             hasInvalidOptions = true
-            if case .run(let task, _) = try Weed.read(Weed.arguments),
+            if case .run(let task, _) = try Weed.read(ProcessSetup.arguments),
                 let command = task as? any ServerRunnable
             {
                 try access.update(command.process)

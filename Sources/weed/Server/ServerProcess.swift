@@ -162,7 +162,7 @@ enum OpenFiles {
     ///
     /// `limit` overrides the process's actual limit.
     static func shortage(volumes: Int, limit: Int? = nil) -> String? {
-        let limit = limit ?? self.limit.map { Int(clamping: $0.rlim_cur) } ?? .max
+        let limit = limit ?? Shortage.descriptorLimit
         let left = max(0, limit - 2 * volumes)
         guard left < min(plenty, limit / 2) else { return nil }
         return

@@ -81,7 +81,8 @@ struct StartReport {
                 lines.append("try it: curl -F file=@/etc/hostname http://\(address)/submit")
             } else {
                 // Unlike curl, `weed upload` finds the certificates in security.toml.
-                let directory = (try? SecurityFile.configDirectory(in: Weed.arguments))?.directory
+                let directory = (try? SecurityFile.configDirectory(in: ProcessSetup.arguments))?
+                    .directory
                 let flag = directory.map { " -config_dir=\($0.shellWord)" } ?? ""
                 lines.append(
                     "try it: weed upload\(flag) -master=\(address.shellWord) /etc/hostname")

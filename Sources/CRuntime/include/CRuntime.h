@@ -1,0 +1,18 @@
+#ifndef CRUNTIME_H
+#define CRUNTIME_H
+
+// Swift's runtime assumes a machine without shortages. This target replaces the few calls where that
+// assumption would end or block the process. Only the executable links it, so the library's users keep theirs.
+
+/// The arguments that the C library passed to the program, ending in a null pointer.
+///
+/// Swift's `CommandLine` reads them from /proc or finds them next to `environ`, and both can fail.
+char *const *weed_arguments(void);
+
+/// Starts `count` spare threads, which run the runtime's workers when no thread can be created.
+///
+/// `shortage` is called each time that creating a thread fails, with whether a spare thread will take over.
+/// If none will, the runtime tries again after a second.
+void weed_keep_spare_threads(int count, void (*shortage)(_Bool is_covered));
+
+#endif

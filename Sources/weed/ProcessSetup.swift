@@ -1,0 +1,50 @@
+internal import CRuntime
+internal import Glibc
+internal import Log
+internal import Platform
+
+/// Prepares the process for a machine that runs short of threads, or stops reading the log.
+enum ProcessSetup {
+    /// The runtime has up to four pools of workers in use, and one more thread retries.
+    private static let spareThreads: CInt = 5
+    /// The free descriptors that the runtime and a command's event loops need.
+    private static let minimumDescriptors = 12
+
+    /// Makes a shortage end a command with a message, instead of a signal or an endless wait.
+    static func prepare() {
+        // A write beyond `ulimit -f` then fails with an error that can be reported.
+        signal(SIGXFSZ, SIG_IGN)
+        Shortage.report { Terminal.error("weed: \($0)", .error) }
+        keepSpareThreads(0)
+        let lowest = dup(STDERR_FILENO)
+        close(lowest)
+        if lowest < 0 || Int(lowest) + minimumDescriptors > Shortage.descriptorLimit {
+            Shortage.exit("too few file descriptors to start" + Shortage.advice(for: EMFILE))
+        }
+    }
+
+    /// Lets a server outlast these shortages.
+    static func prepareServer() {
+        LogQueue.install {
+            Terminal.error(
+                "weed: standard error was blocked; \($0) log lines were dropped", .warning)
+        }
+        keepSpareThreads(spareThreads)
+    }
+
+    private static func keepSpareThreads(_ count: CInt) {
+        weed_keep_spare_threads(count) { Shortage.noteMissingThread(canGoOn: $0) }
+    }
+
+    /// The command line without the program's name.
+    static var arguments: [String] {
+        var arguments: [String] = []
+        while let text = unsafe weed_arguments()?[arguments.count] {
+            // Decode losslessly, because file names need not be valid UTF-8.
+            arguments.append(
+                PathText.text(
+                    unsafe Array(UnsafeRawBufferPointer(start: text, count: strlen(text)))))
+        }
+        return Array(arguments.dropFirst())
+    }
+}

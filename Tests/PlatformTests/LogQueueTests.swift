@@ -1,0 +1,31 @@
+import Glibc
+import Synchronization
+import Testing
+
+@testable import Platform
+
+@Suite(.timeLimit(.minutes(1))) struct LogQueueTests {
+    @Test func aBlockedLogKeepsTheFirstLinesAndCountsTheRest() async throws {
+        var ends: [CInt] = [0, 0]
+        try #require(unsafe pipe(&ends) == 0)
+        defer { for end in ends { close(end) } }
+        _ = fcntl(ends[0], F_SETFL, O_NONBLOCK)
+        let dropped = Atomic(0)
+        let queue = LogQueue(descriptor: ends[1], patience: .milliseconds(10), capacity: 10_000) {
+            dropped.add($0, ordering: .relaxed)
+        }
+        // These lines exceed the pipe and the queue together, and nobody reads yet.
+        let lines = (0..<200).map { [UInt8](repeating: UInt8($0), count: 1000) }
+        for line in lines { queue.write(line) }
+
+        var received: [UInt8] = []
+        var buffer = [UInt8](repeating: 0, count: 4096)
+        while received.count / 1000 + dropped.load(ordering: .relaxed) < lines.count {
+            received += buffer.prefix(max(0, unsafe read(ends[0], &buffer, buffer.count)))
+            try await Task.sleep(for: .milliseconds(1))
+        }
+        #expect(dropped.load(ordering: .relaxed) > 100)
+        #expect(received.starts(with: lines.prefix(10).joined()))
+        #expect(received == received.sorted() && received.count % 1000 == 0)
+    }
+}
