@@ -21,6 +21,7 @@ extension ConnectionHandler {
         bodyReceived = 0
         collected = ByteBuffer()
         lastProgress = shared.clock
+        bodyStart = lastProgress
         switch framing {
         case .complete:
             reader = .discard
@@ -260,6 +261,20 @@ extension ConnectionHandler {
             collected = consume buffer
             if framing.isComplete { finishBody() }
         }
+        process()
+    }
+
+    /// Stops collecting a slow body if its reader has a sink for that case, and passes the sink what
+    /// has arrived.
+    func streamSlowBody() {
+        guard case .collect(let collection) = reader, let makeSink = collection.whenSlow else {
+            return
+        }
+        let arrived = isFilling ? connection.endFill() : collected
+        (collected, isFilling) = (ByteBuffer(), false)
+        let sink = makeSink()
+        reader = .stream(sink)
+        if arrived.readableBytes > 0 { sink.receive(arrived) }
         process()
     }
 

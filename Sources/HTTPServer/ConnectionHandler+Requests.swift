@@ -123,6 +123,7 @@ extension ConnectionHandler {
         hasResponded = false
         isWriting = false
         mustLinger = false
+        sendWatch.isRelayed = false
         pauses = 0
         reader = .waiting
         framing = .complete
@@ -149,6 +150,7 @@ extension ConnectionHandler {
     /// Closes the connection if it is between requests.
     func closeIfIdle() {
         if phase == .head, pending.readableBytes == 0, !hasUnsentBytes { close() }
+        if phase == .closing, !hasUnsentBytes { close() }
         keepAlive = false
     }
 
@@ -159,25 +161,26 @@ extension ConnectionHandler {
         switch phase {
         case .head:
             if awaitsWritability {
-                if now - lastProgress >= limits.stallTimeout { closeIfStalled() }
+                closeIfStalled()
             } else if parser != nil {
                 if now - headStart >= limits.headTimeout { timeOutHead() }
             } else if now - lastProgress >= limits.idleTimeout {
-                closeIfStalled()
+                isDelivered ? close() : closeIfStalled()
             } else if shared.closesIdle {
                 closeIfIdle()
             }
         case .serving:
-            guard now - lastProgress >= limits.stallTimeout else { return }
-            if isWriting {
-                closeIfStalled()
-            } else if !hasResponded, isReadingBody, pauses == 0 {
+            if isWriting { return closeIfStalled() }
+            guard !hasResponded, isReadingBody, pauses == 0 else { return }
+            if now - lastProgress >= limits.stallTimeout {
                 failBody(.timedOut)
+            } else if now - bodyStart > Limits.collectTimeout {
+                streamSlowBody()
             }
         case .draining, .lingering:
             if now >= deadline { close() }
         case .closing:
-            if now - lastProgress >= limits.stallTimeout { closeIfStalled() }
+            isDelivered ? close() : closeIfStalled()
         case .closed:
             break
         }
@@ -189,14 +192,11 @@ extension ConnectionHandler {
         refuse(.timedOut)
     }
 
-    /// Closes the connection unless sending has made progress since the last check.
+    /// Closes the connection if its client has stopped taking the response.
     private func closeIfStalled() {
-        let unsent = connection.unsentBytes
-        if unsent > 0, unsent != unsentBefore {
-            unsentBefore = unsent
-            lastProgress = shared.clock
-        } else {
-            close()
-        }
+        let hasExpired = sendWatch.hasExpired(
+            unsent: connection.unsentBytes, acknowledged: connection.delivery.acknowledged,
+            lastProgress: lastProgress, now: shared.clock, shared.limits)
+        if hasExpired { close() }
     }
 }

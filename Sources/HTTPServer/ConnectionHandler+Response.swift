@@ -130,6 +130,10 @@ extension ConnectionHandler {
     }
 
     private func start(_ content: PumpContent) {
+        if !isKernelQueueLimited {
+            isKernelQueueLimited = true
+            connection.limitKernelQueue(to: SendWatch.kernelQueueBytes)
+        }
         let pump = ResponsePump(connection: self, content: content)
         self.pump = pump
         pump.run()

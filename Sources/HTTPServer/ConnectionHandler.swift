@@ -42,8 +42,9 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     var lastProgress = Duration.zero
     /// When draining or lingering ends.
     var deadline = Duration.zero
-    /// The number of unsent bytes at the last stall check.
-    var unsentBefore = 0
+    var sendWatch = SendWatch()
+    /// Whether ``SendWatch/kernelQueueBytes`` applies to the socket.
+    var isKernelQueueLimited = false
     var hasInputEnded = false
     /// Set while the server is full and the connection has not shown that it comes from a peer.
     var probation: ConnectionGate.Probation?
@@ -69,6 +70,8 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     var bodyLimit: UInt64 = 0
     var bodyReceived: UInt64 = 0
     var collected = ByteBuffer()
+    /// The time at which the request handler asked for the body.
+    var bodyStart = Duration.zero
     /// Whether input is received directly into the body buffer, bypassing `pending`.
     var isFilling = false
     var discardLeft = 0
@@ -226,11 +229,18 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     /// Closes the connection once all queued bytes are sent.
     func closeAfterWrites() {
         guard phase != .closed, phase != .closing else { return }
-        guard hasUnsentBytes else { return close() }
         phase = .closing
         lastProgress = shared.clock
         writeOutput()
-        connection.whenWritten { _ in self.close() }
+        connection.whenWritten { _ in
+            // The kernel soon drops what a closed socket still holds for a client that has paused.
+            self.isDelivered ? self.close() : self.connection.closeOutput()
+        }
+    }
+
+    /// Whether closing the connection would cost the client nothing, or the server cannot wait.
+    var isDelivered: Bool {
+        !hasUnsentBytes && (shared.isDraining || connection.delivery.queued == 0)
     }
 
     var hasUnsentBytes: Bool { output.readableBytes > 0 || connection.unsentBytes > 0 }

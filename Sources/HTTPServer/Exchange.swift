@@ -88,6 +88,9 @@ public final class Exchange: @unchecked Sendable {
 
     // MARK: - The response
 
+    /// Notes that the caller relays the response, so that it decides when its client is too slow.
+    package func noteRelayed() { if isConnected { connection.sendWatch.isRelayed = true } }
+
     /// Sends the response.
     ///
     /// The server writes `Content-Length`, `Connection`, `Date` and `Transfer-Encoding`; `headers`
@@ -158,6 +161,21 @@ public final class Exchange: @unchecked Sendable {
         loop.preconditionCurrent()
         let collection = BodyCollection(
             headroom: headroom, tailroom: tailroom, onPiece: onPiece, completion: completion)
+        connection.readBody(id, limit: min(limit, Limits.collectedBytes), .collect(collection))
+    }
+
+    /// Collects a body that arrives quickly into one buffer, and streams any other.
+    ///
+    /// The buffer has the announced size. If the body takes more than a second or two, the buffer is
+    /// given up: the sink that `whenSlow` returns gets the whole body, and `completion` is not called.
+    package func readBody(
+        limit: UInt64, onPiece: ((ByteBuffer, Int) -> Void)?,
+        whenSlow: @escaping () -> any BodySink,
+        completion: @escaping (consuming Result<ByteBuffer, BodyError>) -> Void
+    ) {
+        loop.preconditionCurrent()
+        let collection = BodyCollection(
+            onPiece: onPiece, whenSlow: whenSlow, completion: completion)
         connection.readBody(id, limit: min(limit, Limits.collectedBytes), .collect(collection))
     }
 

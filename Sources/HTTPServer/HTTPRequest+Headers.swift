@@ -63,7 +63,11 @@ extension HTTPRequest {
         var lines = HeaderLines(layout.headersRange)
         var all: [(name: String, value: String)] = []
         while let line = lines.next(bytes) {
-            all.append((text(bytes, line.name), text(bytes, line.value)))
+            // A file name must survive being relayed, even if it is not UTF-8.
+            let value =
+                matches(bytes, line.name, "content-disposition")
+                ? HeaderCharset.guess(line.value.map { bytes[$0] }) : text(bytes, line.value)
+            all.append((text(bytes, line.name), value))
         }
         return all
     }

@@ -4,9 +4,9 @@ public struct Limits: Sendable {
     public var headBytes = 64 << 10
     /// The timeout for receiving a head, from its first byte; a slower one gets status 408.
     public var headTimeout = Duration.seconds(10)
-    /// Time a connection may stay idle between requests.
+    /// Time a connection may stay idle between requests; a client may pause a response as long.
     public var idleTimeout = Duration.seconds(30)
-    /// How long a request or response body may make no progress before the connection is closed.
+    /// How long a request body may make no progress, and the least time that a response may.
     public var stallTimeout = Duration.seconds(30)
     /// How long idle connections stay open at shutdown, so that requests in transit do not fail.
     public var lastRequestTime = Duration.milliseconds(50)
@@ -47,6 +47,8 @@ public struct Limits: Sendable {
     static let gatheredBytes = 64 << 10
     /// How long the client has to read the last response before the connection is closed.
     static let lingerTimeout = Duration.seconds(2)
+    /// The time after which a body that is still being collected counts as slow.
+    static let collectTimeout = Duration.seconds(1)
 
     /// The interval of timeout checks: one second, or less if a timeout is short.
     var sweepInterval: Duration {

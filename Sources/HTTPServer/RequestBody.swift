@@ -92,6 +92,8 @@ struct BodyCollection {
     var tailroom = 0
     /// Called as data arrives, with the buffer and the number of new bytes at its end.
     var onPiece: ((ByteBuffer, Int) -> Void)?
+    /// Returns the sink that takes over, in place of `completion`, if the body arrives slowly.
+    var whenSlow: (() -> any BodySink)?
     var completion: (consuming Result<ByteBuffer, BodyError>) -> Void
 
     /// Allocates a buffer for `count` body bytes plus headroom and tailroom.

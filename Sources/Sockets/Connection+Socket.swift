@@ -104,6 +104,35 @@ extension Connection {
             socklen_t(MemoryLayout<CInt>.size))
     }
 
+    /// Limits the bytes that the kernel queues beyond those that the peer has room for.
+    package func limitKernelQueue(to bytes: Int) {
+        guard script == nil, !isClosed else { return }
+        var limit = CInt(clamping: bytes)
+        _ = unsafe setsockopt(
+            descriptor, CInt(IPPROTO_TCP), TCP_NOTSENT_LOWAT, &limit,
+            socklen_t(MemoryLayout<CInt>.size))
+    }
+
+    /// The kernel's count of the bytes that the peer has acknowledged, and of those that still
+    /// wait for room at the peer.
+    package var delivery: (acknowledged: UInt64, queued: Int) {
+        guard script == nil, !isClosed else { return (0, 0) }
+        // The C library's `tcp_info` ends before `tcpi_bytes_acked` and `tcpi_notsent_bytes`, which
+        // are at the offsets 120 and 144 of the kernel's.
+        return unsafe withUnsafeTemporaryAllocation(byteCount: 148, alignment: 8) { info in
+            var length = socklen_t(info.count)
+            guard
+                unsafe getsockopt(
+                    descriptor, CInt(IPPROTO_TCP), TCP_INFO, info.baseAddress, &length) == 0,
+                length == 148
+            else { return (0, 0) }
+            return unsafe (
+                info.load(fromByteOffset: 120, as: UInt64.self),
+                Int(info.load(fromByteOffset: 144, as: UInt32.self))
+            )
+        }
+    }
+
     /// The peer's IP address, with an IPv4-mapped address formatted as IPv4.
     public var remoteAddress: String { peer.text }
 

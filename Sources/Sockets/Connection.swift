@@ -201,6 +201,12 @@ public final class Connection {
         fillCount = count
     }
 
+    /// Ends a ``fill(_:count:)`` early, and returns its buffer with the bytes received so far.
+    package func endFill() -> ByteBuffer {
+        fillCount = 0
+        return exchange(&filling, with: ByteBuffer())
+    }
+
     private func updateInterest() {
         guard !isClosed else { return }
         let wanted =

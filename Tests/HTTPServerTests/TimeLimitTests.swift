@@ -212,6 +212,55 @@ struct Line {
         #expect(count.all.count == 5 && !line.isOpen)
     }
 
+    @Test(arguments: [(false, 300), (true, 2000)])
+    func aDownloadMayPauseForTheIdleTimeoutOrLongerIfRelayed(isRelayed: Bool, pause: Int) throws {
+        var limits = Limits()
+        limits.idleSeconds = 300
+        let line = try Line(limits: limits) { _, exchange in
+            if isRelayed { exchange.noteRelayed() }
+            exchange.respond(200, body: .bytes(ByteBuffer(repeating: 0x61, count: 5 << 20)))
+        }
+        line.setReading(false)
+        line.receive(get)
+        line.pass(pause - 1)
+        #expect(line.isOpen)
+        line.pass(3)
+        #expect(line.isOpen == isRelayed)
+    }
+
+    @Test func aClientGetsTimeToReadWhatItHasAccepted() {
+        var watch = SendWatch()
+        func hasExpired(at second: Int, accepted: UInt64) -> Bool {
+            watch.hasExpired(
+                unsent: 1, acknowledged: accepted, lastProgress: .zero, now: .seconds(second),
+                Limits())
+        }
+        // Reading 128 KiB may take 120 s, and a pause 30 s more.
+        var outcomes = [0, 149].map { hasExpired(at: $0, accepted: 128 << 10) }
+        outcomes += [150, 299, 300].map { hasExpired(at: $0, accepted: 256 << 10) }
+        #expect(outcomes == [false, false, false, false, true])
+        outcomes = [301, 810, 811].map { hasExpired(at: $0, accepted: 1 << 40) }
+        #expect(outcomes == [false, false, true])
+    }
+
+    @Test func aSlowBodyMovesFromItsBufferToASink() throws {
+        let notes = Recorder<NotingSink.Note>()
+        let line = try Line { _, exchange in
+            exchange.readBody(
+                limit: 100, onPiece: nil,
+                whenSlow: { NotingSink(notes) { _ in exchange.respond(201, body: .empty) } },
+                completion: { _ in exchange.respond(200, body: .empty) })
+        }
+        line.receive("PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 9\r\n\r\nabc")
+        line.receive("de")
+        line.pass(1)
+        #expect(notes.all.isEmpty)
+        line.pass(1)
+        line.receive("fghi" + get)
+        #expect(notes.all == [.piece(5), .piece(4), .end])
+        #expect(line.sent().hasPrefix("HTTP/1.1 201"))
+    }
+
     @Test func aHeldUpLoopDoesNotBlameItsClients() throws {
         let line = try Line()
         line.receive("GET / HTTP/1.1\r\n")
