@@ -16,6 +16,8 @@ public final class ClientCall: BodySink {
     private var hasEnded = false
     private var isPaused = false
     private var isPulling = false
+    /// Whether the rest of the body comes from a client, whose own timeout limits the wait for it.
+    var awaitsClient = false
     /// The request to send next, if the current response is a redirect.
     private var redirect: ClientRequest?
     /// Whether this is the retry after a reused connection turned out to be closed.
@@ -87,7 +89,7 @@ public final class ClientCall: BodySink {
     /// Ends the request body.
     public func end() {
         guard !isOver else { return }
-        hasEnded = true
+        (hasEnded, awaitsClient) = (true, false)
         touch()
         if let connection { sendEnd(over: connection) }
     }
@@ -185,7 +187,9 @@ public final class ClientCall: BodySink {
     func touch() { deadline = loop.now + request.timeout }
 
     /// Returns whether the inactivity timeout has expired.
-    func isLate(_ now: ContinuousClock.Instant) -> Bool { !isPaused && now > deadline }
+    func isLate(_ now: ContinuousClock.Instant) -> Bool {
+        !isPaused && now > deadline && !(awaitsClient && connection?.isWritable == true)
+    }
 
     func timeOut() {
         fail(.timedOut(address, seconds: request.timeout.components.seconds))
@@ -196,6 +200,7 @@ public final class ClientCall: BodySink {
     func receivedContinue() { receiver?.receivedContinue() }
 
     func begin(_ head: ResponseHead) {
+        awaitsClient = false
         do throws(ClientError) {
             redirect = try request.redirected(by: head)
         } catch {

@@ -31,6 +31,9 @@ public enum ClientError: Error, Sendable, Hashable, CustomStringConvertible {
         }
     }
 
+    /// Whether the request was refused here, because too many others are pending.
+    public var isOverload: Bool { if case .overloaded = self { true } else { false } }
+
     /// The error message, which names the server.
     public var description: String {
         switch self {

@@ -28,6 +28,10 @@ public struct ClientRequest {
     ///
     /// If another server answers, the request has no effect and fails with ``ClientError/connect``.
     public var identity: String?
+    /// Whether the request is made on behalf of a client, which may be slow or one of very many.
+    ///
+    /// Such requests have connections of their own, so that they never delay the cluster's work.
+    public var isForClient = false
     /// The inactivity timeout.
     public var timeout = Duration.seconds(30)
 

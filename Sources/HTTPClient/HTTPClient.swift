@@ -12,6 +12,12 @@ public final class HTTPClient: Sendable {
         public var connections = 128
         /// The maximum number of requests queued for one address; further ones fail immediately.
         public var waiting = 4096
+        /// Like ``connections``, for the requests that are ``ClientRequest/isForClient``.
+        ///
+        /// It is high because a slow client keeps its connection for a long time.
+        public var clientConnections = 4096
+        /// Like ``waiting``, for the requests that are ``ClientRequest/isForClient``.
+        public var clientsWaiting = 128
         /// The idle timeout of a connection, which should be shorter than the server's.
         public var idle = Duration.seconds(20)
         /// How long connecting may take.
@@ -26,6 +32,8 @@ public final class HTTPClient: Sendable {
     }
 
     private let pools: PerLoop<ClientPool>
+    /// The pools of the requests that are made on behalf of clients.
+    private let clientPools: PerLoop<ClientPool>
     private let loops: Loops
     private let limits: Limits
     private let dialsAdvertisedAddresses: Bool
@@ -42,6 +50,11 @@ public final class HTTPClient: Sendable {
         self.limits = limits
         self.loops = loops
         pools = PerLoop(loops) { ClientPool(loop: $0, limits: limits, tls: tls) }
+        clientPools = PerLoop(loops) {
+            var own = limits
+            (own.connections, own.waiting) = (limits.clientConnections, limits.clientsWaiting)
+            return ClientPool(loop: $0, limits: own, tls: tls)
+        }
     }
 
     /// Sends a request, and calls `completion` once on `loop` with the whole response.
@@ -66,7 +79,7 @@ public final class HTTPClient: Sendable {
         var request = request
         if dialsAdvertisedAddresses, request.identity == nil { request.identity = request.address }
         let call = ClientCall(request, receiver: receiver, loop: loop)
-        pools[loop].run(call)
+        (request.isForClient ? clientPools : pools)[loop].run(call)
         return call
     }
 
@@ -86,7 +99,12 @@ public final class HTTPClient: Sendable {
 
     /// Closes every connection, failing current and future requests.
     public func shutdown() {
-        for loop in loops.all { loop.execute { [pools] in pools[loop].shutdown() } }
+        for loop in loops.all {
+            loop.execute { [pools, clientPools] in
+                pools[loop].shutdown()
+                clientPools[loop].shutdown()
+            }
+        }
     }
 }
 

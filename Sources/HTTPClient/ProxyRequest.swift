@@ -78,6 +78,8 @@ package final class ProxyRequest {
         state = .awaitingHead(onHead)
         self.onFailure = onFailure
         isHead = request.isHead
+        var request = request
+        if case .pushed = request.body { request.isForClient = true }
         call = client.open(request, on: exchange.loop, receiver: self)
         readBodyIfReady()
     }
@@ -125,6 +127,7 @@ package final class ProxyRequest {
         guard isReadyForBody, feed == nil, let call, !call.isOver else { return }
         let feed = BodyFeed(call, exchange) { [weak self] error in self?.abort(.clientBody(error)) }
         self.feed = feed
+        call.awaitsClient = true
         exchange.readBody(limit: bodyLimit, into: feed)
     }
 

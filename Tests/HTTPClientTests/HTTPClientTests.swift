@@ -29,6 +29,31 @@ struct HTTPClientTests {
         await server.shutdown(grace: .zero)
     }
 
+    @Test("Requests for clients cannot take the connections of other requests")
+    func clientsHaveTheirOwnConnections() async throws {
+        var limits = HTTPClient.Limits()
+        (limits.connections, limits.clientConnections, limits.clientsWaiting) = (1, 1, 0)
+        try await Self.run(limits) { request, exchange in
+            guard request.path == "/slow" else { return exchange.respond(200, body: .empty) }
+            exchange.readBody(limit: 1) { _ in exchange.respond(200, body: .empty) }
+        } _: { client, address in
+            let loop = Loops.shared.next()
+            let (outcomes, report) = AsyncStream.makeStream(of: Result<Int, ClientError>.self)
+            loop.execute {
+                for (path, length) in [("/slow", "1"), ("/slow", "1"), ("/", "0")] {
+                    let head = ClientRequest.head(
+                        "PUT", path, to: address, headers: [("Content-Length", length)])
+                    var request = ClientRequest(address: address, head: head)
+                    request.isForClient = path == "/slow"
+                    client.send(request, on: loop) { report.yield($0.map(\.status)) }
+                }
+            }
+            var next = outcomes.makeAsyncIterator()
+            #expect(await next.next() == .failure(.overloaded(address, limit: 0)))
+            #expect(await next.next() == .success(200))
+        }
+    }
+
     private struct Responding: RequestHandler {
         let respond: @Sendable (HTTPRequest, Exchange) -> Void
 
