@@ -31,6 +31,8 @@ enum Forwarding {
     ///
     /// All releases use the same parameter.
     static let mark = "proxied=true"
+    /// The header by which a server says that it relays the response of a read to its own client.
+    static let relayHeader: StaticString = "x-weed-relay"
     /// The maximum number of hops, so that stale locations cannot cause a loop.
     static let hopLimit = 4
     /// The timeout for a forwarded write or delete.
@@ -45,6 +47,7 @@ enum Forwarding {
     /// The headers that are not relayed; each server sets its own CORS headers.
     private static let own = ProxyRequest.localHeaders.union([
         "access-control-allow-origin", "access-control-allow-credentials",
+        "access-control-expose-headers", "\(relayHeader)",
     ])
 
     /// Returns the request headers to forward to the next server.

@@ -16,11 +16,7 @@ extension Responder {
     /// Adds the headers that every response carries.
     func addCommonHeaders(_ headers: inout HeaderWriter, for request: HTTPRequest) {
         headers.add("Server", serverHeader)
-        let hasOrigin = request.withHeader("origin") { $0 != nil }
-        if hasOrigin {
-            headers.add("Access-Control-Allow-Origin", "*")
-            headers.add("Access-Control-Allow-Credentials", "true")
-        }
+        if request.hasHeader("origin") { headers.add(lines: CrossOrigin.originLines) }
     }
 
     /// Sends a JSON response, omitting the body for HEAD.

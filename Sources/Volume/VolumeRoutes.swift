@@ -141,7 +141,7 @@ extension VolumeService {
     func options(_ request: HTTPRequest, _ exchange: Exchange, methods: String) {
         respondEmpty(exchange, to: request, 200) {
             $0.add("Access-Control-Allow-Methods", methods)
-            $0.add("Access-Control-Allow-Headers", "*")
+            $0.add("Access-Control-Allow-Headers", CrossOrigin.allowedHeaders(for: request))
         }
     }
 }

@@ -123,6 +123,7 @@ class Resizing(ServerTest):
             self.expect(fid + ".webp?width=32", "WEBP 32x24 rgbw")
             self.expect(fid.replace(",", "/") + "/b.Jpg?width=32", "JPEG 32x24 rgbw")
             self.expect(fid + ".bin?width=32", data)
+            self.expect(self.store("nameless", data) + "?width=32", f"{kind} 32x24 rgbw")
 
     def test_orientation_is_applied_and_metadata_dropped(self):
         for orientation in range(1, 9):

@@ -31,22 +31,48 @@ import Testing
         }
     }
 
-    @Test func slowLargeUploadsLeaveMemoryToOthers() async throws {
+    @Test(
+        "slow uploads cost what they have sent", arguments: [60_000, 1_000_000, 8 << 20, 50 << 20])
+    func slowUploadsLeaveMemoryToOthers(length: Int) async throws {
         try await run(isSpooled: false) { server async throws in
-            let head = "PUT /3,01637037d6 HTTP/1.1\r\nHost: x\r\nContent-Length: 8388608\r\n\r\n"
-            var connections = [try await server.connect()]
+            let head =
+                "PUT /3,01637037d6 HTTP/1.1\r\nHost: x\r\nContent-Type: a/b\r\n"
+                + "Content-Length: \(length)\r\n\r\n"
+            var connections: [TestConnection] = []
             // Each head follows its connection at once: a silent connection would time out.
             for number in 0..<20 {
-                if number > 0 { connections.append(try await server.connect()) }
-                try await connections[number].send(Array(head.utf8))
+                connections.append(try await server.connect())
+                try await connections[number].send(Array(head.utf8) + noise(1000))
             }
-            let expected = 8 * (8 << 20) + 12 * UploadStream.reservedBytes
-            for _ in 0..<2000 where server.service.budget.used < expected {
+            #expect(try await server.post("/3,02637037d6", [1, 2, 3]).status == 201)
+            let expected = 20 * 1000...2 * 20 * 1000
+            for _ in 0..<2000 where !expected.contains(server.service.budget.used) {
                 try await Task.sleep(nanoseconds: 10_000_000)
             }
-            #expect(server.service.budget.used == expected)
-            #expect(try await server.post("/3,02637037d6", [1, 2, 3]).status == 201)
+            #expect(expected.contains(server.service.budget.used))
             for connection in connections { connection.close() }
+        }
+    }
+
+    @Test("a slow upload is stored like a fast one", arguments: [true, false], [50_000, 900_000])
+    func slowAndFast(isSpooled: Bool, size: Int) async throws {
+        try await run(isSpooled: isSpooled) { server async throws in
+            let (budget, text) = (server.service.budget, noise(size).map { 0x61 + $0 % 4 })
+            let before = budget.used
+            let head =
+                "PUT /3,01637037d6 HTTP/1.1\r\nHost: x\r\nConnection: close\r\n"
+                + "Content-Type: text/plain\r\nContent-Length: \(size)\r\n\r\n"
+            let connection = try await server.connect()
+            try await connection.send(Array(head.utf8) + text[..<5000])
+            for _ in 0..<2000 where !(1...10_000).contains(budget.used - before) {
+                try await Task.sleep(nanoseconds: 10_000_000)
+            }
+            #expect((1...10_000).contains(budget.used - before))
+            try await connection.send(Array(text[5000...]))
+            #expect(try await connection.response().status == 201)
+            #expect(try await server.send("GET", "/3,01637037d6").body == text)
+            let read = try await server.send("GET", "/3,01637037d6", [("Accept-Encoding", "gzip")])
+            #expect(read["content-encoding"] == "gzip")
         }
     }
 
@@ -108,18 +134,18 @@ import Testing
             let connection = try await server.connect()
             let head = "PUT /3,01637037d6 HTTP/1.1\r\nHost: x\r\nContent-Length: 9000000\r\n\r\n"
             try await connection.send(Array(head.utf8) + noise(1_200_000))
-            let expected = UploadStream.reservedBytes + SpoolWriter.extraBytes
-            for _ in 0..<2000 where server.service.budget.used < expected {
+            let expected = 1 << 20...2 << 20
+            for _ in 0..<2000 where !expected.contains(server.service.budget.used) {
                 try await Task.sleep(nanoseconds: 10_000_000)
             }
-            #expect(server.service.budget.used == expected)
+            #expect(expected.contains(server.service.budget.used))
             connection.close()
         }
     }
 
     @Test func chunkedBodiesOfUnknownLength() async throws {
         try await run(isSpooled: false) { server async throws in
-            let piece = UploadStream.memoryBytes
+            let piece = SpoolWriter.pieceBytes
             for (key, size) in zip(1..., [10, piece, piece + 1, 2 * piece - 1, 3 << 20]) {
                 let id = "/3,0\(key)637037d6"
                 let body = noise(size)

@@ -86,8 +86,10 @@ private let twoParts =
         ("", MultipartError.nextPart), ("no boundary at all\r\n", .nextPart), ("--xyz", .nextPart),
         ("--xyz\r\nContent-Type: a/b\r\n", .nextPart), ("--xyz--\r\n", .noParts),
         ("--xyz--", .noParts),
-        ("--xyz\r\n\r\nhalf", .unexpectedEnd), ("--xyz\r\n\r\nhalf\r\n--xyz", .unexpectedEnd),
-        ("--xyz\r\n\r\nhalf\r\n--xyz\r\n", .nextPart),
+        ("--xyz\r\n\r\nhalf", .unexpectedEnd), ("--xyz\r\n\r\nhalf\r\n--xy", .unexpectedEnd),
+        ("--xyz\r\n\r\nhalf\r\n--xyz-", .unexpectedEnd),
+        ("--xyz\r\n\r\nhalf\r\n--xyz\r\nA: b", .nextPart),
+        ("--xyz\r\n\r\na\r\n--xyz--\r\nb\r\n--xyz--\r\n", .afterFile),
         ("--xyz\r\n\r\na\r\n--xyz rest\r\n", .boundaryLine),
     ])
     func refuses(_ text: String, _ error: MultipartError) {

@@ -297,6 +297,18 @@ import ReplicaControl
         #expect(budget.used == 0)
     }
 
+    @Test func aWaiterThatGivesUpLetsSmallerOnesStart() async {
+        let (budget, loop) = (MemoryBudget(bytes: 100), Loops.shared.next())
+        #expect(budget.take(80))
+        let isGranted = await withCheckedContinuation { continuation in
+            loop.execute {
+                budget.reserve(50, on: loop, within: .milliseconds(1)) { #expect(!$0) }
+                budget.reserve(10, on: loop) { continuation.resume(returning: $0) }
+            }
+        }
+        #expect(isGranted && budget.used == 90)
+    }
+
     @Test func moreThanEverythingCountsAsEverything() {
         let budget = MemoryBudget(bytes: 100)
         let loop = Loops.shared.next()

@@ -124,7 +124,7 @@ import Testing
                 + #"\"/7/01\": invalid syntax"}"#
         ),
         (
-            "POST", "/3,01637037d6", 400,
+            "POST", "/3,01637037d6?type=replicate", 400,
             #"{"error":"request Content-Type isn't multipart/form-data"}"#
         ),
         ("PATCH", "/3,01637037d6", 400, #"{"error":"unsupported method PATCH"}"#),

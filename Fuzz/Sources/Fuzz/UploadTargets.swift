@@ -42,6 +42,7 @@ enum UploadTargets {
                     case .end: seen.append("end")
                     }
                 }
+                parser.releaseInput()
             }
             try parser.finish()
         } catch {

@@ -93,10 +93,13 @@ extension MasterHandler {
         _ assigned: Assigned, _ parameters: Parameters, _ request: HTTPRequest, _ exchange: Exchange
     ) {
         let fid = assigned.fid.description
-        let isRaw = !(request.header("content-type") ?? "").isMultipart
+        let type = request.header("content-type") ?? ""
+        let isRaw = !type.isMultipart
+        // SeaweedFS accepts a body without a type only in a PUT.
+        let method = type.isEmpty && request.hasBody ? "PUT" : "POST"
         let isChunked = request.contentLength == nil && request.isChunked
         let head = ClientRequest.head(
-            "POST", "/\(fid)" + MasterHandler.uploadQuery(parameters), to: assigned.target.url,
+            method, "/\(fid)" + MasterHandler.uploadQuery(parameters), to: assigned.target.url,
             headers: MasterHandler.uploadHeaders(request, isRaw: isRaw, isChunked: isChunked)
                 + authorization(assigned.fid))
         let pretty = parameters.isPretty
@@ -116,7 +119,9 @@ extension MasterHandler {
             switch failure {
             case .upstream(let error):
                 EventCounter.uploadErrors.add("0")
-                Reply.error(500, error.volumeServerMessage, pretty: pretty).send(request, exchange)
+                var reply = Reply.error(500, error.volumeServerMessage, pretty: pretty)
+                if error.isOverload { (reply.status, reply.retryAfter) = (503, 1) }
+                reply.send(request, exchange)
             case .clientBody(.tooLarge):
                 self.tooLarge(pretty).send(request, exchange)
             case .clientBody(let error):
@@ -253,9 +258,9 @@ extension MasterHandler {
 }
 
 extension String {
-    /// Whether this content type is treated as a multipart upload; an empty content type is, too.
+    /// Whether this content type is treated as a multipart upload.
     fileprivate var isMultipart: Bool {
-        isEmpty || utf8.count < 1024 && lowercased().hasPrefix("multipart/form-data")
+        utf8.count < 1024 && lowercased().hasPrefix("multipart/form-data")
     }
 }
 

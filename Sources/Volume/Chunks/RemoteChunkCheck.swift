@@ -80,7 +80,7 @@ private final class RemoteChunkCheck {
             address: location,
             head: ClientRequest.head(
                 "HEAD", "/\(chunk)?proxied=true", to: location, headers: headers))
-        request.isHead = true
+        (request.isHead, request.isForClient) = (true, true)
         request.timeout = ReplicaUpload.timeout
         reader.client.send(request, on: loop) { [self] result in
             let rest = locations.dropFirst()

@@ -22,36 +22,55 @@ extension ReadJob {
     func resize(_ needle: StoredNeedle, _ resize: Resize) {
         guard context.images != nil,
             !(needle.isChunkManifest && ask.query?.wantsManifest == true),
-            needle.isChunkManifest || format(of: needle, nil) != nil
+            needle.isChunkManifest
+                || fileExtension(of: needle, nil).map({ ImageFormat(extension: $0) != nil }) ?? true
         else { return respondAsStored(needle) }
         let find = { @Sendable (mayBlock: Bool) in
             try ReadPlan.Source(needle, id: fileID, ask, isPacked: false, mayBlock: mayBlock)
         }
-        if let source = try? find(false) { return checkChunks(needle, source, resize) }
+        if let source = try? find(false) { return chooseFormat(needle, source, resize) }
         exchange.loop.run({ try find(true) }, on: pool) { result in
             switch result {
-            case .success(let source?): checkChunks(needle, source, resize)
+            case .success(let source?): chooseFormat(needle, source, resize)
             case .success(nil): send(.failure(500))
             case .failure(let error): fail(error)
             }
         }
     }
 
-    /// Returns the image format from the extension in the URL, or else in the stored name.
-    private func format(of needle: StoredNeedle, _ manifest: ChunkManifest?) -> ImageFormat? {
+    /// Returns the extension in the URL, or else that of the stored name.
+    private func fileExtension(of needle: StoredNeedle, _ manifest: ChunkManifest?) -> Substring? {
         let stored = needle.name.map { String(decoding: $0.readableBytesView, as: UTF8.self) }
         for name in [UploadRules.baseName(request.decodedPath), manifest?.name, stored] {
             guard let name, let dot = name.lastIndex(of: ".") else { continue }
-            return ImageFormat(extension: name[name.index(after: dot)...])
+            return name[name.index(after: dot)...]
         }
         return nil
     }
 
-    /// Resizes after checking that all chunks exist, so that the cache does not serve deleted data.
-    private func checkChunks(_ needle: StoredNeedle, _ source: ReadPlan.Source, _ resize: Resize) {
-        guard let format = format(of: needle, source.manifest) else {
-            return respondAsStored(needle)
+    /// Resizes to the format that the extension names or, without one, to that of the content.
+    private func chooseFormat(_ needle: StoredNeedle, _ source: ReadPlan.Source, _ resize: Resize) {
+        let proceed = { (name: Substring) in
+            guard let format = ImageFormat(extension: name) else { return respondAsStored(needle) }
+            checkChunks(needle, source, resize, format)
         }
+        if let name = fileExtension(of: needle, source.manifest) { return proceed(name) }
+        let count = Int(min(source.content.length, UInt64(ContentType.sniffBytes)))
+        guard count > 0 else { return respondAsStored(needle) }
+        let reader = source.content.makeReader(context, pool: pool, on: exchange.loop)
+        reader.read(at: 0, count: count) { result in
+            guard case .success(let bytes) = result else {
+                return respondAsStored(needle, isTemporary: true)
+            }
+            let type = ContentType.sniff(bytes.readableBytesUInt8Span)
+            proceed(type.hasPrefix("image/") ? type.dropFirst("image/".count) : "")
+        }
+    }
+
+    /// Resizes after checking that all chunks exist, so that the cache does not serve deleted data.
+    private func checkChunks(
+        _ needle: StoredNeedle, _ source: ReadPlan.Source, _ resize: Resize, _ format: ImageFormat
+    ) {
         guard let manifest = source.manifest else { return submit(needle, source, resize, format) }
         context.chunks.firstMissing(of: manifest.chunks.map(\.fileID), on: exchange.loop) {
             if let missing = $0 { return refuse(ReadResponse(), missing) }

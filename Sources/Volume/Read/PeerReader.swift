@@ -121,7 +121,7 @@ private final class RemoteChunk: ContentReader {
             address: location,
             head: ClientRequest.head(
                 "GET", "/\(chunk)?proxied=true", to: location, headers: headers))
-        request.timeout = ReplicaUpload.timeout
+        (request.timeout, request.isForClient) = (ReplicaUpload.timeout, true)
         reader.client.send(request, on: loop) { [self] result in
             if case .success(let response) = result, response.status != 503 { fallback = nil }
             let error: ChunkError
@@ -185,8 +185,8 @@ private struct ReadFailover {
             address: location,
             head: ClientRequest.head(
                 isHead ? "HEAD" : "GET", Forwarding.path(of: request), to: location,
-                headers: Forwarding.headers(of: request)))
-        message.isHead = isHead
+                headers: Forwarding.headers(of: request) + [("\(Forwarding.relayHeader)", "1")]))
+        (message.isHead, message.isForClient) = (isHead, true)
         message.timeout = Self.timeout
         let proxy = ProxyRequest(exchange)
         var deadline: LoopTimer?
@@ -206,10 +206,15 @@ private struct ReadFailover {
             if head.status == 503 { reader.locationCache.invalidate(volume) }
             proxy.discard(head)
             send(to: locations.dropFirst(), after: misses.adding(head))
-        } onFailure: { [deadline] _ in
+        } onFailure: { [deadline] failure in
             deadline?.cancel()
-            reader.locationCache.invalidate(volume)
-            send(to: locations.dropFirst(), after: misses.adding(nil))
+            var misses = misses.adding(nil)
+            if case .upstream(let error) = failure, error.isOverload {
+                misses.isTemporary = true
+            } else {
+                reader.locationCache.invalidate(volume)
+            }
+            send(to: locations.dropFirst(), after: misses)
         }
     }
 
@@ -218,10 +223,12 @@ private struct ReadFailover {
         let server = head.header("server")
         let origins = head.header("access-control-allow-origin") ?? "*"
         let credentials = head.header("access-control-allow-credentials")
+        let exposed = head.header("access-control-expose-headers") ?? CrossOrigin.allHeaders
         exchange.respond(HTTPStatus(head.status), body: body) { headers in
             if let server { headers.add("Server", server) }
             headers.add("Access-Control-Allow-Origin", origins)
             if let credentials { headers.add("Access-Control-Allow-Credentials", credentials) }
+            headers.add("Access-Control-Expose-Headers", exposed)
             for (name, value) in relayed { headers.add(name: name, value) }
         }
     }

@@ -30,6 +30,7 @@ final class ReadContext: Sendable {
     /// Resizes images; `nil` if that is disabled.
     let images: ImageProcessor?
     let failures: ReadFailureLog
+    let memory = DownloadMemory()
 
     init(
         store: VolumeStore, replicas: ReplicaHost, directories: Directories, access: AccessControl,
@@ -44,9 +45,9 @@ final class ReadContext: Sendable {
         self.access = access
         self.readMode = readMode
         self.serverHeader = serverHeader
-        directLines = Array(
-            "Server: \(serverHeader)\r\nAccess-Control-Allow-Origin: *\r\nAccept-Ranges: bytes\r\n"
-                .utf8)
+        directLines =
+            Array("Server: \(serverHeader)\r\n".utf8) + CrossOrigin.lines
+            + Array("Accept-Ranges: bytes\r\n".utf8)
         self.chunks = chunks
         self.locationCache = locationCache
         self.forwarder = forwarder

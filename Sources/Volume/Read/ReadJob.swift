@@ -128,7 +128,13 @@ struct ReadJob: Sendable {
     private func plan(_ needle: StoredNeedle, mayBlock: Bool) throws -> ReadResponse? {
         var ask = ask
         if needle.isCompressed { ask.codings = AcceptedCodings(request) }
-        return try ReadPlan.response(for: needle, id: fileID, ask, mayBlock: mayBlock)
+        var response = try ReadPlan.response(for: needle, id: fileID, ask, mayBlock: mayBlock)
+        guard needle.isCompressed, !ask.isHead, case .bytes(let bytes)? = response?.body,
+            bytes.storageCapacity > DownloadMemory.freeBytes
+        else { return response }
+        response?.lease = context.memory.lease(bytes.storageCapacity)
+        guard response?.lease == nil else { return response }
+        return try ReadPlan.response(for: needle, id: fileID, ask, mayBlock: mayBlock, isLean: true)
     }
 
     /// Sends a response, first sniffing the content type if the file has none.
@@ -244,7 +250,9 @@ struct ReadJob: Sendable {
         case .none: return .none
         case .content(_, let range) where ask.isHead: return .omitted(length: range.length)
         case .bytes(let bytes):
-            return bytes.readableBytes > 0 ? .bytes(bytes) : .empty
+            guard bytes.readableBytes > 0 else { return .empty }
+            guard let lease = response.lease else { return .bytes(bytes) }
+            return .stream(length: UInt64(bytes.readableBytes), source: LeasedBody(bytes, lease))
         case .content(.file(let file), let range) where file.source != nil:
             let source = StoredSlices(file, range, pool: pool, on: exchange.loop) {
                 [context, fileID] in context.failures.report(fileID, $0)
@@ -260,7 +268,8 @@ struct ReadJob: Sendable {
     }
 
     private func makeStream(_ content: ReadContent, _ parts: [ReadPart]) -> ReadStream {
-        ReadStream(parts, from: content.makeReader(context, pool: pool, on: exchange.loop))
+        let reader = content.makeReader(context, pool: pool, on: exchange.loop)
+        return ReadStream(parts, from: reader, memory: context.memory)
     }
 
     /// Handles a failed read by trying other replicas or responding with an error.

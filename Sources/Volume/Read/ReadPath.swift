@@ -17,6 +17,7 @@ enum ReadPath {
         _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, urlName: String?,
         context: ReadContext
     ) {
+        if request.hasHeader(Forwarding.relayHeader) { exchange.noteRelayed() }
         guard let volume = context.store.volume(fileID.volume) else {
             guard let shards = context.seaweedFS.host.volume(fileID.volume) else {
                 return RemoteRead.serve(request, exchange, fileID: fileID, context: context)

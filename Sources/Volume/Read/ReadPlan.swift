@@ -20,12 +20,12 @@ enum ReadPlan {
     /// Returns the response for a file, or for its `resized` image.
     ///
     /// Without `mayBlock`, returns `nil` if the work is too slow for an event loop; the caller then
-    /// retries on a worker thread.
+    /// retries on a worker thread. With `isLean`, a decompressed file is streamed unless it is tiny.
     ///
     /// - Throws: `InflateError`, `ChunkManifestError` or `NeedleError` when the file is unreadable.
     static func response(
         for needle: StoredNeedle, id: FileID, _ ask: ReadRequest, mayBlock: Bool,
-        resized: ResizedImage? = nil
+        isLean: Bool = false, resized: ResizedImage? = nil
     ) throws -> ReadResponse? {
         let isEmpty = needle.body.length == 0
         let checksum = isEmpty ? 0 : needle.checksum
@@ -51,7 +51,8 @@ enum ReadPlan {
         }
         guard
             let source = try resized.map(Source.init)
-                ?? Source(needle, id: id, ask, isPacked: isPacked, mayBlock: mayBlock)
+                ?? Source(
+                    needle, id: id, ask, isPacked: isPacked, mayBlock: mayBlock, isLean: isLean)
         else { return nil }
         response.acceptsRanges = true
         describe(needle, source, ask, in: &response)

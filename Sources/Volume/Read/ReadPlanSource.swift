@@ -25,7 +25,8 @@ extension ReadPlan {
         ///
         /// Returns `nil` if this needs a worker thread and `mayBlock` is false.
         init?(
-            _ needle: StoredNeedle, id: FileID, _ ask: ReadRequest, isPacked: Bool, mayBlock: Bool
+            _ needle: StoredNeedle, id: FileID, _ ask: ReadRequest, isPacked: Bool, mayBlock: Bool,
+            isLean: Bool = false
         ) throws {
             if needle.isChunkManifest, !(ask.query?.wantsManifest ?? false) {
                 guard mayBlock else { return nil }
@@ -51,24 +52,27 @@ extension ReadPlan {
                 isGzip = true
                 return
             }
-            guard let unpacked = try Source.unpack(needle.body, mayBlock: mayBlock) else {
+            let limit = isLean ? DownloadMemory.leanBytes : heldBytes
+            guard let unpacked = try Source.unpack(needle.body, upTo: limit, mayBlock: mayBlock)
+            else {
                 return nil
             }
             content = unpacked
         }
 
         private static func unpack(
-            _ body: StoredNeedle.Body, mayBlock: Bool
+            _ body: StoredNeedle.Body, upTo limit: Int, mayBlock: Bool
         ) throws -> ReadContent? {
             if mayBlock {
-                return switch try Inflater.measure(body, keep: heldBytes) {
+                return switch try Inflater.measure(body, keep: limit) {
                 case .bytes(let bytes): .bytes(bytes)
                 case .length(let length): .inflated(body, length: length)
                 }
             }
             guard body.length <= UInt64(inlineStoredBytes) else { return nil }
-            let bytes = try Inflater(body).next(limit: inlineUnpackedBytes + 1)
-            return bytes.readableBytes <= inlineUnpackedBytes ? .bytes(bytes) : nil
+            let inline = min(limit, inlineUnpackedBytes)
+            let bytes = try Inflater(body).next(limit: inline + 1)
+            return bytes.readableBytes <= inline ? .bytes(bytes) : nil
         }
     }
 }

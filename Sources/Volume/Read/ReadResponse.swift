@@ -80,6 +80,8 @@ struct ReadResponse: Sendable {
     /// Additional headers, such as overrides from the query.
     var extras: [(header: StaticString, value: String)] = []
     var body = Body.none
+    /// The memory of a large body that was decompressed for this response.
+    var lease: DownloadMemory.Lease?
 
     /// Turns this response into an error with a plain-text body, which may be empty.
     ///
@@ -123,12 +125,7 @@ struct ReadResponse: Sendable {
 
     func write(_ headers: inout HeaderWriter, server: String, hasOrigin: Bool) {
         headers.add("Server", server)
-        // Send `Access-Control-Allow-Origin` even if the request has no `Origin`, because a cache
-        // may reuse the response for a CORS request.
-        if !pairs.contains(where: { $0.name.lowercased() == "access-control-allow-origin" }) {
-            headers.add("Access-Control-Allow-Origin", "*")
-            if hasOrigin { headers.add("Access-Control-Allow-Credentials", "true") }
-        }
+        CrossOrigin.add(to: &headers, besides: pairs, hasOrigin: hasOrigin)
         if dependsOnCodings { headers.add("Vary", "Accept-Encoding") }
         for (name, value) in pairs { headers.add(name: name, value) }
         for (header, value) in extras { headers.add(header, value) }

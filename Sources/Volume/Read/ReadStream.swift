@@ -5,23 +5,32 @@ import HTTPServer
 final class ReadStream: BodySource {
     private var parts: ArraySlice<ReadPart>
     private var reader: (any ContentReader)?
+    /// The limit on large pieces; `nil` for a body that another server reads without pausing.
+    private let memory: DownloadMemory?
+    private var lease: DownloadMemory.Lease?
 
-    init(_ parts: [ReadPart], from reader: any ContentReader) {
+    init(_ parts: [ReadPart], from reader: any ContentReader, memory: DownloadMemory? = nil) {
         self.parts = parts[...]
         self.reader = reader
+        self.memory = memory
     }
 
-    /// Reads ahead up to `limit` bytes of the file, and keeps them for `next`.
+    /// Returns the size of the next piece, which is large as soon as there is memory for that.
+    private func pieceBytes() -> Int {
+        guard let memory else { return ReadContent.pieceBytes }
+        // A buffer that grows while it is filled may end up at twice the size of its piece.
+        if lease == nil { lease = memory.lease(2 * ReadContent.pieceBytes) }
+        return lease == nil ? DownloadMemory.leanBytes : ReadContent.pieceBytes
+    }
+
+    /// Reads ahead one piece of the file, and keeps it for `next`.
     ///
     /// Call this before sending the response head, so that a failed read can still produce an error
     /// status.
-    func prefetch(
-        _ limit: Int = ReadContent.pieceBytes,
-        then: @escaping (Result<ByteBuffer, any Error>) -> Void
-    ) {
+    func prefetch(then: @escaping (Result<ByteBuffer, any Error>) -> Void) {
         for (i, part) in zip(parts.indices, parts) {
             guard case .content(let range) = part, range.length > 0 else { continue }
-            return read(range, limit) { [self] result in
+            return read(range) { [self] result in
                 if case .success(let bytes) = result, parts.indices.contains(i) {
                     take(bytes.readableBytes, of: range, at: i)
                     // Insert the bytes in place, after any multipart framing that precedes them.
@@ -37,11 +46,13 @@ final class ReadStream: BodySource {
         while let part = parts.first {
             switch part {
             case .literal(let bytes):
+                // A slice of an array keeps the elements that were removed from it.
+                parts[parts.startIndex] = .literal(ByteBuffer())
                 parts.removeFirst()
                 if bytes.readableBytes > 0 { return then(.success(bytes)) }
             case .content(let range) where range.length == 0: parts.removeFirst()
             case .content(let range):
-                return read(range, ReadContent.pieceBytes) { [self] result in
+                return read(range) { [self] result in
                     if case .success(let bytes) = result {
                         take(bytes.readableBytes, of: range, at: parts.startIndex)
                     }
@@ -53,16 +64,15 @@ final class ReadStream: BodySource {
     }
 
     func finished() {
-        reader = nil
+        (reader, lease) = (nil, nil)
         parts = []
     }
 
     private func read(
-        _ range: ByteRange, _ limit: Int,
-        then: @escaping (Result<ByteBuffer, any Error>) -> Void
+        _ range: ByteRange, then: @escaping (Result<ByteBuffer, any Error>) -> Void
     ) {
         guard let reader else { return then(.failure(ContentEndedEarly(offset: range.start))) }
-        let count = Int(min(range.length, UInt64(limit)))
+        let count = Int(min(range.length, UInt64(pieceBytes())))
         reader.read(at: range.start, count: count) { result in
             // An empty or oversized read would break the framing.
             if case .success(let bytes) = result,

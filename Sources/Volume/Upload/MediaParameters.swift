@@ -4,10 +4,22 @@ import HTTPServer
 /// Finds a parameter in a header such as `form-data; name="file"; filename="a.txt"`.
 ///
 /// Parsing is lenient: parameters may be quoted or not, in any order and case, with `\"` inside
-/// quotes. The extended form `filename*=utf-8''%C3%A9.txt` overrides the plain form.
+/// quotes. The extended form `filename*=utf-8''%C3%A9.txt` overrides the plain form, and so do
+/// the numbered sections `filename*0`, `filename*1*` and so on (RFC 2231).
 enum MediaParameters {
     /// The maximum number of parameters parsed per header.
-    static let countLimit = 32
+    ///
+    /// The longest name that is stored fits even if each of its bytes has a section of its own.
+    static let countLimit = 32 + UploadRules.textLimit
+
+    /// The value of a parameter.
+    enum Value: Equatable {
+        case text(String)
+        /// Bytes that are not UTF-8 and name no character set, read as Windows-1252.
+        case guessed(String)
+        /// The value exists only in an extended form that names no supported character set.
+        case undecodable
+    }
 
     /// The positions of a parameter's name, and of its value without the quotation marks.
     private struct Item {
@@ -18,24 +30,73 @@ enum MediaParameters {
 
     /// Returns the first value of the parameter `name`, which must be lower case.
     static func value(of name: StaticString, in header: Span<UInt8>) -> String? {
+        switch find(name, in: header) {
+        case .text(let text), .guessed(let text): text
+        case .undecodable, nil: nil
+        }
+    }
+
+    /// Like ``value(of:in:)``, and tells how reliably the value was decoded.
+    static func find(_ name: StaticString, in header: Span<UInt8>) -> Value? {
         let word = 0..<header.position(of: 0x3b, in: header.indices)
         // Some clients send parameters alone: `filename="x"`.
         var at = header.position(of: 0x3d, in: word) < word.upperBound ? 0 : word.upperBound + 1
-        var (plain, extended, count) = (Item?.none, Item?.none, 0)
+        var (plain, extended, count) = (Item?.none, [Item](), 0)
+        let length = name.utf8CodeUnitCount
         while at < header.count, count < countLimit {
             defer { at += 1 }
-            guard let item = takeParameter(header, &at) else { continue }
+            guard var item = takeParameter(header, &at) else { continue }
             count += 1
-            let last = item.name.upperBound - 1
-            if header[last] != 0x2a {
-                if plain == nil, matches(header, item.name, name) { plain = item }
-            } else if extended == nil, matches(header, item.name.lowerBound..<last, name) {
-                extended = item
+            let end = item.name.lowerBound + length
+            guard end <= item.name.upperBound, matches(header, item.name.lowerBound..<end, name)
+            else { continue }
+            if end == item.name.upperBound {
+                if plain == nil { plain = item }
+            } else if header[end] == 0x2a {
+                item.name = end + 1..<item.name.upperBound
+                extended.append(item)
             }
         }
-        if let extended, let decoded = decodeExtended(unquoted(extended, header)) { return decoded }
-        guard let plain else { return nil }
-        return unquoted(plain, header)
+        let joined = extended.isEmpty ? nil : join(extended, header)
+        guard let plain, joined == nil || joined == .undecodable else { return joined }
+        if header.position(of: 0x5c, in: plain.value) == plain.value.upperBound {
+            // Decoding replaces what is not UTF-8 with longer sequences.
+            let text = text(header, plain.value)
+            if text.utf8.count == plain.value.count { return .text(text) }
+        }
+        return guess(unquoted(plain, header))
+    }
+
+    private static func guess(_ bytes: [UInt8]) -> Value {
+        String(validating: bytes, as: UTF8.self).map(Value.text)
+            ?? .guessed(HeaderCharset.western(bytes))
+    }
+
+    /// Decodes the extended form of a value, or joins its sections.
+    ///
+    /// The names of `items` are what follows the first `*`: nothing, `0`, `0*`, `1` and so on.
+    private static func join(_ items: [Item], _ header: Span<UInt8>) -> Value? {
+        var sections: [String: Item] = [:]
+        for item in items.reversed() { sections[text(header, item.name)] = item }
+        if let whole = sections[""] { sections = ["0*": whole] }
+        var (bytes, charset, number) = ([UInt8](), String?.none, 0)
+        while let item = sections["\(number)*"] ?? sections["\(number)"] {
+            var part = unquoted(item, header)
+            if sections["\(number)*"] != nil {
+                let fields = part.split(
+                    separator: 0x27, maxSplits: 2, omittingEmptySubsequences: false)
+                if number == 0 {
+                    guard fields.count == 3 else { return .undecodable }
+                    (charset, part) = (String(decoding: fields[0], as: UTF8.self), Array(fields[2]))
+                }
+                part = PercentDecoding.unescape(part)
+            }
+            bytes += part
+            number += 1
+        }
+        guard number > 0 else { return nil }
+        guard let charset else { return guess(bytes) }
+        return EncodedText.decode(bytes, charset: charset).map(Value.text) ?? .undecodable
     }
 
     /// Parses `name=value` starting at `at`, and advances `at` to the next `;` or the end.
@@ -74,25 +135,15 @@ enum MediaParameters {
         }
     }
 
-    private static func unquoted(_ item: Item, _ header: Span<UInt8>) -> String {
-        guard item.isQuoted, header.position(of: 0x5c, in: item.value) < item.value.upperBound
-        else { return text(header, item.value) }
+    private static func unquoted(_ item: Item, _ header: Span<UInt8>) -> [UInt8] {
         let bytes = header.extracting(item.value)
         var value: [UInt8] = []
         var at = 0
         while at < bytes.count {
-            if isEscape(bytes, at) { at += 1 }
+            if item.isQuoted, isEscape(bytes, at) { at += 1 }
             value.append(bytes[at])
             at += 1
         }
-        return String(decoding: value, as: UTF8.self)
-    }
-
-    /// Decodes `utf-8''%C3%A9.txt`; `nil` for other character sets.
-    private static func decodeExtended(_ text: String) -> String? {
-        let parts = text.split(separator: "'", maxSplits: 2, omittingEmptySubsequences: false)
-        guard parts.count == 3 else { return nil }
-        guard ["utf-8", "us-ascii"].contains(parts[0].lowercased()) else { return nil }
-        return PercentDecoding.decode(parts[2].utf8)
+        return value
     }
 }

@@ -1,13 +1,16 @@
 import Sockets
 import Synchronization
 
-/// Limits the memory held by uploads to one directory, across all connections.
+/// Limits the memory held by the uploads to one directory, or by downloads, across all connections.
+///
+/// Only a body that has arrived may wait for memory, or use the ``headroom``. One that is still
+/// arriving takes what is spare, and goes to a spool otherwise. So no upload waits for a client.
 ///
 /// Reservations that do not fit wait in a FIFO queue, bounded by ``waitersLimit`` and ``timeout``.
 final class MemoryBudget: Sendable {
     /// The default capacity; with several directories, each gets half of this.
     static let defaultBytes = 96 << 20
-    /// The reserve for small uploads: a large upload goes to a spool if it would leave less free.
+    /// The largest ``headroom``.
     static let headroomBytes = 32 << 20
     /// The capacity of the separate budget for uploads that other servers replicate to this one.
     ///
@@ -33,9 +36,14 @@ final class MemoryBudget: Sendable {
     }
 
     let capacity: Int
+    /// The reserve for complete uploads: one that is still arriving must leave this much free.
+    let headroom: Int
     private let state = Mutex(State())
 
-    init(bytes: Int = MemoryBudget.defaultBytes) { capacity = bytes }
+    init(bytes: Int = MemoryBudget.defaultBytes) {
+        capacity = bytes
+        headroom = min(MemoryBudget.headroomBytes, bytes / 2)
+    }
 
     /// The number of bytes currently reserved.
     var used: Int { state.withLock { $0.used } }
@@ -44,7 +52,10 @@ final class MemoryBudget: Sendable {
     ///
     /// Calls `start(false)` on a timeout or if the queue is full. The call is synchronous if there
     /// is no wait. `bytes` is capped at the capacity.
-    func reserve(_ bytes: Int, on loop: Loop, _ start: @escaping @Sendable (Bool) -> Void) {
+    func reserve(
+        _ bytes: Int, on loop: Loop, within timeout: Duration = MemoryBudget.timeout,
+        _ start: @escaping @Sendable (Bool) -> Void
+    ) {
         let wanted = min(bytes, capacity)
         enum Outcome { case granted, refused, waiting(UInt64) }
         let outcome = state.withLock { state -> Outcome in
@@ -62,7 +73,7 @@ final class MemoryBudget: Sendable {
         case .granted: start(true)
         case .refused: start(false)
         case .waiting(let id):
-            loop.execute { loop.after(MemoryBudget.timeout) { self.giveUp(id) } }
+            loop.execute { loop.after(timeout) { self.giveUp(id) } }
         }
     }
 
@@ -101,6 +112,9 @@ final class MemoryBudget: Sendable {
             guard let index = state.waiters.firstIndex(where: { $0.id == id }) else { return nil }
             return state.waiters.remove(at: index)
         }
-        waiter?.start(false)
+        guard let waiter else { return }
+        waiter.start(false)
+        // Smaller waiters that queued behind this one may fit already.
+        release(0)
     }
 }

@@ -13,6 +13,37 @@ public struct MultipartHeaders: Sendable, Equatable {
     public var contentMD5 = ""
     /// Whether the part has an `Idempotency-Key` header, as uploads from a SeaweedFS filer do.
     var hasIdempotencyKey = false
+    /// Why the part may not be fit to be stored as a file, if there is a reason.
+    var doubt: Doubt?
+    private var hasDisposition = false
+    private var hasStrayLine = false
+
+    /// A property of a part that would make the stored file differ from the client's.
+    enum Doubt: Sendable {
+        /// The data is base64 or the like, which RFC 7578 deprecates.
+        case transferEncoding
+        /// The name is declared to be in an unsupported character set.
+        case nameCharset
+        /// The name is not UTF-8, and was taken for Windows-1252.
+        case guessedName
+
+        /// Returns the error for an upload of the part, or `nil` if the doubt is unfounded.
+        func refusal(of request: HTTPRequest) -> MultipartError? {
+            switch self {
+            case .transferEncoding: return .transferEncoding
+            case .nameCharset: return .nameCharset
+            case .guessedName:
+                let type = request.header("content-type") ?? ""
+                guard UploadHead.isForm(type.utf8.span),
+                    let charset = MediaParameters.value(of: "charset", in: type.utf8.span)
+                else { return nil }
+                return EncodedText.decode([], charset: charset) == nil ? .nameCharset : nil
+            }
+        }
+    }
+
+    /// Whether these are the headers of a form's part (RFC 7578), rather than lines of a file.
+    var isWellFormed: Bool { hasDisposition && !hasStrayLine }
 
     /// Creates empty headers.
     public init() {}
@@ -31,7 +62,10 @@ public struct MultipartHeaders: Sendable, Equatable {
             }
             defer { start = end + 1 }
             let colon = bytes.position(of: 0x3a, in: start..<end)
-            guard colon < end else { continue }
+            guard colon < end else {
+                if end + 1 < bytes.count { hasStrayLine = true }
+                continue
+            }
             let name = bytes.extracting(start..<colon)
             let value = colon + 1..<(bytes[end - 1] == 0x0d ? end - 1 : end)
             if isFolded || bytes.position(of: 0x0d, in: value) < value.upperBound {
@@ -46,7 +80,9 @@ public struct MultipartHeaders: Sendable, Equatable {
     private mutating func take(_ name: Span<UInt8>, _ line: Span<UInt8>) {
         let value = trimmed(line, line.indices)
         if matches(name, name.indices, "content-disposition") {
-            filename = MediaParameters.value(of: "filename", in: line.extracting(value)) ?? ""
+            hasDisposition = true
+            takeName(MediaParameters.find("filename", in: line.extracting(value)))
+            if filename.utf8.first == 0x3d { takeName(EncodedText.words(filename)) }
         } else if matches(name, name.indices, "content-type") {
             contentType = text(line, value)
         } else if matches(name, name.indices, "content-encoding") {
@@ -55,6 +91,20 @@ public struct MultipartHeaders: Sendable, Equatable {
             contentMD5 = text(line, value)
         } else if matches(name, name.indices, "idempotency-key") {
             hasIdempotencyKey = true
+        } else if matches(name, name.indices, "content-transfer-encoding") {
+            let plain = ["binary", "8bit", "7bit", "8-bit", "7-bit", "identity", ""]
+            let isEncoded = !plain.contains(text(line, value).lowercased())
+            if isEncoded, doubt != .nameCharset { doubt = .transferEncoding }
+        }
+    }
+
+    /// Sets the file name from the value of a parameter, if there is one.
+    mutating func takeName(_ value: MediaParameters.Value?) {
+        switch value {
+        case .text(let name): filename = name
+        case .guessed(let name): (filename, doubt) = (name, doubt ?? .guessedName)
+        case .undecodable: doubt = .nameCharset
+        case nil: break
         }
     }
 }
@@ -62,12 +112,16 @@ public struct MultipartHeaders: Sendable, Equatable {
 /// Decodes percent escapes, leaving malformed ones unchanged.
 enum PercentDecoding {
     static func decode(_ bytes: some Sequence<UInt8>) -> String {
-        let source = Array(bytes)
+        String(decoding: unescape(Array(bytes)), as: UTF8.self)
+    }
+
+    /// Returns the bytes that the escapes stand for; `mark` is the byte that starts an escape.
+    static func unescape(_ source: [UInt8], mark: UInt8 = 0x25) -> [UInt8] {
         var text: [UInt8] = []
         text.reserveCapacity(source.count)
         var i = 0
         while i < source.count {
-            if source[i] == 0x25, i + 2 < source.count, let high = hex(source[i + 1]),
+            if source[i] == mark, i + 2 < source.count, let high = hex(source[i + 1]),
                 let low = hex(source[i + 2])
             {
                 text.append(high << 4 | low)
@@ -77,7 +131,7 @@ enum PercentDecoding {
                 i += 1
             }
         }
-        return String(decoding: text, as: UTF8.self)
+        return text
     }
 
     private static func hex(_ byte: UInt8) -> UInt8? {

@@ -13,7 +13,7 @@ import Glibc
 /// ```
 ///
 /// Lines may end in LF alone if the first boundary line does; text before the first boundary and
-/// after the last is skipped.
+/// after the last is skipped. The body may also end directly after any boundary that follows a part.
 public struct MultipartParser: Sendable {
     /// A parsed element of the body.
     public enum Event: Sendable, Equatable {
@@ -23,7 +23,7 @@ public struct MultipartParser: Sendable {
         case data(ByteBuffer)
         /// The part is complete.
         case partEnd
-        /// The closing boundary was seen; what follows is ignored.
+        /// The closing boundary was seen; what follows is ignored, unless it is another boundary.
         case end
     }
 
@@ -95,16 +95,32 @@ public struct MultipartParser: Sendable {
                 state = .epilogue
                 return .end
             case .epilogue:
-                input = ByteBuffer()
+                guard find(delimiter, from: 0) == nil else { throw .afterFile }
+                input.moveReaderIndex(forwardBy: max(0, input.readableBytes - delimiter.count))
                 return nil
             }
         }
     }
 
-    /// Discards the unparsed input and ignores the rest of the body.
-    public mutating func drop() {
-        input = ByteBuffer()
+    /// Consumes the closing boundary after a part if little else remains, and returns whether it did.
+    ///
+    /// This is a shortcut for the usual end of a form, which omits ``Event/end``.
+    mutating func skipClosingLine() -> Bool {
+        let length = dashBoundary.count
+        guard input.readableBytes <= length + 4,
+            input.getInteger(at: input.readerIndex + length, as: UInt16.self) == 0x2d2d
+        else { return false }
+        input.moveReaderIndex(forwardBy: length + 2)
         state = .epilogue
+        return true
+    }
+
+    /// Copies the few bytes that are not parsed yet, so that they do not keep a large piece alive.
+    mutating func releaseInput() {
+        guard input.storageCapacity > 2 * input.readableBytes else { return }
+        var rest = ByteBuffer()
+        if input.readableBytes > 0 { rest.writeImmutableBuffer(input) }
+        input = rest
     }
 
     /// Throws if the body is truncated or has no parts.
@@ -118,8 +134,13 @@ public struct MultipartParser: Sendable {
                 rest.hasPrefix(dashBoundary)
                 && rest.dropFirst(dashBoundary.count).startsWithDashes
             throw isClosing ? .noParts : .nextPart
-        case .headers, .boundaryLine: throw .nextPart
-        case .bodyStart, .body, .delimiter: throw .unexpectedEnd
+        case .headers: guard parts > 0, input.readableBytes == 0 else { throw .nextPart }
+        case .boundaryLine:
+            guard MultipartParser.isBlank(input.readableBytesView.dropFirst(dashBoundary.count))
+            else { throw .nextPart }
+        case .bodyStart, .body, .delimiter:
+            let boundary = state == .body ? delimiter : dashBoundary
+            guard input.readableBytesView.elementsEqual(boundary) else { throw .unexpectedEnd }
         case .closing, .epilogue: if parts == 0 { throw .noParts }
         }
     }
@@ -141,7 +162,7 @@ extension MultipartParser {
         if rest.startsWithDashes {
             state = .closing
         } else if MultipartParser.isBlank(rest) {
-            if rest.count == 1 { delimiter.removeFirst() }
+            if view[view.endIndex - 2] != 0x0d { delimiter.removeFirst() }
             state = .headers
         }
         return true
@@ -303,6 +324,12 @@ public enum MultipartError: Error, Sendable, Equatable, CustomStringConvertible 
     case headersTooLong
     /// Text other than whitespace follows a boundary.
     case boundaryLine
+    /// What follows the file is not the rest of a form.
+    case afterFile
+    /// The file has a `Content-Transfer-Encoding` that changes its bytes.
+    case transferEncoding
+    /// The file name is in a character set that the server cannot decode.
+    case nameCharset
     /// The content type is not `multipart/form-data`.
     case notMultipart
     /// The content type names no boundary, or an unusable one.
@@ -321,6 +348,15 @@ public enum MultipartError: Error, Sendable, Equatable, CustomStringConvertible 
         case .headersTooLong:
             "multipart: headers of a part are longer than \(MultipartParser.headersLimit) bytes"
         case .boundaryLine: "multipart: expecting a new Part after the boundary"
+        case .afterFile:
+            "multipart: the form is malformed after the file, which may contain the form's boundary: "
+                + "use a random boundary, or send the file as the body of a PUT"
+        case .transferEncoding:
+            "multipart: the file's Content-Transfer-Encoding is not binary, 8bit or 7bit: "
+                + "send the file without encoding it"
+        case .nameCharset:
+            "the character set of the file name is not UTF-8, ISO-8859-1 or Windows-1252: "
+                + "send the name in UTF-8"
         case .partOfFile(let range):
             "Content-Range \"\(range.prefix(64))\": a file can only be stored whole, not in parts"
         case .timeToLive(let text):

@@ -8,8 +8,10 @@ import Synchronization
 /// Buffers one uploaded file: in memory at first, then in a spool (a temporary file).
 ///
 /// The data is collected into pieces, and one fills while a worker thread writes another. Large,
-/// aligned writes let the kernel allocate its cache in large units. Confined to the request's event
-/// loop.
+/// aligned writes let the kernel allocate its cache in large units.
+///
+/// The pieces grow with the bytes received, and count against the ``MemoryBudget``. If that has
+/// nothing to spare, the bytes go to the spool as they arrive. Confined to the request's event loop.
 final class SpoolWriter {
     /// The state shared with disk jobs.
     ///
@@ -52,150 +54,180 @@ final class SpoolWriter {
         }
     }
 
-    private let context: UploadContext
-    private let headers: MultipartHeaders
-    private let spoolState: SpoolState
+    /// The size of a piece; a file that fits into one needs no spool.
+    static let pieceBytes = 256 << 10
     /// The size of a piece once a file has proved large, if the ``MemoryBudget`` is nearly unused.
     private static let largePieceBytes = 1 << 20
-    /// The memory that two large pieces need beyond the stream's own reservation.
-    static let extraBytes = 2 * largePieceBytes - UploadStream.reservedBytes
     /// The room that a piece keeps for one more read from the socket when reading pauses.
     private static let readBytes = 64 << 10
-    /// The budget from which ``extraBytes`` were taken, while the pieces are large.
-    private var lender: MemoryBudget?
-    /// The piece that receives new bytes.
+    /// The memory up to which a writer may use half of the budget's headroom, so that a trickle does
+    /// not cost a disk write for every packet.
+    private static let trickleBytes = 16 << 10
+
+    private let context: UploadContext
+    private let budget: MemoryBudget
+    private let headers: MultipartHeaders
+    private let spoolState: SpoolState
+    /// The piece that receives new bytes, and the size at which it is complete.
     private var filling = ByteBuffer()
+    private var fillingLimit = SpoolWriter.pieceBytes
     /// Complete pieces that wait for a disk job; ``isBacklogged`` bounds them.
     private var waiting: [ByteBuffer] = []
     /// The piece that was written last, whose memory the next one reuses.
     private var spare: ByteBuffer?
-    /// The number of bytes that no disk job has taken yet.
-    private var waitingBytes = 0
+    /// The memory of the piece that a disk job is writing, or `nil` if there is no job.
+    private var writingBytes: Int?
+    /// The bytes taken from the budget.
+    private var charged = 0
+    /// Whether the budget has refused memory, so that all pieces must be written before more arrives.
+    private var isShort = false
+    private var hasSpool = false
     /// The total number of bytes received.
     private(set) var total: UInt64 = 0
-    /// Whether a disk job is in progress.
-    private var isWritingToDisk = false
     private var isDiscarded = false
+    /// Called after each disk write, until the writer is finished or discarded.
+    private var onWritten: ((Result<Void, NeedleError>) -> Void)?
     private var onFinish: ((Result<UploadedFile, NeedleError>) -> Void)?
 
-    init(_ context: UploadContext, headers: MultipartHeaders) {
+    init(
+        _ context: UploadContext, headers: MultipartHeaders,
+        onWritten: @escaping (Result<Void, NeedleError>) -> Void
+    ) {
         self.context = context
         self.headers = headers
+        self.onWritten = onWritten
+        budget = context.budget
         let needsMD5 = !headers.contentMD5.isEmpty || !context.head.contentMD5.isEmpty
         spoolState = SpoolState(isGzip: headers.coding.isGzip, needsMD5: needsMD5)
     }
 
-    private var pieceBytes: Int {
-        lender == nil ? UploadStream.memoryBytes : SpoolWriter.largePieceBytes
-    }
-
     /// Whether the caller must stop appending until the write in flight has completed.
-    var isBacklogged: Bool { isWritingToDisk && waitingBytes > pieceBytes - SpoolWriter.readBytes }
-
-    /// Appends bytes; if that starts disk writes, `wrote` is called with their results.
-    func append(_ bytes: ByteBuffer, _ wrote: @escaping (Result<Void, NeedleError>) -> Void) {
-        guard !isDiscarded else { return }
-        keep(bytes)
-        waitingBytes += bytes.readableBytes
-        if !waiting.isEmpty { writeWaiting(wrote) }
+    var isBacklogged: Bool {
+        writingBytes != nil
+            && (isShort || !waiting.isEmpty
+                || filling.readableBytes > fillingLimit - SpoolWriter.readBytes)
     }
 
     /// Copies bytes into pieces, which leaves the event loop its receive buffer.
-    private func keep(_ bytes: ByteBuffer) {
+    ///
+    /// Call ``settle()`` before waiting for more.
+    func append(_ bytes: ByteBuffer) {
+        guard !isDiscarded else { return }
         var rest = bytes
         while rest.readableBytes > 0 {
-            if filling.readableBytes == pieceBytes {
-                waiting.append(filling)
-                enlargePieces()
+            if filling.readableBytes == fillingLimit {
+                closePiece()
                 filling = spare.take() ?? ByteBuffer()
-                filling.clear(minimumCapacity: pieceBytes)
+                filling.clear(minimumCapacity: fillingLimit)
             }
-            let count = min(rest.readableBytes, pieceBytes - filling.readableBytes)
+            let count = min(rest.readableBytes, fillingLimit - filling.readableBytes)
             filling.writeImmutableBuffer(rest.readSlice(length: count) ?? ByteBuffer())
             total += UInt64(count)
         }
     }
 
-    /// Switches to large pieces at an aligned offset, if seven eighths of the budget remain free.
-    private func enlargePieces() {
-        guard lender == nil, total % UInt64(SpoolWriter.largePieceBytes) == 0 else { return }
-        let budget = context.handler.budget(for: context.head, in: context.volume)
-        if budget.take(SpoolWriter.extraBytes, leaving: budget.capacity / 8 * 7) { lender = budget }
+    /// Charges the pieces to the budget, and starts writing those that are complete or do not fit.
+    func settle() {
+        guard !isDiscarded else { return }
+        let held = waiting.reduce(filling.storageCapacity) { $0 + $1.storageCapacity }
+        let needed = held + (spare?.storageCapacity ?? 0) + (writingBytes ?? 0)
+        let leaving = budget.headroom / (needed <= SpoolWriter.trickleBytes ? 2 : 1)
+        if needed < charged { budget.release(charged - needed) }
+        isShort = needed > charged && !budget.take(needed - charged, leaving: leaving)
+        if isShort {
+            spare = nil
+            closePiece()
+        } else {
+            charged = needed
+        }
+        writeWaiting()
     }
 
-    private func releaseMemory() {
-        spare = nil
-        lender?.release(SpoolWriter.extraBytes)
-        lender = nil
+    /// Queues the piece that is filling, and lets the next one end at an aligned offset.
+    private func closePiece() {
+        if filling.readableBytes > 0 { waiting.append(filling) }
+        filling = ByteBuffer()
+        let isLarge =
+            total > 0 && total % UInt64(SpoolWriter.largePieceBytes) == 0
+            && budget.used < budget.capacity / 8
+        let size = isLarge ? SpoolWriter.largePieceBytes : SpoolWriter.pieceBytes
+        fillingLimit = size - Int(total % UInt64(size))
     }
 
     /// Ends the upload, and calls `completion` with the file once all disk writes have finished.
+    ///
+    /// The writer then holds nothing of the budget, even if the file is in memory.
     func finish(_ completion: @escaping (Result<UploadedFile, NeedleError>) -> Void) {
         guard !isDiscarded else { return }
-        guard total > UploadStream.memoryBytes else {
-            return completion(.success(UploadedFile(headers: headers, body: .bytes(filling))))
+        guard hasSpool || !waiting.isEmpty else {
+            let file = UploadedFile(headers: headers, body: .bytes(filling))
+            discard()
+            return completion(.success(file))
         }
-        waiting.append(filling)
-        filling = ByteBuffer()
-        onFinish = completion
-        writeWaiting { _ in }
+        (onWritten, onFinish) = (nil, completion)
+        closePiece()
+        settle()
     }
 
+    /// Drops the data, and returns its memory to the budget once no disk job uses it.
     func discard() {
         isDiscarded = true
-        filling = ByteBuffer()
-        waiting = []
-        waitingBytes = 0
-        onFinish = nil
-        guard !isWritingToDisk else { return }
+        (filling, waiting, spare) = (ByteBuffer(), [], nil)
+        (onWritten, onFinish) = (nil, nil)
+        guard writingBytes == nil else { return }
         _ = spoolState.take()
-        releaseMemory()
+        if charged > 0 { budget.release(charged) }
+        charged = 0
     }
 
-    private func writeWaiting(_ wrote: @escaping (Result<Void, NeedleError>) -> Void) {
-        guard !isWritingToDisk else { return }
+    private func writeWaiting() {
+        guard writingBytes == nil else { return }
         guard !waiting.isEmpty else { return complete() }
         let piece = waiting.removeFirst()
-        waitingBytes -= piece.readableBytes
-        isWritingToDisk = true
+        (writingBytes, hasSpool) = (piece.storageCapacity, true)
         let (spoolState, volume) = (spoolState, context.volume)
-        let write = { @Sendable in try spoolState.write(piece, volume) }
-        context.exchange.loop.run(write, on: context.handler.directories[volume].disk) {
-            [self] result in
-            let outcome = result.mapError { error -> NeedleError in
-                // An error that is neither `PoolBusy` nor a `NeedleError` means that the pool has
-                // stopped.
-                guard error is PoolBusy else { return error as? NeedleError ?? .closed(volume.id) }
-                return volume.monitor?.stall.map { .io($0) } ?? .overloaded(volume.id)
-            }
-            spare = piece
-            written(outcome, wrote)
+        context.onDisk({ try spoolState.write(piece, volume) }) { [self] result in
+            writingBytes = nil
+            if !isShort, piece.readableBytes >= SpoolWriter.pieceBytes { spare = piece }
+            written(result)
         }
     }
 
-    private func written(
-        _ result: Result<Void, NeedleError>, _ wrote: @escaping (Result<Void, NeedleError>) -> Void
-    ) {
-        isWritingToDisk = false
-        guard !isDiscarded else {
-            discard()
-            return
-        }
+    private func written(_ result: Result<Void, NeedleError>) {
+        guard !isDiscarded else { return discard() }
+        let (onWritten, onFinish) = (onWritten, onFinish)
         if case .failure(let error) = result {
-            let onFinish = onFinish
             discard()
-            guard let onFinish else { return wrote(.failure(error)) }
-            return onFinish(.failure(error))
+            onFinish?(.failure(error))
+        } else {
+            settle()
         }
-        writeWaiting(wrote)
-        wrote(.success(()))
+        onWritten?(result)
     }
 
     private func complete() {
         guard let onFinish, let (spool, digest) = spoolState.take() else { return }
-        self.onFinish = nil
-        releaseMemory()
-        onFinish(
-            .success(UploadedFile(headers: headers, body: .spool(spool), digest: digest)))
+        discard()
+        onFinish(.success(UploadedFile(headers: headers, body: .spool(spool), digest: digest)))
+    }
+}
+
+extension UploadContext {
+    /// Runs work with a spool on a disk thread, and calls `then` on the event loop.
+    func onDisk<Value: Sendable>(
+        _ work: @escaping @Sendable () throws -> Value,
+        then: @escaping (Result<Value, NeedleError>) -> Void
+    ) {
+        exchange.loop.run(work, on: handler.directories[volume].disk) { [volume] result in
+            then(
+                result.mapError { error -> NeedleError in
+                    // An error that is neither `PoolBusy` nor a `NeedleError` means that the pool
+                    // has stopped.
+                    guard error is PoolBusy else {
+                        return error as? NeedleError ?? .closed(volume.id)
+                    }
+                    return volume.monitor?.stall.map { .io($0) } ?? .overloaded(volume.id)
+                })
+        }
     }
 }

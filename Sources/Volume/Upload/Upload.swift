@@ -181,7 +181,16 @@ final class UploadContext: Sendable {
         self.reserved = reserved
     }
 
-    /// The size up to which a body is always received into memory.
+    /// Returns a context for the same upload that holds `bytes` of the ``budget``.
+    func holding(_ bytes: Int) -> UploadContext {
+        UploadContext(
+            handler: handler, request: request, exchange: exchange, head: head, volume: volume,
+            reserved: bytes)
+    }
+
+    var budget: MemoryBudget { handler.budget(for: head, in: volume) }
+
+    /// The size up to which a body of known length is always stored from memory.
     ///
     /// Larger bodies are not compressed, so that a range request needs only one disk read.
     static let memoryLimit = 1 << 20
@@ -200,7 +209,7 @@ final class UploadContext: Sendable {
     static let envelopeLimit: UInt64 = 1 << 20
 
     /// Releases the reserved memory; called once, when the upload ends.
-    func release() { handler.budget(for: head, in: volume).release(reserved) }
+    func release() { budget.release(reserved) }
 
     /// Validates and prepares a received file, stores it and responds; called on the event loop.
     ///
@@ -208,6 +217,7 @@ final class UploadContext: Sendable {
     func store(_ file: UploadedFile, for client: ChangeClient? = nil) {
         if case .member(let stamp, _) = head.form { return store(file, stamp) }
         let client = client ?? ChangeClient(exchange)
+        if let error = file.headers.doubt?.refusal(of: request) { return refuse(.multipart(error)) }
         guard file.body.length <= handler.configuration.fileSizeLimit else {
             return refuse(.tooLarge(limit: handler.configuration.fileSizeLimit))
         }

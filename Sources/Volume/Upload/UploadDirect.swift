@@ -20,7 +20,8 @@ extension WriteHandler {
             let volume = store.volume(fileID.volume), volume.readOnlyReason == nil,
             volume.hold == .none,
             volume.replication.copies == 1 || replicas.phase(of: volume) != .compatibility,
-            case let budget = directories[volume].budget, budget.take(Int(length))
+            case let budget = directories[volume].budget,
+            budget.take(Int(length), leaving: budget.headroom)
         else { return false }
         exchange.subject = UInt64(fileID.volume)
         let upload = DirectUpload(
@@ -28,7 +29,9 @@ extension WriteHandler {
         if let body = exchange.takeArrivedBody() {
             upload.take(body, form)
         } else {
-            exchange.readBody(limit: length) { upload.take($0, form) }
+            exchange.readBody(
+                limit: length, onPiece: nil, whenSlow: { upload.general.continueAsStream() },
+                completion: { upload.take($0, form) })
         }
         return true
     }
@@ -98,7 +101,7 @@ final class DirectUpload: Sendable {
     func take(_ result: Result<ByteBuffer, BodyError>, _ form: Form) {
         switch result {
         case .success(let body): take(body, form)
-        case .failure(let error): general?.bodyFailed(error)
+        case .failure(let error): general.bodyFailed(error)
         }
     }
 
@@ -107,12 +110,12 @@ final class DirectUpload: Sendable {
         switch form {
         case .raw(let name, let mime) where isStoredAsSent(name: name, mime: mime):
             store(body, name: name, mime: mime)
-        case .raw: general?.take(.success(body))
+        case .raw: general.take(.success(body))
         case .multipart(let boundary):
             do {
                 take(try WholePart.find(in: body, boundary: boundary))
             } catch {
-                general?.refuse(.multipart(error))
+                general.refuse(.multipart(error))
             }
         }
     }
@@ -121,12 +124,13 @@ final class DirectUpload: Sendable {
         let name = UploadRules.baseName(part.headers.filename)
         let mime = UploadRules.mime(sent: part.headers.contentType, name: name, isRaw: false)
         if part.headers.coding == ContentCoding(), part.headers.contentMD5.isEmpty,
+            part.headers.doubt == nil,
             isStoredAsSent(name: name, mime: mime),
             !PreparedUpload.isCompressible(part.data, mime: mime)
         {
             store(part.data, name: name, mime: mime)
         } else {
-            general?.store(UploadedFile(headers: part.headers, body: .bytes(part.data)))
+            general.store(UploadedFile(headers: part.headers, body: .bytes(part.data)))
         }
     }
 
@@ -147,7 +151,7 @@ final class DirectUpload: Sendable {
                 switch outcome {
                 case .success(let receipt):
                     send(.init(name: name, mime: mime, size: size, checksum: receipt.checksum))
-                case .failure(let error): general?.fail(error)
+                case .failure(let error): general.fail(error)
                 }
             }
         }
@@ -167,7 +171,7 @@ final class DirectUpload: Sendable {
                     name: name, mime: mime, size: size, checksum: receipt.checksum)
                 if exchange.loop.isCurrent { return send(response) }
                 exchange.loop.execute { self.send(response) }
-            case .failure(let error): exchange.hop { self.general?.fail(error) }
+            case .failure(let error): exchange.hop { self.general.fail(error) }
             }
         }
         if mustCommit { exchange.loop.later(volume.commitGathered) }
@@ -179,10 +183,11 @@ final class DirectUpload: Sendable {
     }
 
     /// The equivalent context of the general path, which takes over the reserved memory.
-    ///
-    /// It is never `nil`, because ``Form`` accepts no request that ``UploadHead`` refuses.
-    private var general: UploadContext? {
-        guard let head = try? UploadHead(request, fileID: fileID) else { return nil }
+    fileprivate var general: UploadContext {
+        guard let head = try? UploadHead(request, fileID: fileID) else {
+            preconditionFailure(
+                "the fast path has accepted an upload that the general path refuses")
+        }
         return UploadContext(
             handler: handler, request: request, exchange: exchange, head: head, volume: volume,
             reserved: reserved)

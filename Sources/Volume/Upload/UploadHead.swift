@@ -92,7 +92,10 @@ final class UploadHead: Sendable {
         }
     }
 
-    /// Determines the body format from the content type, which a POST must have.
+    /// Determines the body format from the content type.
+    ///
+    /// A POST without a type is refused if it has no body, because it is more likely a mistake than
+    /// an empty file, or if a server sent it, because it is then a ``MemberMessage`` without an epoch.
     ///
     /// A replicated PUT is always raw, because the stored file may itself be of type
     /// `multipart/form-data`.
@@ -102,7 +105,7 @@ final class UploadHead: Sendable {
         let isPost = request.method == .post
         return try request.withHeader("content-type") { type throws(MultipartError) in
             guard let type, !type.isEmpty else {
-                if isPost { throw .notMultipart }
+                if isPost, isReplicate || !request.hasBody { throw .notMultipart }
                 return .raw
             }
             guard isPost || !isReplicate, isForm(type) else { return .raw }
@@ -120,19 +123,24 @@ final class UploadHead: Sendable {
 
     /// Returns whether a content type is `multipart/form-data`, ignoring case.
     static func isForm(_ type: Span<UInt8>) -> Bool {
-        let end = type.position(of: 0x3b, in: type.indices)
-        return matches(type, type.trimming(0..<end), "multipart/form-data")
+        let name: StaticString = "multipart/form-data"
+        let (all, length) = (type.trimming(type.indices), name.utf8CodeUnitCount)
+        let end = all.lowerBound + length
+        guard all.count >= length, matches(type, all.lowerBound..<end, name) else { return false }
+        // A form with a wrong separator must not be stored whole, as if it were the file.
+        return end == all.upperBound || type[end] == 0x3b || type[end] == 0x2c || type[end] <= 0x20
     }
 
     private static func rawHeaders(_ request: HTTPRequest) -> MultipartHeaders {
         var headers = MultipartHeaders()
         headers.contentType = request.header("content-type") ?? ""
         if let coding = request.list("content-encoding") { headers.coding = ContentCoding(coding) }
-        if let disposition = request.header("content-disposition") {
-            headers.filename =
-                MediaParameters.value(of: "filename", in: disposition.utf8.span)
-                ?? MediaParameters.value(of: "name", in: disposition.utf8.span) ?? ""
-        }
+        headers.takeName(
+            request.withHeader("content-disposition") { disposition -> MediaParameters.Value? in
+                guard let disposition else { return nil }
+                if let name = MediaParameters.find("filename", in: disposition) { return name }
+                return MediaParameters.find("name", in: disposition)
+            })
         if headers.filename.isEmpty {
             headers.filename = request.decodedPath
         }

@@ -53,45 +53,27 @@ extension WriteHandler {
 
     /// Returns the memory budget that the body of an upload counts against.
     func budget(for head: UploadHead, in volume: Volume) -> MemoryBudget {
-        if case .member = head.form {
-            directories[volume].memberBudget
-        } else {
-            directories[volume].budget
-        }
+        head.isReplicate ? directories[volume].memberBudget : directories[volume].budget
     }
 
-    /// Reserves memory, and receives the body either whole or through an ``UploadStream``.
+    /// Receives the body whole if there is spare memory for it, or else through an ``UploadStream``.
+    ///
+    /// Memory for an announced length is only lent: a slow body continues as a stream.
     func receive(
         _ request: HTTPRequest, _ exchange: Exchange, _ head: UploadHead, _ volume: Volume
     ) {
-        let context = { @Sendable (reserved: Int) in
-            UploadContext(
-                handler: self, request: request, exchange: exchange, head: head, volume: volume,
-                reserved: reserved)
-        }
         let budget = budget(for: head, in: volume)
         let length = Int(clamping: request.contentLength ?? .max)
         let envelope = head.form == .raw ? 0 : UploadContext.formLimit
-        let isSmall = length <= UploadContext.memoryLimit + envelope
-        if !isSmall, length <= UploadContext.spareMemoryLimit + envelope,
-            length <= configuration.fileSizeLimit,
-            budget.take(length, leaving: min(MemoryBudget.headroomBytes, budget.capacity / 2))
-        {
-            return context(length).receiveWhole()
-        }
-        let reserved = isSmall ? length : UploadStream.reservedBytes
-        if isSmall, budget.take(length) { return context(length).receiveWhole() }
-        let start = ContinuousClock.now
-        budget.reserve(reserved, on: exchange.loop) { isGranted in
-            guard isGranted else {
-                return self.respond(
-                    exchange, to: request, 503,
-                    error: "too many concurrent uploads: \(budget.capacity) bytes are in use",
-                    retryAfter: 1)
-            }
-            exchange.noteWait(since: start)
-            isSmall ? context(reserved).receiveWhole() : UploadStream.receive(context(reserved))
-        }
+        let isWhole =
+            (length <= UploadContext.memoryLimit + envelope
+                || length <= UploadContext.spareMemoryLimit + envelope
+                    && length <= configuration.fileSizeLimit)
+            && budget.take(length, leaving: budget.headroom)
+        let context = UploadContext(
+            handler: self, request: request, exchange: exchange, head: head, volume: volume,
+            reserved: isWhole ? length : 0)
+        isWhole ? context.receiveWhole() : UploadStream.receive(context)
     }
 
     /// Forwards or refuses a write to a volume that is not open on this server.
@@ -116,8 +98,10 @@ extension UploadContext {
     func receiveWhole() {
         if let body = exchange.takeArrivedBody() { return take(.success(body)) }
         let limit = UInt64(reserved)
+        let whenSlow = { () -> any BodySink in self.continueAsStream() }
         guard head.form == .raw, reserved > UploadContext.loopWorkLimit else {
-            return exchange.readBody(limit: limit) { self.take($0) }
+            return exchange.readBody(
+                limit: limit, onPiece: nil, whenSlow: whenSlow, completion: { self.take($0) })
         }
         // Checksum each piece on arrival, while it is still in the CPU cache.
         var checksum: UInt32 = 0
@@ -125,9 +109,15 @@ extension UploadContext {
             let bytes = body.readableBytesSpan
             checksum = CRC32C.checksum(bytes.extracting(last: new), continuing: checksum)
         }
-        exchange.readBody(limit: limit, headroom: 0, tailroom: 0, onPiece: count) {
-            self.take($0, checksum: checksum)
-        }
+        exchange.readBody(
+            limit: limit, onPiece: count, whenSlow: whenSlow,
+            completion: { self.take($0, checksum: checksum) })
+    }
+
+    /// Returns the memory that was lent for the announced length, and a stream to take the body.
+    func continueAsStream() -> UploadStream {
+        release()
+        return UploadStream(holding(0))
     }
 
     /// Responds to a failure to read the body, unless the client has disconnected.
@@ -170,67 +160,10 @@ extension UploadContext {
             // not depend on how the body was received.
             let isLarge =
                 reserved > UploadContext.memoryLimit
-                && part.data.readableBytes > UploadStream.memoryBytes
+                && part.data.readableBytes > SpoolWriter.pieceBytes
             store(UploadedFile(headers: part.headers, body: .bytes(part.data), isLarge: isLarge))
         } catch {
             refuse(.multipart(error))
         }
-    }
-}
-
-/// Selects the part of a multipart body to store: the first with a file name, or else the first
-/// part.
-struct PartChoice: Sendable {
-    private var hasCandidate = false
-    private var isSettled = false
-    /// Whether the current part is the best candidate so far.
-    private(set) var takesData = false
-
-    /// Starts a part, and returns whether it becomes the new candidate.
-    mutating func begin(_ headers: MultipartHeaders) -> Bool {
-        let isNamed = !headers.filename.isEmpty
-        takesData = !isSettled && (isNamed || !hasCandidate)
-        if takesData {
-            hasCandidate = true
-            isSettled = isNamed
-        }
-        return takesData
-    }
-
-    mutating func end() { takesData = false }
-
-    /// Whether the file is complete, so that the remaining parts can be ignored.
-    var isComplete: Bool { isSettled && !takesData }
-}
-
-/// The file in a multipart body that is in memory.
-struct WholePart {
-    var headers = MultipartHeaders()
-    var data = ByteBuffer()
-
-    static func find(in body: ByteBuffer, boundary: String) throws(MultipartError) -> WholePart {
-        var parser = MultipartParser(boundary: boundary)
-        parser.feed(body)
-        var choice = PartChoice()
-        var part = WholePart()
-        while let event = try parser.next() {
-            switch event {
-            case .part(let headers):
-                if choice.begin(headers) { part = WholePart(headers: headers) }
-            case .data(let bytes):
-                guard choice.takesData else { continue }
-                if part.data.readableBytes == 0 {
-                    part.data = bytes
-                } else {
-                    part.data.writeImmutableBuffer(bytes)
-                }
-            case .partEnd:
-                choice.end()
-                if choice.isComplete { return part }
-            case .end: break
-            }
-        }
-        try parser.finish()
-        return part
     }
 }

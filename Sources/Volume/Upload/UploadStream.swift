@@ -3,40 +3,31 @@ import HTTPServer
 import Model
 import Needles
 
-/// Streams an upload that is too large for memory, or of unknown size, into a spool (a temporary
-/// file).
+/// Streams an upload that is large, slow, of unknown size or short of memory into a ``SpoolWriter``.
 ///
-/// The first bytes stay in memory, so that small bodies of unknown length are not written twice.
 /// Backpressure limits the client to the speed of the disk. A spool has no directory entry, so a
 /// failed upload leaves nothing behind. Confined to the exchange's event loop.
 final class UploadStream: BodySink {
-    /// The number of bytes that a stream reserves from the memory budget: the piece that fills, and
-    /// the piece that is being written.
-    static let reservedBytes = 2 * memoryBytes
-    /// The maximum number of bytes buffered before a spool is created.
-    static let memoryBytes = 256 << 10
-
+    /// The context holds none of the budget, because the writer does its own accounting.
     private let context: UploadContext
-    private var parser: MultipartParser?
-    private var choice = PartChoice()
-    private var headers: MultipartHeaders
-    private var writer: SpoolWriter
+    private var form: FormReader?
+    private var writer: SpoolWriter?
     /// The file's metadata, which precedes the data when another replica sends the file; see
     /// ``MemberMessage``.
     private var fields = ByteBuffer()
+    /// The number of bytes of the body that have arrived.
+    private var received: UInt64 = 0
     private var isPaused = false
-    /// Whether the stream has finished or failed; further input is dropped.
+    /// Whether the body has ended or the upload has failed; further input is dropped.
     private var isDone = false
-    private var hasEnded = false
-    private var isTooLarge = false
 
-    private init(_ context: UploadContext) {
+    init(_ context: UploadContext) {
         self.context = context
-        headers = context.head.raw
         if case .multipart(let boundary) = context.head.form {
-            parser = MultipartParser(boundary: boundary)
+            form = FormReader(boundary: boundary)
+        } else {
+            beginFile(context.head.raw)
         }
-        writer = SpoolWriter(context, headers: headers)
     }
 
     /// Streams the request body, and stores the file that it contains.
@@ -50,44 +41,37 @@ final class UploadStream: BodySink {
 
     func receive(_ piece: ByteBuffer) {
         guard !isDone else { return }
+        received += UInt64(piece.readableBytes)
         var piece = piece
         if case .member(_, let fieldBytes) = context.head.form, fields.readableBytes < fieldBytes {
             let count = min(fieldBytes - fields.readableBytes, piece.readableBytes)
             fields.writeImmutableBuffer(piece.readSlice(length: count) ?? ByteBuffer())
-            guard piece.readableBytes > 0 else { return }
         }
-        guard parser != nil else { return take(piece) }
-        parser?.feed(piece)
-        do {
-            while !isDone, !choice.isComplete, let event = try parser?.next() { take(event) }
-            if choice.isComplete { parser?.drop() }
-        } catch {
-            refuse(.multipart(error))
-        }
+        if form == nil { take(piece) } else { parse(piece) }
+        // The last piece need not go to a spool, because a complete file may wait for memory.
+        guard let writer, received != context.request.contentLength else { return }
+        writer.settle()
+        if writer.isBacklogged { pause() }
     }
 
     /// Stores the file after the last piece of the body.
     func end() {
         guard !isDone else { return }
-        if let parser, !choice.isComplete {
-            do {
-                try parser.finish()
-            } catch {
-                return refuse(.multipart(error))
-            }
+        do {
+            try form?.finish()
+        } catch {
+            return refuse(.multipart(error))
         }
-        guard !isTooLarge else {
+        guard let writer else {
             return refuse(.tooLarge(limit: context.handler.configuration.fileSizeLimit))
         }
-        hasEnded = true
+        isDone = true
         let client = ChangeClient(context.exchange)
-        writer.finish { [self] result in
-            guard !isDone else { return }
-            isDone = true
+        writer.finish { [context, fields] result in
             switch result {
             case .success(var file):
                 file.fields = fields
-                context.store(file, for: client)
+                context.store(streamed: file, for: client)
             case .failure(let error): context.fail(error)
             }
         }
@@ -95,45 +79,47 @@ final class UploadStream: BodySink {
 
     /// Aborts the upload because its body could not be read.
     func failed(_ error: BodyError) {
-        guard !isDone, !hasEnded else { return }
+        guard !isDone else { return }
         isDone = true
         dropWriter()
         context.bodyFailed(error)
     }
 
-    private func take(_ event: MultipartParser.Event) {
-        switch event {
-        case .part(let headers):
-            guard choice.begin(headers) else { return }
-            dropWriter()
-            self.headers = headers
-            isTooLarge = false
-            writer = SpoolWriter(context, headers: headers)
-        case .data(let bytes): if choice.takesData { take(bytes) }
-        case .partEnd: choice.end()
-        case .end: break
+    private func parse(_ piece: ByteBuffer) {
+        form?.feed(piece)
+        do {
+            while let event = try form?.next() {
+                switch event {
+                case .file(let headers): beginFile(headers)
+                case .data(let bytes): take(bytes)
+                }
+            }
+            form?.releaseInput()
+        } catch {
+            refuse(.multipart(error))
         }
     }
 
+    private func beginFile(_ headers: MultipartHeaders) {
+        dropWriter()
+        writer = SpoolWriter(context, headers: headers) { [weak self] in self?.wrote($0) }
+    }
+
+    /// Appends to the file, or drops it if it becomes too large; a later part may still replace it.
     private func take(_ bytes: ByteBuffer) {
-        guard !isTooLarge else { return }
+        guard let writer else { return }
         let limit = context.handler.configuration.fileSizeLimit
-        guard writer.total + UInt64(bytes.readableBytes) <= limit else {
-            isTooLarge = true
-            return dropWriter()
-        }
-        writer.append(bytes) { [weak self] result in self?.wrote(result) }
-        if writer.isBacklogged { pause() }
+        guard writer.total + UInt64(bytes.readableBytes) <= limit else { return dropWriter() }
+        writer.append(bytes)
     }
 
     /// Handles the result of a write to the spool.
     private func wrote(_ result: Result<Void, NeedleError>) {
         if case .failure(let error) = result, !isDone {
             isDone = true
-            writer.discard()
             context.fail(error)
         }
-        if isDone || !writer.isBacklogged { resume() }
+        if isDone || writer?.isBacklogged != true { resume() }
     }
 
     private func refuse(_ error: UploadError) {
@@ -145,7 +131,7 @@ final class UploadStream: BodySink {
     /// Discards the received data and resumes reading, since a discarded writer no longer calls
     /// back.
     private func dropWriter() {
-        writer.discard()
+        writer.take()?.discard()
         resume()
     }
 
@@ -159,5 +145,47 @@ final class UploadStream: BodySink {
         guard isPaused else { return }
         isPaused = false
         context.exchange.resumeReading()
+    }
+}
+
+extension UploadContext {
+    /// Stores a file that a stream has received, after reserving the memory for that.
+    ///
+    /// A small file is read back from its spool, so that whether it is compressed does not depend on
+    /// the speed of its client or on the load of the server.
+    fileprivate func store(streamed file: UploadedFile, for client: ChangeClient) {
+        let length = Int(file.body.length)
+        let isSmall =
+            length <= SpoolWriter.pieceBytes
+            || request.contentLength ?? .max <= UploadContext.memoryLimit
+        // A large file is copied from its spool piece by piece.
+        let reserved = isSmall ? length : SpoolWriter.pieceBytes
+        budget.reserve(reserved, on: exchange.loop) { [self] isGranted in
+            guard isGranted else {
+                return handler.respond(
+                    exchange, to: request, 503,
+                    error: "too many concurrent uploads: \(budget.capacity) bytes are in use",
+                    retryAfter: 1)
+            }
+            let context = holding(reserved)
+            guard isSmall, case .spool(let spool) = file.body else {
+                return context.store(file, for: client)
+            }
+            onDisk({ try spool.read(at: 0, upTo: length) }) { result in
+                switch result {
+                case .success(let bytes):
+                    var loaded = file
+                    // A short or damaged read must not get a new checksum that covers it up.
+                    loaded.body = .bytes(bytes)
+                    let isIntact = loaded.body.checksum == spool.checksum
+                    guard isIntact, bytes.readableBytes == length else {
+                        return context.fail(
+                            NeedleError.io("the upload's temporary file is damaged, try again"))
+                    }
+                    context.store(loaded, for: client)
+                case .failure(let error): context.fail(error)
+                }
+            }
+        }
     }
 }

@@ -52,8 +52,10 @@ extension WriteHandler {
             request.isChunked
                 ? (name: "Transfer-Encoding", value: "chunked")
                 : (name: "Content-Length", value: "\(request.contentLength ?? 0)"))
+        // SeaweedFS accepts a body without a type only in a PUT.
+        let isPut = request.method == .put || (request.header("content-type") ?? "").isEmpty
         let head = ClientRequest.head(
-            request.method == .put ? "PUT" : "POST", Forwarding.path(of: request), to: location,
+            isPut ? "PUT" : "POST", Forwarding.path(of: request), to: location,
             headers: headers)
         var message = ClientRequest(
             address: location, head: head, body: .pushed(isChunked: request.isChunked))
@@ -69,6 +71,8 @@ extension WriteHandler {
                 respond(exchange, to: request, error.status, error: error.description)
             case .upstream(.tooLarge):
                 fail("response from a replica of volume \(volume) is too large")
+            case .upstream(let error) where error.isOverload && locations.count == 1:
+                respond(exchange, to: request, 503, error: error.description, retryAfter: 1)
             case .upstream(let error):
                 locationCache.invalidate(volume)
                 guard error.isBeforeSending, !proxy.hasReadBody else {
@@ -131,7 +135,7 @@ extension WriteHandler {
             address: location,
             head: ClientRequest.head(
                 "DELETE", Forwarding.path(of: request), to: location, headers: headers))
-        message.timeout = Forwarding.timeout
+        (message.timeout, message.isForClient) = (Forwarding.timeout, true)
         path.peers.http.send(message, on: exchange.loop) { result in
             switch result {
             case .success(let response): self.relay(response, exchange, request)

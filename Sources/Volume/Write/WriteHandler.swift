@@ -39,10 +39,9 @@ final class WriteHandler: Responder, Sendable {
         self.images = images
         self.serverHeader = serverHeader
         let first = "Content-Type: application/json\r\nServer: \(serverHeader)\r\n"
-        let cors = "Access-Control-Allow-Origin: *\r\nAccess-Control-Allow-Credentials: true\r\n"
         let last = "X-Content-Type-Options: nosniff\r\n"
         uploadLines = Array((first + last).utf8)
-        crossOriginUploadLines = Array((first + cors + last).utf8)
+        crossOriginUploadLines = Array(first.utf8) + CrossOrigin.originLines + Array(last.utf8)
     }
 
     /// Defers a request if a move has paused the volume's writes, and returns whether it did.
