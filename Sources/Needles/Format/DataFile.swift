@@ -81,10 +81,11 @@ final class DataFile: Sendable {
     /// Blocks. The data of a large needle stays in the file unless `inMemory` is true. If that data
     /// later fails verification, the needle is added to the damage list of `owner`.
     func read(
-        _ id: NeedleKey, _ entry: IndexEntry, inMemory: Bool = false, for owner: Volume? = nil
+        _ id: NeedleKey, _ entry: IndexEntry, inMemory: Bool = false, streamsBase: Bool = false,
+        for owner: Volume? = nil
     ) throws(NeedleError) -> StoredNeedle {
         if entry.size > UInt32(Volume.largeBodyBytes), version > 1, !inMemory,
-            !isInBase(entry) || entry.size > DataFile.wholeBaseRecordBytes,
+            !isInBase(entry) || streamsBase || entry.size > DataFile.wholeBaseRecordBytes,
             let needle = try readLarge(id, entry, mayBlock: true, for: owner)
         {
             return needle

@@ -42,16 +42,26 @@ extension Volume {
     public func read(
         _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false
     ) throws(NeedleError) -> StoredNeedle? {
+        try read(key, cookie: cookie, includeDeleted: includeDeleted, streamsBase: false)
+    }
+
+    /// Like ``read(_:cookie:includeDeleted:)``, which loads up to 1 MiB from shards into memory.
+    ///
+    /// With `streamsBase`, every large needle stays in its shards, at the cost of reading it twice.
+    package func read(
+        _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false, streamsBase: Bool
+    ) throws(NeedleError) -> StoredNeedle? {
         guard let (generation, entry) = try locateRepairing(key),
             includeDeleted || !entry.isDeleted
         else { return nil }
         do throws(NeedleError) {
-            let needle = try generation.data.read(key, entry, for: self)
+            let needle = try generation.data.read(key, entry, streamsBase: streamsBase, for: self)
             return try isReadable(needle, cookie, entry, in: generation.data) ? needle : nil
         } catch {
             // A base is deleted soon after the replica has left it.
             if error.isBaseUnreachable, hasReplaced(generation.data) {
-                return try read(key, cookie: cookie, includeDeleted: includeDeleted)
+                return try read(
+                    key, cookie: cookie, includeDeleted: includeDeleted, streamsBase: streamsBase)
             }
             throw recordingDamage(error, key, cookie, in: generation.data)
         }
