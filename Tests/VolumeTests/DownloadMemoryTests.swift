@@ -1,3 +1,4 @@
+import Needles
 import Testing
 
 @testable import Volume
@@ -20,6 +21,23 @@ import Testing
                 try await Task.sleep(for: .milliseconds(10))
             }
             #expect(budget.used == taken)
+        }
+    }
+
+    @Test("without memory, a file in shards is sent from there in pieces")
+    func encoded() async throws {
+        try await ShardFixture.run { fixture in
+            let content = try await fixture.put("3,01637037d6", bytes: 300_000)
+            try await fixture.encode()
+            let budget = fixture.cluster[0].service.reads.memory.budget
+            #expect(budget.take(budget.capacity))
+            #expect(try await fixture.cluster[0].send("GET", "/3,01637037d6").body == content)
+            let volume = try fixture.cluster.volume(0)
+            let needle = try await fixture.cluster[0].service.directories[volume].read(volume) {
+                try volume.read(1, cookie: 0x6370_37d6, streamsBase: true)
+            }
+            let isInShards = if case .file? = needle?.body { true } else { false }
+            #expect(isInShards)
         }
     }
 }

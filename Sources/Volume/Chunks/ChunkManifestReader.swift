@@ -260,7 +260,10 @@ struct LocalChunkFetcher: ChunkFetcher {
         guard !volume.mayBeOutdated(chunk.key) else {
             throw ChunkError(status: 500, fileID: chunk, reason: volume.gapRefusal)
         }
-        return try find(chunk) { try volume.read(chunk.key, cookie: chunk.cookie) }
+        // A paused download keeps its chunk open, so a large one must not be in memory.
+        return try find(chunk) {
+            try volume.read(chunk.key, cookie: chunk.cookie, streamsBase: true)
+        }
     }
 
     private static func find(

@@ -27,6 +27,9 @@ struct DownloadMemory: Sendable {
 
     let budget = MemoryBudget(bytes: DownloadMemory.bytes)
 
+    /// Whether a file that is loaded whole would probably get no lease.
+    var isLow: Bool { budget.capacity - budget.used < 2 * ReadPlan.heldBytes }
+
     /// Returns a lease of `bytes`, or `nil` if they are not free.
     func lease(_ bytes: Int) -> Lease? { budget.take(bytes) ? Lease(budget, bytes) : nil }
 }

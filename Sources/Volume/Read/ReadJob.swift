@@ -63,7 +63,9 @@ struct ReadJob: Sendable {
             case .notFound: notFound(volume)
             case .wouldBlock:
                 onReadThread(in: volume) {
-                    try volume.read(key, cookie: cookie, includeDeleted: includesDeleted)
+                    try volume.read(
+                        key, cookie: cookie, includeDeleted: includesDeleted,
+                        streamsBase: context.memory.isLow)
                 }
             }
         } catch {
@@ -100,7 +102,7 @@ struct ReadJob: Sendable {
         }
         let work = { @Sendable () throws -> ReadResponse? in
             guard let needle = try read() else { return nil }
-            return try plan(needle, mayBlock: true) ?? .failure(500)
+            return try plan(needle, readFrom: volume)
         }
         exchange.loop.run(work, on: pool) { result in
             switch result {
@@ -123,6 +125,28 @@ struct ReadJob: Sendable {
             (try? volume.isKnown(fileID.key)) != true,
             RemoteRead.tryOthers(self, else: .failure(404))
         else { return send(.failure(404)) }
+    }
+
+    /// Plans a response on a worker thread; returns `nil` if the file has gone meanwhile.
+    ///
+    /// A large file that was loaded from shards stays in memory only if it gets a lease.
+    private func plan(_ needle: StoredNeedle, readFrom volume: Volume?) throws -> ReadResponse? {
+        var (needle, lease) = (needle, DownloadMemory.Lease?.none)
+        if let volume, case .bytes(let bytes) = needle.body,
+            bytes.storageCapacity > DownloadMemory.freeBytes
+        {
+            lease = context.memory.lease(bytes.storageCapacity)
+            if lease == nil {
+                let streamed = try volume.read(
+                    fileID.key, cookie: fileID.cookie, includeDeleted: includesDeleted,
+                    streamsBase: true)
+                guard let streamed else { return nil }
+                needle = streamed
+            }
+        }
+        var response = try plan(needle, mayBlock: true) ?? .failure(500)
+        if response.lease == nil { response.lease = lease }
+        return response
     }
 
     private func plan(_ needle: StoredNeedle, mayBlock: Bool) throws -> ReadResponse? {
@@ -228,7 +252,7 @@ struct ReadJob: Sendable {
     private func prefetch(
         _ response: ReadResponse, _ content: ReadContent, _ parts: [ReadPart]
     ) {
-        let stream = makeStream(content, parts)
+        let stream = makeStream(content, parts, response)
         stream.prefetch { result in
             switch result {
             case .success: send(response, stream)
@@ -260,16 +284,18 @@ struct ReadJob: Sendable {
             if let whole = source.whole { return .file(whole) }
             return .slices(length: range.length, source: source)
         case .content(let content, let range):
-            let stream = stream ?? makeStream(content, [.content(range)])
+            let stream = stream ?? makeStream(content, [.content(range)], response)
             return .stream(length: range.length, source: stream)
         case .parts(let content, let parts, let length):
-            return .stream(length: length, source: stream ?? makeStream(content, parts))
+            return .stream(length: length, source: stream ?? makeStream(content, parts, response))
         }
     }
 
-    private func makeStream(_ content: ReadContent, _ parts: [ReadPart]) -> ReadStream {
+    private func makeStream(_ content: ReadContent, _ parts: [ReadPart], _ response: ReadResponse)
+        -> ReadStream
+    {
         let reader = content.makeReader(context, pool: pool, on: exchange.loop)
-        return ReadStream(parts, from: reader, memory: context.memory)
+        return ReadStream(parts, from: reader, memory: context.memory, keeping: response.lease)
     }
 
     /// Handles a failed read by trying other replicas or responding with an error.

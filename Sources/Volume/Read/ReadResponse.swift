@@ -80,7 +80,7 @@ struct ReadResponse: Sendable {
     /// Additional headers, such as overrides from the query.
     var extras: [(header: StaticString, value: String)] = []
     var body = Body.none
-    /// The memory of a large body that was decompressed for this response.
+    /// The memory of a large body that was decompressed or loaded from shards for this response.
     var lease: DownloadMemory.Lease?
 
     /// Turns this response into an error with a plain-text body, which may be empty.

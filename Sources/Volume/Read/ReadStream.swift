@@ -8,8 +8,14 @@ final class ReadStream: BodySource {
     /// The limit on large pieces; `nil` for a body that another server reads without pausing.
     private let memory: DownloadMemory?
     private var lease: DownloadMemory.Lease?
+    /// The lease of the bytes that `reader` holds, if it has any.
+    private var contentLease: DownloadMemory.Lease?
 
-    init(_ parts: [ReadPart], from reader: any ContentReader, memory: DownloadMemory? = nil) {
+    init(
+        _ parts: [ReadPart], from reader: any ContentReader, memory: DownloadMemory? = nil,
+        keeping contentLease: DownloadMemory.Lease? = nil
+    ) {
+        self.contentLease = contentLease
         self.parts = parts[...]
         self.reader = reader
         self.memory = memory
@@ -64,7 +70,7 @@ final class ReadStream: BodySource {
     }
 
     func finished() {
-        (reader, lease) = (nil, nil)
+        (reader, lease, contentLease) = (nil, nil, nil)
         parts = []
     }
 
