@@ -96,6 +96,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has had unreplicated writes for 10 minutes"
           action: Its log names the replica that rejects them.
+      - alert: WeedClocksDiffer
+        expr: weed_clock_difference_seconds > 0
+        for: 2m
+        annotations:
+          summary: "A clock differs from that of the leader {{ $labels.instance }} by {{ $value }} s"
+          action: Run weed cluster status, which names the machine, and check its time service.
       - alert: WeedCertificateExpires
         expr: min by (instance) (weed_tls_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 10m

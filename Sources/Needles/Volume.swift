@@ -53,6 +53,11 @@ struct VolumeEnvironment: Sendable {
     var onChange: @Sendable () -> Void
     /// Returns the time in Unix nanoseconds; simulations substitute their own clock.
     var now: @Sendable () -> UInt64
+    /// Decides how far `now` may be trusted; if it is `nil`, `now` is right by definition.
+    var clock: TrustedClock?
+
+    /// The time by which files may be dropped, or be treated as gone by other replicas.
+    var trustedTime: TrustedTime { clock?.time ?? TrustedTime(seconds: now() / 1_000_000_000) }
 }
 
 /// An append-only data file of needles, and its index.

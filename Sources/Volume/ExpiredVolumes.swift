@@ -31,19 +31,22 @@ final class ExpiredVolumes: Sendable {
     }
 
     /// Deletes the volumes whose TTL and grace period have both passed.
-    func deleteDue(now: UInt64 = Expiry.now()) async {
+    func deleteDue(now: TrustedTime) async {
+        // Steps of the clock only postpone a deletion, and may be revoked, so deadlines omit them.
+        let plain = TrustedTime(seconds: now.seconds)
         let due = deletions.withLock { deletions in
             for id in feed.take() {
-                deletions.set(id, to: store.volume(id).flatMap { Expiry.deletionTime(of: $0.info) })
+                deletions.set(
+                    id, to: store.volume(id).flatMap { Expiry.deletionTime(of: $0.info, plain) })
             }
-            return deletions.due(at: now)
+            return deletions.due(at: now.seconds)
         }
         for id in due {
             guard let open = store.volume(id) else { continue }
             let (volume, queues) = (open.info, directories[open])
             guard Expiry.isDeletable(volume, now: now), queues.stall == nil else { continue }
             await unlessStalled([queues]) {
-                await self.deleteExpired(volume, on: queues.admin, now: now)
+                await self.deleteExpired(volume, on: queues.admin, now: now.seconds)
             }
         }
     }

@@ -63,8 +63,11 @@ extension VolumeService {
             await self.sendReport(logger: failures)
         } check: {
             self.store.sweep(VolumeService.sweptVolumes)
-            self.seaweedFS.tick()
-            await self.expiredVolumes.deleteDue()
+            await self.compareClocks()
+            await self.clockWatch.record()
+            let now = self.store.clock.time
+            self.seaweedFS.tick(trusting: now.seconds)
+            await self.expiredVolumes.deleteDue(now: now)
             await self.checkMissingVolumes()
             await self.checkDataFiles(dataFiles)
         }
@@ -76,9 +79,15 @@ extension VolumeService {
     /// Schedules a heartbeat in addition to the periodic ones.
     public func reportSoon() { state.withLock { $0.heartbeatSender }?.changed() }
 
-    /// Builds the content of a heartbeat; `now` is in Unix seconds.
-    func makeReport(now: UInt64 = Expiry.now()) -> ServerReport {
-        let port = self.port
+    private func compareClocks() async {
+        let before = clockWatch.status
+        await clockWatch.compare()
+        if clockWatch.status != before { reportSoon() }
+    }
+
+    /// Builds the content of a heartbeat as of `time`, by default the present.
+    func makeReport(now time: TrustedTime? = nil) -> ServerReport {
+        let (port, now) = (self.port, time ?? store.clock.time)
         // Read these before the volumes, so that a volume that opens meanwhile is not missed.
         let (opening, closed) = (store.openingVolumes, store.closedDirectories)
         // The volume limits depend on the slots that this counts.
@@ -122,7 +131,8 @@ extension VolumeService {
         report.isInMaintenance = serverState.value.maintenance
         report.stateVersion = serverState.value.version
         (report.replicas, report.absences) = (volumes.replicas, volumes.absences)
-        for id in expiredVolumes.recentlyDeleted(now: now) where report.replicas[id] == nil {
+        for id in expiredVolumes.recentlyDeleted(now: now.seconds) where report.replicas[id] == nil
+        {
             report.absences[id] = .expired
         }
         report.takesDirectives = true
@@ -131,6 +141,7 @@ extension VolumeService {
         report.peerFailures = replicas.peerFailures
         report.keyMarks = policy.writeTokens.marks
         report.hasFailedReload = configuration.access.hasFailedReload
+        report.clock = clockWatch.status
         return report
     }
 
@@ -191,6 +202,8 @@ extension VolumeService {
         do {
             take(try await master.report(makeReport()))
             logger.flushRepeats()
+            // The leader may send work at once, which must not rely on an unchecked clock for long.
+            if clockWatch.claimFirstComparison() { Task { await compareClocks() } }
         } catch {
             state.withLock {
                 $0.heartbeatFailure = ($0.heartbeatFailure?.since ?? .now, "\(error)")

@@ -1,5 +1,6 @@
 import Model
 import Needles
+import Platform
 import ReplicaControl
 import Replication
 
@@ -21,7 +22,7 @@ struct ReportedVolumes {
     private let feed: ChangeFeed
     /// When each entry becomes outdated without an announcement; 0 stands for the next update.
     private var deadlines = Deadlines()
-    private var updatedAt: UInt64 = 0
+    private var updatedAt = TrustedTime(seconds: 0)
 
     init(store: VolumeStore, host: ReplicaHost, hintLog: HintLog) {
         self.store = store
@@ -32,18 +33,20 @@ struct ReportedVolumes {
 
     /// Brings the entries up to date, and returns how many volumes it had to look at.
     ///
-    /// `now` is in Unix seconds.
+    /// The leader deletes the shards of a volume that is reported as expired, so `now` is trusted.
     @discardableResult
-    mutating func update(now: UInt64) -> Int {
-        var ids = feed.take().union(deadlines.due(at: now)).union(hintLog.volumesWithHints)
-        // A clock that is set back undoes the deadlines that have passed.
-        if now < updatedAt { ids.formUnion(store.volumes.map(\.id)) }
+    mutating func update(now: TrustedTime) -> Int {
+        var ids = feed.take().union(deadlines.due(at: now.seconds)).union(hintLog.volumesWithHints)
+        // A clock that is set back undoes the deadlines that have passed, and a step moves them.
+        if now.seconds < updatedAt.seconds || now.steps != updatedAt.steps {
+            ids.formUnion(store.volumes.map(\.id))
+        }
         updatedAt = now
         for id in ids.sorted() { update(id, now: now) }
         return ids.count
     }
 
-    private mutating func update(_ id: VolumeID, now: UInt64) {
+    private mutating func update(_ id: VolumeID, now: TrustedTime) {
         (absences[id], expired[id]) = (nil, nil)
         held.remove(id)
         damaged.remove(id)
@@ -79,7 +82,7 @@ struct ReportedVolumes {
         entry.info.maxKey = key ?? 0
         replicas[info.id] = entry
         let times: [UInt64?] = [
-            Expiry.time(of: info), status.isScrubOverdue ? nil : volume.scrubDeadline,
+            Expiry.time(of: info, updatedAt), status.isScrubOverdue ? nil : volume.scrubDeadline,
             key == nil || status.hints > 0 ? 0 : nil,
         ]
         deadlines.set(info.id, to: times.compactMap(\.self).min())

@@ -31,6 +31,7 @@ public final class VolumeService: Sendable {
     let writePath: WritePath
     let writeHandler: WriteHandler
     let expiredVolumes: ExpiredVolumes
+    let clockWatch: ClockWatch
     /// Only the heartbeat task takes this lock, so nothing waits while an update reads an index.
     let reportedVolumes: Mutex<ReportedVolumes>
     let instruments = Instruments()
@@ -88,7 +89,9 @@ public final class VolumeService: Sendable {
                 settings.stallTimeout = configuration.stallTimeout
                 settings.bases = bases.source
                 settings.servesSeaweedFSShards = true
-                return try VolumeStore(settings, logger: logger)
+                let store = try VolumeStore(settings, logger: logger)
+                ClockWatch.resume(store, on: settings.disk)
+                return store
             }
             let hintLog: HintLog
             let serverState: ServerState
@@ -120,6 +123,7 @@ public final class VolumeService: Sendable {
                 throw error
             }
             store.maintenance.giveWay { [counters = service.counters] in counters.requests }
+            await service.clockWatch.record()
             service.beginReports()
             service.compatibility.replayer.start()
             service.beginScrub()
@@ -153,6 +157,9 @@ public final class VolumeService: Sendable {
         self.logger = logger
         self.events = events
         expiredVolumes = ExpiredVolumes(store: store, directories: directories, logger: logger)
+        clockWatch = ClockWatch(
+            store: store, directories: directories, disk: configuration.store.disk,
+            source: master as? any TimeSource, logger: logger)
         serverHeader = "SeaweedFS Volume \(configuration.version)"
         replicaEnvironment = ServerEnvironment(
             store: store, hintLog: hintLog, locationCache: locationCache, directories: directories,
@@ -249,6 +256,7 @@ public final class VolumeService: Sendable {
             await scrub?.stop()
             await scrub?.pool.end()
         }
+        await clockWatch.record()
         for queues in all { await unlessStalled([queues]) { await queues.disk.end() } }
         try? await directories.shared.run { store.close() }
         await unlessStalled(all) { [shared = directories.shared] in

@@ -19,6 +19,7 @@ struct CompactCommand: Previewable {
 
     private(set) var selection: VolumeSelection
     let megabytesPerSecond: Int
+    let trustsClock: Bool
     let output: OutputFormat
 
     init(_ flags: FlagReader) {
@@ -26,6 +27,8 @@ struct CompactCommand: Previewable {
         flags.accept("limitMBps", for: "compactionMBps")
         megabytesPerSecond = flags.value(
             "compactionMBps", default: 0, "Compaction rate limit in MB/s; 0 is unlimited.")
+        trustsClock = flags.isOn(
+            "trustClock", "Drop every file that has expired by this machine's clock.")
         output = OutputFormat(flags)
         selection.numbers.readArguments(flags)
     }
@@ -56,7 +59,8 @@ struct CompactCommand: Previewable {
             let report = try OfflineCompaction.run(
                 in: lock,
                 indexDirectory: volume.indexDirectory, name: volume.name,
-                bytesPerSecond: megabytesPerSecond << 20, logger: Logger(label: "weed"))
+                bytesPerSecond: megabytesPerSecond << 20, trustsClock: trustsClock,
+                logger: Logger(label: "weed"))
             return result(report, volume)
         }
     }

@@ -2,6 +2,8 @@ import FoundationEssentials
 import Log
 import Model
 import Needles
+import Platform
+import ReplicaControl
 import Synchronization
 import WireMessages
 
@@ -40,6 +42,11 @@ struct ModelConnection: Sendable {
 
 extension ModelConnection: BackupSource {
     var name: String { "master:9333" }
+
+    func leaderTime() async -> StatedTime? {
+        let now = Int64(WallClock.seconds)
+        return StatedTime(wall: now, trusted: now, bootID: 0)
+    }
 
     func volumes(in scope: VolumeScope) async throws -> SourceVolumes {
         try await request {

@@ -70,6 +70,7 @@ final class Bench {
     var maintenance: MaintenanceBudget?
     var bypass: CacheBypass?
     var bases: BaseProvider?
+    var trustedClock: TrustedClock?
     /// What the clock says; `nil` for the real one.
     let clock: (@Sendable () -> UInt64)?
     private let committers = WorkerPool(name: "commit", count: 2)
@@ -104,7 +105,7 @@ final class Bench {
             disk: disk, sync: sync, committers: committers, maintainers: maintainers,
             logger: quiet, compactionBytesPerSecond: bytesPerSecond, maintenance: maintenance,
             bypass: bypass, bases: bases,
-            onChange: {}, now: clock ?? { WallClock.nanoseconds })
+            onChange: {}, now: clock ?? { WallClock.nanoseconds }, clock: trustedClock)
     }
 
     func create(

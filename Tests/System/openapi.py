@@ -155,6 +155,7 @@ class Tour:
         for server in PORTS:
             call("volume", "undeleteFile", fid=fid)
             call(server, "deleteFiles", 202, fid=[fid, "invalid"])
+        call("volume", "confirmClock")
         call("volume", "getLeaderPage", 302, {"Accept": "text/html"})
 
     def jobs(self) -> None:

@@ -1,5 +1,6 @@
 import Foundation
 import Model
+import Platform
 import ReplicaControl
 import Replication
 import Synchronization
@@ -85,7 +86,7 @@ import Testing
             var random = Seed("reported volumes")
             let service = server.service
             service.replicas.follow(.catalog(authority: 5))
-            var (kept, now, successes) = (fresh(service), Expiry.now(), 0)
+            var (kept, now, successes) = (fresh(service), WallClock.seconds, 0)
             for step in 0..<600 {
                 if step % 100 >= 95 {
                     disk.setFree(step % 100 == 99 ? 1 << 39 : UInt64(step) << 20)
@@ -97,15 +98,15 @@ import Testing
                     if (try? await change(id, server, &random)) != nil { successes += 1 }
                 }
                 var walked = fresh(service)
-                kept.update(now: now)
-                walked.update(now: now)
+                kept.update(now: TrustedTime(seconds: now))
+                walked.update(now: TrustedTime(seconds: now))
                 try #require(kept.replicas.all == walked.replicas.all, "step \(step)")
                 #expect(kept.absences == walked.absences && kept.expired == walked.expired)
                 #expect(kept.held == walked.held && kept.damaged == walked.damaged)
                 #expect(
                     service.replicas.knownVolumes.allSatisfy { service.store.volume($0) != nil })
                 // This empties the feed, so that the next operation has to announce itself.
-                kept.update(now: now)
+                kept.update(now: TrustedTime(seconds: now))
             }
             #expect(successes > 200)
         }
@@ -114,12 +115,12 @@ import Testing
     @Test func onlyChangedVolumesAreVisited() async throws {
         try await ServiceFixture.run(withoutSweep) { server async throws in
             try await VolumePeer(service: server.service).allocateVolume(AllocateVolume(id: 4))
-            var (kept, now) = (fresh(server.service), Expiry.now())
-            for _ in 0..<2 { kept.update(now: now) }
+            var (kept, now) = (fresh(server.service), WallClock.seconds)
+            for _ in 0..<2 { kept.update(now: TrustedTime(seconds: now)) }
             now += 5
-            let idle = kept.update(now: now)
+            let idle = kept.update(now: TrustedTime(seconds: now))
             #expect(try await server.post("/3,01637037d6", [65]).status == 201)
-            let busy = kept.update(now: now)
+            let busy = kept.update(now: TrustedTime(seconds: now))
             #expect(idle == 0 && busy == 1)
         }
     }

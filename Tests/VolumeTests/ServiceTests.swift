@@ -1,6 +1,7 @@
 import Foundation
 import Model
 import Needles
+import Platform
 import Sockets
 import Synchronization
 import Testing
@@ -165,7 +166,7 @@ import ReplicaControl
             #expect(try await server.post("/3,01637037d6", [65]).status == 201)
             let before = server.service.makeReport()
             #expect(before.volumes.map(\.id) == [3] && before.maxVolumes == ["": 8])
-            let after = server.service.makeReport(now: Expiry.now() + 61)
+            let after = server.service.makeReport(now: TrustedTime(seconds: WallClock.seconds + 61))
             #expect(after.volumes.isEmpty && after.maxVolumes == ["": 7])
             #expect(after.directorySlots == [DirectorySlots(diskType: "", maxVolumes: 7)])
         }
@@ -227,20 +228,28 @@ import ReplicaControl
         }
     }
 
+    @Test func aStepOfTheClockPostponesTheExpiryOfEarlierWrites() {
+        let volume = VolumeInfo(
+            id: 1, ttl: TimeToLive(minutes: 3), size: 100, modifiedAtSecond: 1_000_000)
+        let steps = [TrustedTime.Step(end: 2_000_000, seconds: 500_000)]
+        #expect(!Expiry.isOver(volume, now: TrustedTime(seconds: 1_500_180, steps: steps)))
+        #expect(Expiry.isOver(volume, now: TrustedTime(seconds: 1_500_181, steps: steps)))
+    }
+
     @Test func expiryCountsFromTheLastWrite() {
         func volume(ttl minutes: UInt64, size: UInt64 = 100) -> VolumeInfo {
             VolumeInfo(
                 id: 1, ttl: TimeToLive(minutes: minutes), size: size, modifiedAtSecond: 1_000_000)
         }
-        #expect(!Expiry.isOver(volume(ttl: 3), now: 1_000_180))
-        #expect(Expiry.isOver(volume(ttl: 3), now: 1_000_181))
-        #expect(!Expiry.isDeletable(volume(ttl: 3), now: 1_000_198))
-        #expect(Expiry.isDeletable(volume(ttl: 3), now: 1_000_199))
+        #expect(!Expiry.isOver(volume(ttl: 3), now: TrustedTime(seconds: 1_000_180)))
+        #expect(Expiry.isOver(volume(ttl: 3), now: TrustedTime(seconds: 1_000_181)))
+        #expect(!Expiry.isDeletable(volume(ttl: 3), now: TrustedTime(seconds: 1_000_198)))
+        #expect(Expiry.isDeletable(volume(ttl: 3), now: TrustedTime(seconds: 1_000_199)))
         // Ten minutes at most: a day would give 144.
-        #expect(!Expiry.isDeletable(volume(ttl: 1440), now: 1_087_000))
-        #expect(Expiry.isDeletable(volume(ttl: 1440), now: 1_087_001))
-        #expect(!Expiry.isOver(volume(ttl: 3, size: 8), now: 2_000_000))
-        #expect(!Expiry.isOver(volume(ttl: 0), now: 2_000_000))
+        #expect(!Expiry.isDeletable(volume(ttl: 1440), now: TrustedTime(seconds: 1_087_000)))
+        #expect(Expiry.isDeletable(volume(ttl: 1440), now: TrustedTime(seconds: 1_087_001)))
+        #expect(!Expiry.isOver(volume(ttl: 3, size: 8), now: TrustedTime(seconds: 2_000_000)))
+        #expect(!Expiry.isOver(volume(ttl: 0), now: TrustedTime(seconds: 2_000_000)))
     }
 }
 

@@ -533,6 +533,31 @@ paths:
           headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
           content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
 
+  /clock/confirm:
+    post:
+      operationId: confirmClock
+      tags: [status]
+      summary: Declare that a volume server's clock is right
+      description: The server then deletes all that has expired by its clock, including files uploaded while the clock was behind.
+      x-permission: {volume: admin}
+      servers: [{url: http://127.0.0.1:8080}]
+      parameters:
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The clock is trusted.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [time]
+                properties:
+                  time: {type: integer, format: int64, description: "The confirmed time, in Unix seconds."}
+        "401": {$ref: "#/components/responses/NeedsAdmin"}
+        "409":
+          description: The clock differs from the leader's.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
+
   /healthz:
     x-any-method: true
     get:
@@ -1929,6 +1954,7 @@ components:
         name: {type: string}
         isChunked: {type: boolean, description: Whether the file is a chunk manifest.}
         deleted: {type: integer, format: int64, description: "When it was deleted, in Unix seconds, if that is known."}
+        isMisdated: {type: boolean, description: "Present if `deleted` is in the future, because a clock was ahead."}
 
     ClusterReport:
       type: object

@@ -128,7 +128,8 @@ def system() -> list[Step]:
     checks |= {name: f"tools/{name}" for name in [
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
         "metrics-check", "move-check", "package-check", "real-input"]}
-    waiting = ["access", "cluster-check", "deploy", "package-check", "peers", "security_reloads", "small_disk", "stalled_disk"]
+    waiting = ["access", "clocks", "cluster-check", "deploy", "package-check", "peers", "security_reloads", "small_disk",
+               "stalled_disk"]
     return [
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),

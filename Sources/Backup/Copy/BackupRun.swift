@@ -62,8 +62,10 @@ package struct BackupRun {
         let (members, history) = (
             try await source.members(of: name.id), directory.history(of: name.id)
         )
-        let hasExpired =
-            try members == nil && history.newestIntact().map(history.hasExpired) == true
+        var hasExpired = false
+        if members == nil, let last = try history.newestIntact() {
+            hasExpired = history.hasExpired(last, at: await source.trustedTime())
+        }
         let isGone = members?.isDeleted == true || hasExpired
         guard isGone || members?.nodes.isEmpty == false else {
             throw ClientFailure("it is on no connected server")

@@ -2,6 +2,8 @@ package import ClusterClient
 package import Log
 package import Model
 package import Needles
+internal import Platform
+package import ReplicaControl
 
 /// The cluster operations that a backup needs.
 package protocol BackupSource: Sendable {
@@ -14,6 +16,8 @@ package protocol BackupSource: Sendable {
     /// Returns the largest volume id and key that the masters may have issued, or zeros if the
     /// leader reports none.
     func issuedIDs() async throws -> IssuedIDs
+    /// Returns the leader's time, or `nil` if it states none.
+    func leaderTime() async -> StatedTime?
     /// Returns the in-sync replicas of a volume, or `nil` if the leader does not know the volume.
     func members(of id: VolumeID) async throws -> VolumeMembers?
     func status(of id: VolumeID, on node: PeerAddress) async throws -> VolumeTransfer.FileStatus
@@ -27,6 +31,16 @@ package protocol BackupSource: Sendable {
         from node: PeerAddress, to target: any TransferTarget, bytesPerSecond: Int,
         onProgress: @escaping @Sendable (Int) -> Void
     ) -> any ReplicaTransfer
+}
+
+extension BackupSource {
+    /// Returns the time by which a backup may count as expired, which the leader must confirm.
+    func trustedTime() async -> TrustedTime {
+        guard let stated = await leaderTime() else { return TrustedTime(seconds: 0) }
+        return TrustedClock().update {
+            $0.hear([.init(lead: stated.trusted - $0.reading.wall, isIndependent: false)])
+        }.time
+    }
 }
 
 /// The operations of `VolumeTransfer` that a backup uses.

@@ -2,7 +2,7 @@ internal import Cluster
 package import ClusterClient
 package import Model
 internal import RPC
-internal import ReplicaControl
+package import ReplicaControl
 internal import WireMessages
 
 /// A running weed or SeaweedFS cluster, as the source of a backup.
@@ -32,6 +32,12 @@ package struct RemoteSource: BackupSource {
 
     package func issuedIDs() async throws -> IssuedIDs {
         try await cluster.client.find(IssuedIDs.self, at: "/vol/ids") ?? IssuedIDs()
+    }
+
+    package func leaderTime() async -> StatedTime? {
+        let response = try? await cluster.ask(MasterPb_Seaweed.getMasterConfiguration, .init())
+        if let time = response.flatMap({ StatedTime($0) }) { return time }
+        return (try? await cluster.ask(MasterPb_Seaweed.ping, .init())).flatMap { StatedTime($0) }
     }
 
     package func members(of id: VolumeID) async throws -> VolumeMembers? {

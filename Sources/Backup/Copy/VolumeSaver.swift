@@ -46,7 +46,7 @@ struct VolumeSaver {
             if attempt > 1 { try await Task.sleep(for: options.retryPause) }
             let members = try await source.members(of: id)
             guard let members, !members.isDeleted else {
-                return try noteAbsence(history, isDeleted: members != nil)
+                return try await noteAbsence(history, isDeleted: members != nil)
             }
             try checkName(of: members.info, history)
             let nodes = members.nodes.filter { failures[$0, default: 0] < VolumeSaver.failureLimit }
@@ -134,13 +134,14 @@ struct VolumeSaver {
     /// Records the deletion of a volume that the cluster no longer has.
     ///
     /// Throws unless the volume is known to be deleted or expired, as it may just be unreachable.
-    private func noteAbsence(_ history: VolumeHistory, isDeleted: Bool) throws -> Outcome {
+    private func noteAbsence(_ history: VolumeHistory, isDeleted: Bool) async throws -> Outcome {
         guard let last = try history.newestIntact() else {
             guard isDeleted else { throw ClientFailure("it is on no connected server") }
             try history.discardIncoming()
             return .deleted
         }
-        guard isDeleted || history.hasExpired(last) else {
+        let time = await source.trustedTime()
+        guard isDeleted || history.hasExpired(last, at: time) else {
             throw ClientFailure(
                 "it is on no connected server, and its generations are kept; if it is gone for "
                     + "good, remove \(history.folder) and \(directory.path)/\(last.name).*")

@@ -93,12 +93,12 @@ struct VolumeHistory: Sendable {
     ///
     /// It does if the backup marks the volume as deleted, or if the volume has a TTL and all its
     /// files have expired. The cluster forgets an expired volume instead of listing it as deleted.
-    func hasExpired(_ backup: VolumeBackup) -> Bool {
+    func hasExpired(_ backup: VolumeBackup, at time: TrustedTime) -> Bool {
         guard let content = backup.content else { return true }
         guard !backup.ttl.isEmpty else { return false }
         let image = try? VolumeImage(
             path(of: content.file), volume: backup.volume, length: content.length)
-        return (try? image?.hasFiles()) == false
+        return (try? image?.contains { $0.needle?.isDisposable(at: time) != true }) == false
     }
 
     func discardIncoming() throws {

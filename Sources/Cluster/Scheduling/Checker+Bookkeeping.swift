@@ -184,7 +184,8 @@ extension Checker {
             guard let seen = map.catalog.directories[member.directory]?.lastSeen, seen > 0 else {
                 return false
             }
-            return planner.conditions.wallSeconds > seen + set.row.ttl.seconds
+            let conditions = planner.conditions
+            return conditions.wallSeconds > seen + set.row.ttl.seconds + conditions.untrustedSeconds
         }
     }
 

@@ -33,6 +33,8 @@ package struct Conditions: Sendable {
     package var now: Duration
     /// The wall-clock time in Unix seconds.
     package var wallSeconds: UInt64
+    /// How much of ``wallSeconds`` is in doubt, and must not count towards the end of a volume.
+    package var untrustedSeconds: UInt64 = 0
     /// Whether the new leader is still waiting for known servers to reconnect.
     package var isWarmingUp = false
     /// Whether many heartbeats are queued, in which case checks slow down to give them priority.

@@ -104,6 +104,7 @@ struct Heartbeat: Sendable {
     var keyMarks: [UInt32]?
     /// Whether the server's last reload of its security settings failed.
     var hasFailedReload: Bool?
+    var clock: ClockStatus?
     /// The id of the cluster that the server belongs to; empty if not reported.
     var topologyID = ""
     /// Whether the server believes that its cluster has no masters left.

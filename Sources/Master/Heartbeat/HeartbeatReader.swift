@@ -55,6 +55,7 @@ struct HeartbeatReader {
             )
             heartbeat.keyMarks = message.keyMarks
             heartbeat.hasFailedReload = message.isReloadFailing
+            heartbeat.clock = ClockStatus(message)
         }
         (heartbeat.takesDirectives, heartbeat.isStopping) = (
             message.takesDirectives, message.isStopping

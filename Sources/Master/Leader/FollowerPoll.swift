@@ -1,7 +1,9 @@
 import Log
 import Model
+import Platform
 import RPC
 import Raft
+import ReplicaControl
 import Synchronization
 import WireMessages
 
@@ -19,6 +21,8 @@ final class FollowerPoll: Sendable {
         var directoryProblem: String?
         /// Its ``MasterCore/serverContacts``.
         var serverContacts: UInt64 = 0
+        /// The seconds by which its clock is ahead of this master's; 0 if they agree.
+        var clockLead: Int64 = 0
     }
 
     private let latest = Mutex<[NodeID: Report]>([:])
@@ -78,13 +82,20 @@ final class FollowerPoll: Sendable {
 
     private static func report(of follower: PeerAddress, _ channels: PeerChannels) async -> Report?
     {
+        let before = Int64(clamping: WallClock.seconds)
         let response = try? await channels.call(
             follower, timeout: interval, MasterPb_Seaweed.getMasterConfiguration, .init())
+        let after = Int64(clamping: WallClock.seconds)
+        // The follower read its clock at some moment of the call.
+        let lead =
+            response.flatMap { StatedTime($0) }.map { $0.wall - min(max($0.wall, before), after) }
+            ?? 0
         return response.map {
             Report(
                 address: follower.http, hasFailedReload: $0.isReloadFailing,
                 directoryProblem: $0.directoryProblem.isEmpty ? nil : $0.directoryProblem,
-                serverContacts: $0.serverContacts)
+                serverContacts: $0.serverContacts,
+                clockLead: abs(lead) > ClockTrust.tolerance ? lead : 0)
         }
     }
 }

@@ -48,6 +48,7 @@ extension MasterShared {
         let now = ContinuousClock.now
         var conditions = Conditions(
             now: now - (leader?.start ?? now), wallSeconds: WallClock.seconds)
+        conditions.untrustedSeconds = UInt64(clock.state.lag)
         conditions.isWarmingUp = leader?.warmUp.secondsLeft(now: now) != nil
         conditions.lockHolder = leader?.adminLocks.clients(now: AdminLocks.now).first
         conditions.stateVersion = stateVersion

@@ -3,6 +3,7 @@ import Allocation
 import Cluster
 import Model
 import Pages
+import Platform
 import Raft
 import Synchronization
 
@@ -11,6 +12,8 @@ extension MasterCore {
     func healthIssues(_ view: ClusterView) -> [HealthIssue] {
         directoryIssues(view.masters) + peerHealthIssues + failedReloads(view) + clusterIssues(view)
             + accessIssues
+            + ClusterClocks(view.leader?.view.topology, followers: followers.reports)
+            .issues(own: clock.state, at: advertised)
     }
 
     /// Reports the masters whose directory is full or has vanished.

@@ -1,6 +1,7 @@
 import Access
 import Cluster
 import Model
+import Platform
 import RPC
 import ReplicaControl
 import Synchronization
@@ -60,6 +61,11 @@ struct MasterRPC: RPCService {
             $0.masters = core.masters.memberNames
             $0.isReloadFailing = core.configuration.access.hasFailedReload
             $0.serverContacts = core.serverContacts.load(ordering: .relaxed)
+            let clock = core.clock.state
+            ($0.wallSeconds, $0.trustedSeconds) = (
+                clock.reading.wall, clock.reading.wall - clock.lag
+            )
+            $0.bootID = TrustedClock.bootID
             $0.directoryProblem = core.directoryProblem.withLock { $0 } ?? ""
         }
     }

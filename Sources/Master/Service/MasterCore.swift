@@ -85,6 +85,9 @@ final class MasterCore: Sendable {
     var ownAddress: PeerAddress { masters.ownAddress }
     var advertised: String { masters.advertised }
 
+    /// The owner of this master's trust in its clock.
+    var clock: TrustedClock { shared.withLock { $0.clock } }
+
     /// A shorthand for ``SharedState/change(_:)``.
     func change<T>(_ body: (inout MasterShared) throws(Never) -> sending T) -> sending T {
         shared.change(body)

@@ -57,6 +57,7 @@ extension MasterCore {
         }
         MasterCore.write(leader.view.topology, short: short, to: &text)
         MasterCore.write(leader, to: &text)
+        ClusterClocks(leader.view.topology, followers: followers.reports).write(to: &text)
         MasterCore.write(leader.view.scheduler, to: &text)
         text.gauge(
             "weed_cluster_healthy", "1 if weed cluster status finds no problem, otherwise 0."

@@ -12,6 +12,8 @@ struct MasterShared {
     var lastLeaderTerm: UInt64 = 0
     /// Increases with every heartbeat, commit and term, so that waiting tasks can detect a change.
     var stateVersion: UInt64 = 0
+    /// Decides how far this master trusts its wall clock.
+    let clock = TrustedClock()
     var topology: Topology
     /// The topology of an ended term, kept for a background task to free, so as not to stall Raft.
     var discarded: Topology?

@@ -76,6 +76,7 @@ struct ServerNode {
     private(set) var keyMarks: [UInt32] = []
     /// Whether the server's last reload of its security settings failed.
     private(set) var hasFailedReload = false
+    private(set) var clock = ClockStatus()
     /// Whether an operator has closed the server to new volumes.
     private(set) var isInMaintenance = false
     /// Whether the server has reported this cluster's id as its own.
@@ -168,6 +169,7 @@ struct ServerNode {
         if let reported = heartbeat.problems { problems = reported }
         if let marks = heartbeat.keyMarks { keyMarks = marks }
         hasFailedReload = heartbeat.hasFailedReload ?? hasFailedReload
+        clock = heartbeat.clock ?? clock
         if let reported = heartbeat.peerFailures, reported != peerFailures {
             (peerFailures, areFactsStale) = (reported, true)
         }

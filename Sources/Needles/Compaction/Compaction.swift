@@ -75,6 +75,10 @@ struct CompactionCopier {
     private(set) var lostFiles: UInt64 = 0
     /// The files that were dropped; only a rebase tracks them.
     var expired: ExpiredFiles?
+    /// The time by which expired files are dropped; the initial value drops none.
+    var trustedTime = TrustedTime(seconds: 0)
+    /// The number of files that were copied although the local clock says that they have expired.
+    private(set) var keptExpiredFiles = 0
     private var pacer: Pacer
     private let isOver: @Sendable () -> Bool
     /// Returns a key's summary (fingerprint and append time) from the source's index.
@@ -101,7 +105,7 @@ struct CompactionCopier {
         self.summaries = summaries
     }
 
-    /// Copies the newest record of a live needle, unless it has expired.
+    /// Copies the newest record of a live needle, unless it has certainly expired.
     mutating func copyLive(
         _ key: NeedleKey, _ entry: IndexEntry, now: UInt64
     ) throws(NeedleError) {
@@ -117,7 +121,8 @@ struct CompactionCopier {
                     source.volume, offset: entry.offset, expected: "needle \(hex(key))",
                     found: Volume.fingerprintFault)
             }
-            if needle.isExpired(at: now) { return try drop(key, entry) }
+            if needle.isDisposable(at: trustedTime) { return try drop(key, entry) }
+            if needle.isExpired(at: now) { keptExpiredFiles += 1 }
             time = needle.appendedAtNanoseconds
             if needle.hasZeroedCookie { try noteDamage(key, entry, SealFault.text) }
         } catch {

@@ -173,6 +173,7 @@ struct Compactor: ~Copyable, Sendable {
                 guard volume.state.withLock({ $0.tally != nil }) else { return nil }
                 return (try? volume.summarizedEntry(key))?.summary
             }, isOver: { volume.committer.isClosed })
+        copier.trustedTime = volume.environment.trustedTime
         copier.matchesIndex = { needle, entry in
             volume.matchesIndex(needle.id, entry, in: source, source.summary(of: needle))
         }

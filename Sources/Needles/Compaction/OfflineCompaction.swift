@@ -18,7 +18,8 @@ public enum OfflineCompaction {
 
     /// Compacts a volume while holding the lock of its directory.
     ///
-    /// Blocks. Crash-safe at every step. The volume's files keep their owner and mode.
+    /// Blocks. Crash-safe at every step. The volume's files keep their owner and mode. An expired
+    /// file is dropped only if the directory shows that its time has passed, whatever the clock says.
     /// - Parameter bytesPerSecond: The rate limit of the copy, or 0 for none.
     public static func run(
         directory: String, name: VolumeName, bytesPerSecond: Int = 0, logger: Logger
@@ -31,7 +32,7 @@ public enum OfflineCompaction {
     /// Compacts a volume in a directory that is already locked.
     package static func run(
         in directory: OfflineDirectory, indexDirectory: String?, name: VolumeName,
-        bytesPerSecond: Int, logger: Logger
+        bytesPerSecond: Int, trustsClock: Bool = false, logger: Logger
     ) throws(NeedleError) -> Report {
         defer { withExtendedLifetime(directory) {} }
         let paths = VolumePaths(
@@ -47,23 +48,31 @@ public enum OfflineCompaction {
             maintainers.shutdown()
             committers.shutdown()
         }
+        let clock = TrustedClock()
         let environment = VolumeEnvironment(
             disk: PosixDisk(), sync: .always, committers: committers, maintainers: maintainers,
             logger: logger, compactionBytesPerSecond: bytesPerSecond, onChange: {},
-            now: { WallClock.nanoseconds })
+            now: { WallClock.nanoseconds }, clock: clock)
         let (volume, found) = try Volume.open(
             paths: paths, environment: environment, diskID: 0, diskType: "")
         defer { volume.close() }
         // Restore ownership now: opening may have built an index, and the copy may be interrupted.
         owners.restore()
         let before = volume.info
-        try volume.compact()
+        if !trustsClock {
+            ClockFile.resume(
+                clock, from: [directory.path], on: environment.disk, newest: volume.lastAppend)
+        }
+        let kept = try volume.compactor.prepare(for: volume).copier.keptExpiredFiles
+        let doubt =
+            "kept \(Quantity.count(kept, "expired file")), because nothing confirms this machine's "
+            + "clock; if it is right, pass -trustClock"
         try volume.commitCompaction()
         let after = volume.info
         return Report(
             bytesBefore: before.size, bytesAfter: after.size, needlesBefore: before.fileCount,
             needlesAfter: after.fileCount, revision: after.compactRevision,
-            notes: found.notes + found.damages)
+            notes: found.notes + found.damages + (kept > 0 ? [doubt] : []))
     }
 
     static func checkOwner(_ paths: VolumePaths) throws(NeedleError) {

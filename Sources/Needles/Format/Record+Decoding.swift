@@ -1,6 +1,6 @@
 internal import Bytes
 internal import Model
-internal import Platform
+package import Platform
 
 /// The optional fields of a version 2 or 3 record, as slices of the decoded buffer.
 struct RecordFields {
@@ -198,6 +198,11 @@ extension StoredNeedle {
 
     /// Returns whether the needle has expired at `now` (Unix seconds).
     package func isExpired(at now: UInt64) -> Bool { now > lastSecond ?? .max }
+
+    /// Returns whether the needle has certainly expired, so that it may be destroyed.
+    package func isDisposable(at time: TrustedTime) -> Bool {
+        lastSecond.map { time.isOver(lastSecond: $0, lifetime: ttl.seconds) } ?? false
+    }
 
     /// The last Unix second in which the needle is served, or `nil` if it does not expire.
     ///

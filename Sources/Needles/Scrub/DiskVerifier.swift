@@ -92,11 +92,11 @@ struct DiskVerifier {
 
     /// Returns whether a file has expired, in which case its damage does not matter.
     private func hasExpired(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Bool {
-        let now = volume.wallSeconds
+        let now = volume.environment.trustedTime
         if let frame = try view.sealedFrame(of: key, entry),
             let needle = StoredNeedle(withoutData: frame)
         {
-            return needle.isExpired(at: now)
+            return needle.isDisposable(at: now)
         }
         return volume.isPastVolumeTTL(stamp: entry.summary?.stamp ?? 0, at: now)
     }

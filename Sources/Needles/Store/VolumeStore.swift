@@ -95,6 +95,8 @@ public final class VolumeStore: Sendable {
     static let openers = 2
 
     let configuration: StoreConfiguration
+    /// Decides by which time expired files may be destroyed.
+    package let clock = TrustedClock()
     private let sizeLimit: Atomic<UInt64>
     let space: DirectorySpace
     let inventory: Inventory?
@@ -268,7 +270,7 @@ public final class VolumeStore: Sendable {
             changes: table.state.withLock { $0.slots.changes },
             bases: configuration.bases, baseReaders: baseReaders,
             onChange: { [table] in table.changed() },
-            now: { WallClock.nanoseconds })
+            now: { [clock] in clock.noting(WallClock.nanoseconds) }, clock: clock)
     }
 
     func run(opening job: @escaping @Sendable () -> Void) { opener.submit(job) }

@@ -73,7 +73,8 @@ extension CommitBatch {
             throw .cookieMismatch(volume.id, key, change.cookie)
         }
         // The size limit is that of a full replica, so that all members answer alike.
-        let isExpired = entry.size <= Self.comparedBytes && row.isExpired(at: volume.wallSeconds)
+        let isExamined = entry.size <= Self.comparedBytes || change.condition != nil
+        let isExpired = isExamined && row.isExpired(at: volume.wallSeconds)
         if isExpired, isDelete { throw .notFound(volume.id, key) }
         guard let condition = change.condition else { return row }
         let exists = !entry.isDeleted && !isExpired

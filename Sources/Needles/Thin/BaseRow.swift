@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Model
+internal import Platform
 
 /// What a thin replica knows about one file of its base without reading it.
 struct BaseRow: Equatable {
@@ -71,4 +72,9 @@ struct BaseRow: Equatable {
     }
 
     func isExpired(at second: UInt64) -> Bool { expiry > 0 && second > expiry }
+
+    /// Returns whether the file has certainly expired, so that it may be destroyed.
+    func isDisposable(at time: TrustedTime) -> Bool {
+        expiry > 0 && time.isOver(lastSecond: expiry, lifetime: nil)
+    }
 }

@@ -190,7 +190,7 @@ struct Rebaser {
             } catch {
                 guard error.isBaseUnreachable else { throw error }
                 let row = view.baseRow(key, entry)
-                if row?.isExpired(at: now) == true {
+                if row?.isDisposable(at: progress.copier.trustedTime) == true {
                     try progress.copier.drop(key, entry)
                     continue
                 }

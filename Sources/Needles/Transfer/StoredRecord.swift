@@ -1,5 +1,6 @@
 internal import Bytes
 package import Model
+internal import Platform
 internal import Synchronization
 
 /// A handle to the newest record of a file, for sending to another replica.
@@ -9,7 +10,7 @@ package struct StoredRecord: Sendable {
     /// The result of looking up and verifying a record.
     package enum Lookup: Sendable {
         case intact(StoredRecord)
-        /// The file is unknown, deleted or expired.
+        /// The file is unknown, deleted or certainly expired.
         case absent
         case damaged(RecordRemains)
 
@@ -63,7 +64,7 @@ extension Volume {
         switch try verdict(key, entry, in: data) {
         case .intact(let needle):
             (record.stamp, record.checksum) = (needle.appendedAtNanoseconds, needle.checksum)
-            return isExpired(needle) ? .absent : .intact(record)
+            return isDisposable(needle) ? .absent : .intact(record)
         case .damaged(let damage):
             noteDamage(key, damage, in: data)
             do throws(NeedleError) {
@@ -83,7 +84,7 @@ extension Volume {
         if let record = try unverifiedRecord(key), record.data.isInBase(record.entry) {
             // A damaged table must not make the answer depend on the base, which may be gone.
             guard let row = record.data.baseRow(key, record.entry) else { return true }
-            return !row.isDamaged && !row.isExpired(at: wallSeconds)
+            return !row.isDamaged && !row.isDisposable(at: environment.trustedTime)
         }
         return try storedRecord(key).intact != nil
     }
@@ -95,7 +96,8 @@ extension Volume {
         -> Bool
     {
         let then = wallSeconds + seconds
-        guard !isPastVolumeTTL(stamp: stamp, at: then), let record = try unverifiedRecord(key)
+        guard !isPastVolumeTTL(stamp: stamp, at: TrustedTime(seconds: then)),
+            let record = try unverifiedRecord(key)
         else { return false }
         if let row = record.data.baseRow(key, record.entry) { return !row.isExpired(at: then) }
         guard case .intact(let needle) = try verdict(key, record.entry, in: record.data)
@@ -103,10 +105,11 @@ extension Volume {
         return !needle.isExpired(at: then)
     }
 
-    /// Returns whether the volume's TTL has elapsed between `stamp` (ns) and `time` (Unix seconds).
-    func isPastVolumeTTL(stamp: UInt64, at time: UInt64) -> Bool {
+    /// Returns whether the volume's TTL has elapsed between `stamp` (ns) and `time`.
+    func isPastVolumeTTL(stamp: UInt64, at time: TrustedTime) -> Bool {
         let ttl = state.withLock { $0.generation.data.superBlock.ttl }
-        return !ttl.isNone && stamp > 0 && time > stamp / 1_000_000_000 + ttl.seconds
+        return !ttl.isNone && stamp > 0
+            && time.seconds > time.latest(stamp / 1_000_000_000) + ttl.seconds
     }
 
     /// Returns whether the file exists and is not known to have expired.
@@ -115,16 +118,16 @@ extension Volume {
     package func isUnexpired(_ key: NeedleKey) throws(NeedleError) -> Bool {
         guard let record = try unverifiedRecord(key) else { return false }
         if let row = record.data.baseRow(key, record.entry) {
-            return !row.isExpired(at: wallSeconds)
+            return !row.isDisposable(at: environment.trustedTime)
         }
         // Only a file with a TTL needs to be read.
         guard (try? record.data.frame(at: record.entry.offset))?.fields?.ttl.isNone == false,
             let needle = try? record.data.read(key, record.entry)
         else { return true }
-        return !isExpired(needle)
+        return !isDisposable(needle)
     }
 
-    private func isExpired(_ needle: StoredNeedle) -> Bool {
-        !needle.ttl.isNone && needle.isExpired(at: environment.now() / 1_000_000_000)
+    private func isDisposable(_ needle: StoredNeedle) -> Bool {
+        !needle.ttl.isNone && needle.isDisposable(at: environment.trustedTime)
     }
 }

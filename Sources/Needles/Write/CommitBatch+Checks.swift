@@ -41,15 +41,16 @@ extension CommitBatch {
         return staged[key] == nil && data.isCookieDamaged(old.entry, by: stored ^ cookie)
     }
 
-    /// Throws unless the existing needle satisfies `condition`.
+    /// Throws unless the existing needle satisfies `condition`; an expired one counts as absent.
     func check(
         _ condition: NeedleCondition, _ key: NeedleKey, _ entry: IndexEntry?
     ) throws(NeedleError) {
         var needle: StoredNeedle?
-        if let entry, !entry.isDeleted, !isExpired(key, entry) {
+        if let entry, !entry.isDeleted {
             // A needle staged in this batch cannot be read yet, so the caller must retry.
             guard staged[key] == nil else { throw .overloaded(volume.id) }
-            needle = try data.read(key, entry)
+            let stored = try data.read(key, entry)
+            if !stored.isExpired(at: volume.wallSeconds) { needle = stored }
         }
         guard condition(needle) else { throw .conditionFailed(volume.id, key) }
     }
@@ -79,8 +80,11 @@ extension CommitBatch {
             recordSize: entry.size, checksum: write.checksum, isUnchanged: true)
     }
 
-    func isExpired(_ key: NeedleKey, _ entry: IndexEntry) -> Bool {
-        guard entry.size > 0, entry.size <= CommitBatch.comparedBytes,
+    /// Returns whether a file has expired by the local clock, as a read would find.
+    ///
+    /// A large file is examined only for a conditional change, to keep plain deletes cheap.
+    func isExpired(_ key: NeedleKey, _ entry: IndexEntry, isConditional: Bool) -> Bool {
+        guard entry.size > 0, entry.size <= CommitBatch.comparedBytes || isConditional,
             let needle = try? data.read(key, entry)
         else { return false }
         return needle.isExpired(at: volume.environment.now() / 1_000_000_000)

@@ -210,7 +210,9 @@ struct CommitBatch: ~Copyable {
         if !isCookie(delete.cookie, of: delete.key, old) {
             throw .cookieMismatch(volume.id, delete.key, delete.cookie)
         }
-        if staged[delete.key] == nil, isExpired(delete.key, old.entry) {
+        if staged[delete.key] == nil,
+            isExpired(delete.key, old.entry, isConditional: delete.condition != nil)
+        {
             throw .notFound(volume.id, delete.key)
         }
         if let condition = delete.condition { try check(condition, delete.key, old.entry) }

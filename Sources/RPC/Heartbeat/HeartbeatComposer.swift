@@ -24,6 +24,7 @@ struct HeartbeatComposer {
     private var sentPeerFailures: [String: String] = [:]
     private var sentKeyMarks: [UInt32] = []
     private var sentFailedReload = false
+    private var sentClock = ClockStatus()
     private var sentHeld: [VolumeID] = []
     private var sentState: UInt32 = 0
     /// The replicas as of the last message that had their statuses and marks.
@@ -74,6 +75,7 @@ struct HeartbeatComposer {
         sentPeerFailures = report.peerFailures
         sentKeyMarks = report.keyMarks
         sentFailedReload = report.hasFailedReload
+        sentClock = report.clock
         sentHeld = report.heldVolumes
         sentState = report.stateVersion
         sentClosed = report.closedDirectories
@@ -113,6 +115,8 @@ struct HeartbeatComposer {
         message.peerFailures = report.peerFailures
         message.keyMarks = report.keyMarks
         message.isReloadFailing = report.hasFailedReload
+        (message.clockLeadSeconds, message.clockJumpSeconds) = (sentClock.lead, sentClock.jump)
+        message.isClockIndependent = sentClock.isIndependent
         return message
     }
 
@@ -121,7 +125,7 @@ struct HeartbeatComposer {
             || report.stateVersion != sentState || report.heldVolumes != sentHeld
             || report.closedDirectories != sentClosed || report.peerFailures != sentPeerFailures
             || report.keyMarks != sentKeyMarks || report.hasFailedReload != sentFailedReload
-            || report.seaweedFSShards != sentSeaweedFSShards
+            || report.seaweedFSShards != sentSeaweedFSShards || report.clock != sentClock
     }
 
     /// Returns a heartbeat with the full volume list.

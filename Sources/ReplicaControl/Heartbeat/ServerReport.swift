@@ -58,6 +58,7 @@ public struct ServerReport: Sendable, Equatable {
     package var keyMarks: [UInt32] = []
     /// Whether the server's last reload of its security settings failed.
     package var hasFailedReload = false
+    package var clock = ClockStatus()
 
     /// Creates a report.
     public init(

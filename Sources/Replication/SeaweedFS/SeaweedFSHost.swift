@@ -183,8 +183,10 @@ package final class SeaweedFSHost: Sendable {
     }
 
     /// Removes expired volumes and updates the numbers of deletes; called every few seconds.
-    package func tick() {
-        let (now, second) = (environment.now, environment.wallClock / 1_000_000_000)
+    ///
+    /// `second` is the Unix time by which data may be destroyed.
+    package func tick(trusting second: UInt64) {
+        let now = environment.now
         let (expired, used) = state.withLock { state in
             let expired = Array(state.expiring.prefix { $0.settings.expiresAt < second })
             guard state.countAt <= now else { return (expired, Set<VolumeID>()) }

@@ -34,6 +34,10 @@ extension VolumeService {
         text.counter(
             "weed_invalid_tokens_total", "Requests without a valid token, refused or not."
         ) { $0.add(counters.invalidTokens.load(ordering: .relaxed)) }
+        text.gauge(
+            "weed_clock_untrusted_seconds",
+            "How far the time by which expired files are deleted is behind this server's clock."
+        ) { $0.add(store.clock.state.lag) }
         text.histogram("weed_sync_seconds", "Latency of syncing writes to disk.") {
             $0.add(store.syncTimes)
         }

@@ -54,7 +54,7 @@ extension VolumeService {
         return diskIssues(directories) + volumeIssues(volumes, directories) + reload
             + [
                 damagedFiles, lostData, pendingHintsIssue, waitingReplicas, heartbeatFailure,
-                opening, maintenance,
+                clockIssue, opening, maintenance,
             ]
             .compactMap(\.self)
     }
@@ -219,6 +219,18 @@ extension VolumeService {
             reasons: [heartbeatFailure.why],
             remedy: "Existing files can be read. Start a master, or restart this server with "
                 + "`-master=<host:port>`")
+    }
+
+    private var clockIssue: HealthIssue? {
+        let (clock, name) = (clockWatch.status, "volume server \(url)")
+        if clock.lead != 0 {
+            let side = clock.lead > 0 ? "ahead of" : "behind"
+            return .unequalClocks([
+                "\(name) is \(Quantity.time(abs(clock.lead))) \(side) the leader"
+            ])
+        }
+        guard clock.jump > 0 else { return nil }
+        return .clockJump([(name, clock.jump)], isSuspect: false, confirmAt: url)
     }
 
     private var opening: HealthIssue? {

@@ -22,6 +22,7 @@ enum FixedRoute: String, CaseIterable {
     case batchDelete = "/delete"
     case deleted = "/deleted"
     case undelete = "/undelete"
+    case confirmClock = "/clock/confirm"
 
     /// The permission that a caller needs.
     var permission: Permission {
@@ -32,7 +33,7 @@ enum FixedRoute: String, CaseIterable {
         // batch deletes.
         case .batchDelete: .write
         case .undelete: .write
-        case .deleted: .admin
+        case .deleted, .confirmClock: .admin
         }
     }
 }
@@ -63,6 +64,7 @@ extension VolumeService {
         case .batchDelete: writeHandler.batchDelete(request, exchange)
         case .deleted: listDeleted(request, exchange)
         case .undelete: undelete(request, exchange)
+        case .confirmClock: confirmClock(request, exchange)
         }
         return true
     }

@@ -42,9 +42,11 @@ final class SeaweedFSService: Sendable {
     }
 
     /// Starts the periodic upkeep of the shards, if there are any.
-    func tick() {
+    func tick(trusting second: UInt64) {
         guard !host.entries.isEmpty else { return }
-        directories.shared.schedule { [host] refusal in if refusal == nil { host.tick() } }
+        directories.shared.schedule { [host] refusal in
+            if refusal == nil { host.tick(trusting: second) }
+        }
     }
 
     /// Returns whether a request failed because the volume has left these shards.

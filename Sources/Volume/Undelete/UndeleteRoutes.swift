@@ -75,10 +75,11 @@ extension VolumeService {
             } catch {
                 throw Undelete.Failure(status: error.isTemporary ? 503 : 500, text: "\(error)")
             }
+            let latest = WallClock.seconds + UInt64(ClockTrust.tolerance)
             json.object {
                 $0.array("files") { json in
                     for file in page.files where file.deletedAt ?? .max >= since {
-                        file.write(to: &json)
+                        file.write(to: &json, latest: latest)
                     }
                 }
                 if let next = page.next { $0.field("next", "\(next)") }
@@ -107,13 +108,17 @@ extension VolumeService {
 }
 
 extension DeletedFile {
-    fileprivate func write(to json: inout JSONWriter) {
+    /// Writes the file's entry, and marks a time after `latest` as wrong.
+    ///
+    /// Append times never decrease, so one record from a clock that was ahead misdates later ones.
+    fileprivate func write(to json: inout JSONWriter, latest: UInt64) {
         json.object {
             $0.field("fid", id.description)
             $0.field("size", size)
             $0.field("name", name)
             $0.field("isChunked", isChunkManifest)
             if let deletedAt { $0.field("deleted", deletedAt) }
+            if deletedAt ?? 0 > latest { $0.field("isMisdated", true) }
         }
     }
 }

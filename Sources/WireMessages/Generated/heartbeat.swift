@@ -64,6 +64,9 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var storesShards = false
     public var shards: [VolumeServerPb_ShardStatus] = []
     public var removedShards: [VolumeServerPb_ShardID] = []
+    public var clockLeadSeconds: Int64 = 0
+    public var clockJumpSeconds: Int64 = 0
+    public var isClockIndependent = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -110,6 +113,9 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1015: try reader.read(&storesShards)
         case 1016: try reader.read(&shards)
         case 1017: try reader.read(&removedShards)
+        case 1018: try reader.read(&clockLeadSeconds)
+        case 1019: try reader.read(&clockJumpSeconds)
+        case 1020: try reader.read(&isClockIndependent)
         default: reader.keep()
         }
     }
@@ -156,6 +162,9 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1015, storesShards)
         writer.write(1016, shards)
         writer.write(1017, removedShards)
+        writer.write(1018, clockLeadSeconds)
+        writer.write(1019, clockJumpSeconds)
+        writer.write(1020, isClockIndependent)
     }
 }
 

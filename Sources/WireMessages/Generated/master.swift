@@ -848,6 +848,9 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
     public var isReloadFailing = false
     public var directoryProblem = ""
     public var serverContacts: UInt64 = 0
+    public var wallSeconds: Int64 = 0
+    public var trustedSeconds: Int64 = 0
+    public var bootID: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -867,6 +870,9 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
         case 1004: try reader.read(&isReloadFailing)
         case 1005: try reader.read(&directoryProblem)
         case 1006: try reader.read(&serverContacts)
+        case 1007: try reader.read(&wallSeconds)
+        case 1008: try reader.read(&trustedSeconds)
+        case 1009: try reader.read(&bootID)
         default: reader.keep()
         }
     }
@@ -886,6 +892,9 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
         writer.write(1004, isReloadFailing)
         writer.write(1005, directoryProblem)
         writer.write(1006, serverContacts)
+        writer.write(1007, wallSeconds)
+        writer.write(1008, trustedSeconds)
+        writer.write(1009, bootID)
     }
 }
 

@@ -10,6 +10,8 @@ struct ListedDeletedFile: Decodable {
     var isChunked: Bool
     /// The time of deletion in Unix seconds, if the server knows it.
     var deleted: UInt64?
+    /// Whether `deleted` is in the future, and so says nothing about the time of deletion.
+    var isMisdated: Bool?
 
     /// The text output, with the same columns as for a live file.
     var line: String { "\(Terminal.line(fid))\t\(size)\t\(Terminal.line(name))" }
@@ -22,6 +24,7 @@ struct ListedDeletedFile: Decodable {
             $0.field("name", name)
             $0.field("isChunked", isChunked)
             if let deleted { $0.field("deleted", deleted) }
+            if isMisdated == true { $0.field("isMisdated", true) }
         }
         return json.text
     }

@@ -54,7 +54,7 @@ extension VolumeAdmin {
             let (ids, node, format) = (try selection.ids(admin.masters), node, admin.format)
             let (isDeleted, seconds) = (isDeleted, try withinSeconds())
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                var count = 0
+                var (count, misdated) = (0, [VolumeID: Int]())
                 func show(_ line: @autoclosure () -> String, _ json: @autoclosure () -> String) {
                     Terminal.out(format == .json ? (count == 0 ? "[" : ",") + json() : line())
                     count += 1
@@ -63,7 +63,11 @@ extension VolumeAdmin {
                     guard let node = try volume.replicas(on: node).first?.node else { continue }
                     if isDeleted {
                         try await cluster.deletedFiles(of: volume.id, on: node, within: seconds) {
-                            show($0.line, $0.json)
+                            if seconds > 0, $0.isMisdated == true {
+                                misdated[volume.id, default: 0] += 1
+                            } else {
+                                show($0.line, $0.json)
+                            }
                         }
                     } else {
                         try await cluster.files(of: volume.id, on: node) {
@@ -72,6 +76,12 @@ extension VolumeAdmin {
                     }
                 }
                 if format == .json { Terminal.out(count == 0 ? "[]" : "]") }
+                guard misdated.isEmpty else {
+                    throw CommandFailure(
+                        "left out \(Quantity.count(misdated.values.reduce(0, +), "deleted file")) of "
+                            + "volume \(misdated.keys.sorted().listed()): a clock was ahead, so "
+                            + "their times of deletion are unknown; list them without -within")
+                }
             }
         }
 

@@ -222,7 +222,7 @@ import Testing
         let cluster = try HolderCluster { holder, files in
             files["cold_1.vif"] = Array(#"{"expireAtSec":"\#(3_999_999_999 + holder)"}"#.utf8)
         }
-        for holder in 0..<2 { try cluster.host(holder).tick() }
+        for holder in 0..<2 { try cluster.host(holder).tick(trusting: 4_000_000_000) }
         #expect(try cluster.disk(0).list("/d").isEmpty && cluster.host(0).entries.isEmpty)
         #expect(try cluster.host(1).entries.map(\.expiresAt) == [4_000_000_000])
     }

@@ -1,5 +1,6 @@
 import Model
 import Needles
+import Platform
 import RPC
 import ReplicaControl
 import Replication
@@ -88,13 +89,16 @@ import WireMessages
     func expiry() async throws {
         try await ServiceFixture.run(ttl: TimeToLive(parsing: "1m")) { server async throws in
             #expect(try await server.post("/3,01637037d6", [65]).status == 201)
-            let (service, later) = (server.service, Expiry.now() + 100)
-            let hidden = service.makeReport(now: later)
+            let (service, later) = (server.service, WallClock.seconds + 100)
+            let hidden = service.makeReport(now: TrustedTime(seconds: later))
             #expect(hidden.absences == [3: .expired] && hidden.statuses.isEmpty)
-            await service.expiredVolumes.deleteDue(now: later)
+            await service.expiredVolumes.deleteDue(now: TrustedTime(seconds: later))
             #expect(service.store.volume(3) == nil)
-            #expect(service.makeReport(now: later + 3599).absences == [3: .expired])
-            #expect(service.makeReport(now: later + 3600).absences.isEmpty)
+            #expect(
+                service.makeReport(now: TrustedTime(seconds: later + 3599)).absences == [
+                    3: .expired
+                ])
+            #expect(service.makeReport(now: TrustedTime(seconds: later + 3600)).absences.isEmpty)
         }
     }
 

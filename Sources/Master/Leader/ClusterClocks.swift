@@ -1,0 +1,57 @@
+import Metrics
+import Model
+import Pages
+import Platform
+import ReplicaControl
+
+/// How the clocks of the other masters and of the volume servers compare with the leader's.
+struct ClusterClocks {
+    private let servers: [(url: String, clock: ClockStatus)]
+    private let followers: [(url: String, lead: Int64)]
+
+    init(_ topology: Topology?, followers: [FollowerPoll.Report]) {
+        servers = topology?.sortedServers.map { ($0.url, $0.clock) } ?? []
+        self.followers = followers.map { ($0.address, $0.clockLead) }
+    }
+
+    /// Returns the volume servers as witnesses of the leader's time.
+    static func witnesses(in topology: Topology) -> [ClockTrust.Witness] {
+        topology.servers.values.map {
+            .init(lead: $0.clock.lead, isIndependent: $0.clock.isIndependent)
+        }
+    }
+
+    private var unequal: [(name: String, lead: Int64)] {
+        let all =
+            followers.map { (name: "master \($0.url)", lead: $0.lead) }
+            + servers.map { (name: "volume server \($0.url)", lead: $0.clock.lead) }
+        return all.filter { $0.lead != 0 }
+    }
+
+    /// Reports unequal clocks and jumps; `own` belongs to this master, which is at `address`.
+    func issues(own: ClockTrust, at address: String) -> [HealthIssue] {
+        let differences = unequal.map {
+            "\($0.name) is \(Quantity.time(abs($0.lead))) \($0.lead > 0 ? "ahead of" : "behind") "
+                + "master \(address)"
+        }
+        guard differences.isEmpty else { return [.unequalClocks(differences.limited)] }
+        let jumped = servers.filter { $0.clock.jump > 0 }
+        let jumps =
+            (own.jump > 0 ? [("master \(address)", own.jump)] : [])
+            + jumped.map { ("volume server \($0.url)", $0.clock.jump) }
+        guard !jumps.isEmpty else { return [] }
+        // A clock that has jumped to the time of the others has most likely been corrected.
+        return [
+            .clockJump(
+                jumps, isSuspect: own.jump > 0 && jumped.count == servers.count,
+                confirmAt: (jumped.first ?? servers.first)?.url)
+        ]
+    }
+
+    func write(to text: inout MetricsText) {
+        text.gauge(
+            "weed_clock_difference_seconds",
+            "Largest difference between the leader's clock and another server's; 0 if all agree."
+        ) { $0.add(unequal.map { abs($0.lead) }.max() ?? 0) }
+    }
+}

@@ -1,0 +1,25 @@
+internal import Model
+
+extension HealthIssue {
+    /// Returns the issue for clocks that differ; each of `differences` names two machines.
+    package static func unequalClocks(_ differences: [String]) -> HealthIssue {
+        HealthIssue(
+            .attention, "Clocks differ: tokens may be refused, and files may seem expired",
+            reasons: differences,
+            remedy: "Set the right time on these machines, and check their time service. Until "
+                + "then, files with a TTL are deleted by the earliest clock.")
+    }
+
+    /// Returns the issue for clocks that have jumped ahead by some seconds, and are not trusted yet.
+    package static func clockJump(
+        _ jumps: [(String, Int64)], isSuspect: Bool, confirmAt server: String?
+    ) -> HealthIssue {
+        let command = "curl -X POST \(server ?? "<volume server>")/clock/confirm"
+        return HealthIssue(
+            isSuspect ? .attention : .note, "A clock has jumped: expired files are kept for now",
+            reasons: jumps.map { "\($0) jumped ahead by \(Quantity.time($1))" }.limited,
+            remedy: "If the time is wrong, correct it. If it is right, it is trusted within an "
+                + "hour. To delete at once all that has expired by it, including files uploaded "
+                + "while the clock was behind: `\(command)`")
+    }
+}

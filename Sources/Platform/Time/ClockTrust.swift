@@ -1,0 +1,210 @@
+/// Decides how far the wall clock can be trusted; `docs/design/time.md` explains the rules.
+///
+/// It reads no clock itself. All values are seconds, and an *offset* is a wall time minus the
+/// monotonic time, which stays constant unless the wall clock is set.
+package struct ClockTrust: Sendable, Equatable {
+    /// The largest difference between two clocks that counts as none.
+    package static let tolerance: Int64 = 5
+    /// How long a new time must last before it is trusted without a witness.
+    package static let wait: Int64 = 3600
+    /// How long a new time must last before a witness can vouch for it.
+    ///
+    /// A witness may have compared the clocks before the jump.
+    package static let settling: Int64 = 30
+    /// The number of steps above which the oldest are merged.
+    package static let stepLimit = 16
+
+    /// Both clocks of this machine at one moment.
+    package struct Reading: Sendable, Equatable {
+        package var wall: Int64
+        package var monotonic: Int64
+
+        package init(wall: Int64, monotonic: Int64) {
+            (self.wall, self.monotonic) = (wall, monotonic)
+        }
+
+        var offset: Int64 { wall - monotonic }
+    }
+
+    /// What another process says about the time.
+    package struct Witness: Sendable {
+        /// How far its time is ahead of this wall clock.
+        package var lead: Int64
+        /// Whether it is on another machine and does not doubt its own clock.
+        package var isIndependent: Bool
+
+        package init(lead: Int64, isIndependent: Bool) {
+            (self.lead, self.isIndependent) = (lead, isIndependent)
+        }
+    }
+
+    package private(set) var reading: Reading
+    /// Whether an operator has confirmed the clock since it was last set.
+    package private(set) var isConfirmed = false
+    /// When the clock was last set, or first read.
+    private var steady: Reading
+    /// The offset that was trusted last.
+    private var anchor: Int64
+    /// The lowest offset that stored times may have which no step accounts for.
+    private var lowest: Int64
+    /// The offset that is certain after a restart, while the length of the downtime is not.
+    private var proven: Int64?
+    /// The offset of the earliest witness, as last heard.
+    private var witnessed: Int64?
+    private var steps: [TrustedTime.Step] = []
+
+    /// Starts by trusting the clock, or only as far as `reached`, a time known to have passed.
+    package init(_ now: Reading, reached: Int64? = nil) {
+        (reading, steady, anchor, lowest) = (now, now, now.offset, now.offset)
+        proven = reached.flatMap { now.wall - $0 > Self.tolerance ? $0 - now.monotonic : nil }
+    }
+
+    /// The time by which data may be destroyed.
+    package var time: TrustedTime {
+        TrustedTime(seconds: UInt64(clamping: reading.wall - lag), steps: steps)
+    }
+
+    /// How far the trusted time is behind the wall clock.
+    package var lag: Int64 { max(doubt, witnessed.map(excess) ?? 0) }
+
+    /// How far the clock has jumped ahead without being trusted yet.
+    package var jump: Int64 { excess(over: lowest) }
+
+    /// The part of ``lag`` that does not come from witnesses.
+    package var doubt: Int64 { max(jump, proven.map(excess) ?? 0) }
+
+    private var isContradicted: Bool { witnessed.map(excess) ?? 0 > 0 }
+
+    private func excess(over offset: Int64) -> Int64 {
+        reading.offset - offset > Self.tolerance ? reading.offset - offset : 0
+    }
+
+    /// Takes a new reading, which is how jumps are found and waits end.
+    package mutating func observe(_ now: Reading) {
+        if abs(now.offset - steady.offset) > Self.tolerance { (steady, isConfirmed) = (now, false) }
+        reading = now
+        lowest = min(lowest, now.offset)
+        if jump > 0, abs(now.offset - anchor) <= Self.tolerance { acceptJump() }
+        guard now.monotonic - steady.monotonic >= Self.wait, !isContradicted else { return }
+        accept()
+        // A step to a time that was taken back would otherwise hold new files until that time.
+        for index in steps.indices {
+            steps[index].end = min(steps[index].end, UInt64(clamping: now.wall))
+        }
+    }
+
+    /// Replaces the witnesses, which were compared with the latest reading.
+    ///
+    /// If there are none, the earlier ones still count, because a silent witness has not recanted.
+    package mutating func hear(_ witnesses: [Witness]) {
+        guard let earliest = witnesses.map(\.lead).min() else { return }
+        witnessed = reading.offset + earliest
+        guard !isContradicted, reading.monotonic - steady.monotonic >= Self.settling,
+            witnesses.contains(where: { $0.isIndependent && abs($0.lead) <= Self.tolerance })
+        else { return }
+        accept()
+    }
+
+    /// Trusts the clock and all stored times on an operator's word, until a witness objects.
+    package mutating func confirm() {
+        (anchor, lowest, proven, witnessed) = (reading.offset, reading.offset, nil, nil)
+        (steps, isConfirmed) = ([], true)
+    }
+
+    private mutating func accept() {
+        if jump > 0 { acceptJump() }
+        (anchor, proven) = (reading.offset, nil)
+    }
+
+    /// Records the jump as a step, since it may have corrected a clock that dated files too early.
+    private mutating func acceptJump() {
+        add(step: jump, end: steady.wall + Self.tolerance)
+        lowest = reading.offset
+    }
+
+    private mutating func add(step seconds: Int64, end: Int64) {
+        steps.append(.init(end: UInt64(clamping: end), seconds: UInt64(clamping: seconds)))
+        guard steps.count > Self.stepLimit else { return }
+        let first = steps.removeFirst()
+        steps[0] = .init(
+            end: max(first.end, steps[0].end), seconds: first.seconds + steps[0].seconds)
+    }
+}
+
+extension ClockTrust {
+    /// The state that outlasts a process.
+    package struct Memory: Sendable, Equatable {
+        /// The magnitude that no number reaches, so that sums of them cannot overflow.
+        private static let limit: Int64 = 1 << 48
+
+        fileprivate var reading: Reading
+        fileprivate var anchor, lowest: Int64
+        /// The lower of the proven offset and the clock's.
+        fileprivate var proven: Int64
+        /// The offset of the earliest witness, or the clock's if there is none.
+        fileprivate var witnessed: Int64
+        fileprivate var steps: [TrustedTime.Step]
+
+        /// The stored form, as `docs/reference/format.md` describes it.
+        package var numbers: [Int64] {
+            [reading.wall, reading.monotonic, anchor, lowest, proven, witnessed]
+                + steps.flatMap { [Int64(clamping: $0.end), Int64(clamping: $0.seconds)] }
+        }
+
+        /// Decodes ``numbers``; returns `nil` if they are malformed.
+        package init?(numbers: [Int64]) {
+            guard (6...6 + 2 * ClockTrust.stepLimit).contains(numbers.count),
+                numbers.count.isMultiple(of: 2), numbers.allSatisfy({ $0.magnitude < Self.limit })
+            else { return nil }
+            reading = Reading(wall: numbers[0], monotonic: numbers[1])
+            (anchor, lowest, proven, witnessed) = (numbers[2], numbers[3], numbers[4], numbers[5])
+            steps = stride(from: 6, to: numbers.count, by: 2).map {
+                .init(
+                    end: UInt64(clamping: numbers[$0]), seconds: UInt64(clamping: numbers[$0 + 1]))
+            }
+        }
+
+        fileprivate init(_ trust: ClockTrust) {
+            (reading, anchor, lowest, steps) = (
+                trust.reading, trust.anchor, trust.lowest, trust.steps
+            )
+            proven = min(trust.proven ?? .max, reading.offset)
+            witnessed = trust.witnessed ?? reading.offset
+        }
+
+        /// Returns whether the two differ in more than the passing of time.
+        package func differs(from other: Memory) -> Bool {
+            let offsets = [reading.offset, anchor, lowest, proven, witnessed]
+            let others = [
+                other.reading.offset, other.anchor, other.lowest, other.proven, other.witnessed,
+            ]
+            return steps != other.steps
+                || zip(offsets, others).contains { abs($0 - $1) > ClockTrust.tolerance }
+        }
+    }
+
+    package var memory: Memory { Memory(self) }
+
+    /// Continues from an earlier process.
+    ///
+    /// Unless the machine has kept running (`isSameBoot`), nothing measures the downtime.
+    package init(_ now: Reading, after memory: Memory, isSameBoot: Bool) {
+        let before = memory.reading
+        if isSameBoot, now.monotonic >= before.monotonic {
+            self.init(now)
+            (anchor, lowest, steps) = (memory.anchor, memory.lowest, memory.steps)
+            if before.offset - memory.proven > Self.tolerance { proven = memory.proven }
+            if abs(before.offset - memory.witnessed) > Self.tolerance {
+                witnessed = memory.witnessed
+            }
+            observe(now)
+            return
+        }
+        let lag = before.offset - min(memory.lowest, memory.proven, memory.witnessed)
+        self.init(now, reached: before.wall - lag)
+        steps = memory.steps
+        // The restart may have corrected a clock that had been set back, or was behind a witness.
+        let behind = max(before.offset, memory.anchor, memory.witnessed) - memory.lowest
+        if behind > Self.tolerance { add(step: behind, end: now.wall) }
+    }
+}

@@ -1,0 +1,6 @@
+internal import RPC
+internal import ReplicaControl
+
+extension MasterLink: TimeSource {
+    func leaderTime() async -> StatedTime? { await remote.leaderTime() }
+}

@@ -1,0 +1,189 @@
+#!/usr/bin/env python3
+"""Checks that wrong clocks delete no data: clocks.py [SCENARIO...]
+
+The binary is WEED_BINARY. A preloaded library moves the clocks of single processes, never the machine's. Needs cc.
+"""
+
+import contextlib
+import os
+import subprocess
+import sys
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(ROOT / "tools/lib"))
+from cells import Fault, check
+from erasure_cluster import Cluster, Node
+from harness import LOOPBACK, fail, find_weed, say
+
+JUMP = 40 * 86400
+# Expired volumes are looked for every 5 s, so this covers two rounds.
+ROUNDS = 12
+
+
+class Lab(Cluster):
+    """A cluster in which each process has a named clock."""
+
+    def program(self, identity):
+        return ["env", f"LD_PRELOAD={self.base.parent}/clock.so", f"CLOCK_SHIFT={self.base}/{self.clock}", self.weed]
+
+    def shift(self, clock, seconds):
+        os.symlink(str(seconds), self.base / "next")
+        os.replace(self.base / "next", self.base / clock)
+
+    def begin(self):
+        """Starts a master with the clock `master` and a volume server with the clock `volume`."""
+        self.clock = "master"
+        self.start(0)
+        self.clock = "volume"
+        self.add(1)
+        self.clock = "tool"
+
+    def begin_alone(self):
+        """Starts `weed server` with the clock `server`."""
+        self.clock = "server"
+        port, self.volume_port, directory = self.free_port(), self.free_port(), self.base / "server-data"
+        directory.mkdir()
+        words = ["server", f"-ip={LOOPBACK}", f"-ip.bind={LOOPBACK}", f"-master.port={port}", f"-volume.port={self.volume_port}",
+                 f"-dir={directory}", "-volume.max=20"]
+        self.masters = self.nodes = [Node([*self.program(""), *words], directory, port).start()]
+        self.clock = "tool"
+
+    def store(self, query="ttl=30d"):
+        """Uploads a file that a vacuum would copy, and returns a function that tells whether it is served."""
+        place = self.wait("a file id", lambda: self.ask(f"/dir/assign?writableVolumeCount=1&{query}"))
+        port, path = int(place["url"].split(":")[1]), "/" + place["fid"]
+        status = self.request(port, path + "?ttl=30d", "PUT", b"precious", **{"Content-Type": "image/jpeg"}).status
+        check(status == 201, f"upload: {status}")
+        return lambda: self.request(port, path).body == b"precious"
+
+    def stored(self):
+        """Returns the number of uploaded files in the servers' data files."""
+        return sum(path.read_bytes().count(b"precious") for node in self.nodes for path in node.directory.glob("*.dat"))
+
+    def await_status(self, code, says=""):
+        self.wait(f"status {code}", lambda: self.run("status", code=code, says=says))
+
+
+def ahead_at_start(lab):
+    lab.begin()
+    is_served = lab.store()
+    lab.servers[0].kill()
+    lab.shift("volume", JUMP)
+    lab.servers[0].start()
+    lab.await_status(1, "Clocks differ")
+    check(lab.request(lab.servers[0].port, "/clock/confirm", "POST", b"").status == 409, "a contradicted clock was confirmed")
+    time.sleep(ROUNDS)
+    lab.shift("volume", 0)
+    check(is_served(), "the file is gone")
+    lab.await_status(0)
+
+
+def behind_during_uploads(lab):
+    lab.shift("volume", -JUMP)
+    lab.begin()
+    lab.store()
+    lab.await_status(1, "behind master")
+    lab.shift("volume", 0)
+    lab.await_status(0)
+    lab.servers[0].kill()
+    lab.servers[0].start()
+    time.sleep(ROUNDS)
+    check(lab.stored() == 1, "the file is gone")
+
+
+def behind_for_one_upload(lab):
+    lab.begin()
+    lab.grow("", "-ttl=30d")
+    lab.shift("volume", -JUMP)
+    lab.store()
+    lab.shift("volume", 0)
+    time.sleep(ROUNDS)
+    check(lab.stored() == 1, "the file is gone")
+
+
+def master_ahead(lab):
+    lab.begin()
+    is_served = lab.store()
+    lab.shift("master", JUMP)
+    lab.await_status(1, "Clocks differ")
+    lab.stop(server := lab.servers[0])
+    lab.shift("master", 2 * JUMP)
+    time.sleep(ROUNDS)
+    check(lab.ask("/vol/replicas")["volumes"], "the master forgot the volume")
+    lab.shift("master", 0)
+    lab.join(server)
+    lab.wait("the file", is_served)
+    lab.await_status(0)
+
+
+def lone_server(lab):
+    lab.begin_alone()
+    lab.store()
+    lab.store("")
+    lab.shift("server", JUMP)
+    lab.await_status(1, "A clock has jumped")
+    lab.run("volume vacuum", "-garbageThreshold=0")
+    time.sleep(ROUNDS)
+    check(lab.stored() == 2, "a file is gone")
+    check(lab.request(lab.volume_port, "/clock/confirm", "POST", b"").status == 200, "the clock was not confirmed")
+    lab.wait("the expiry of the volume", lambda: lab.stored() == 1)
+    lab.await_status(0)
+
+
+def offline_compaction(lab):
+    lab.begin()
+    lab.store("")
+    lab.stop(server := lab.servers[0])
+    lab.shift("tool", JUMP)
+    lab.offline("compact", f"-dir={server.directory}", "1", says="kept 1 expired file")
+    check(lab.stored() == 1, "the file is gone")
+    lab.offline("compact", f"-dir={server.directory}", "-trustClock", "1")
+    check(lab.stored() == 0, "the file is left")
+
+
+def backup_ahead(lab):
+    lab.begin()
+    lab.store()
+    lab.run("backup", "-dir=backup", "-generations=1")
+    # New masters do not know the volume, just as if it had expired.
+    lab.close()
+    lab.servers = []
+    lab.start(0)
+    lab.clock = "backup-tool"
+    lab.shift("backup-tool", JUMP)
+    for _ in range(2):
+        lab.run("backup", "-dir=backup", "-rebind", code=None)
+    check(any(b"precious" in path.read_bytes() for path in (lab.base / "backup").rglob("*.dat")), "the backup is gone")
+
+
+SCENARIOS = {scenario.__name__: scenario for scenario in (
+    ahead_at_start, behind_during_uploads, behind_for_one_upload, master_ahead, lone_server, offline_compaction, backup_ahead)}
+
+
+def main():
+    weed = find_weed(None)
+    with tempfile.TemporaryDirectory(prefix="clocks-") as base:
+        subprocess.run(["cc", "-shared", "-fPIC", ROOT / "tools/lib/clock_shift.c", "-o", f"{base}/clock.so", "-ldl"], check=True)
+
+        def passes(name):
+            with contextlib.closing(Lab(weed, Path(base) / name, 60)) as lab:
+                try:
+                    SCENARIOS[name](lab)
+                except (Fault, OSError) as fault:
+                    say(f"{name}: FAILED: {fault}\n" + "\n".join(f"--- {node.name}\n{node.log(4)}" for node in lab.nodes))
+                    return False
+            say(f"{name}: passed")
+            return True
+
+        with ThreadPoolExecutor(4) as pool:
+            if not all(list(pool.map(passes, sys.argv[1:] or SCENARIOS))):
+                fail("a wrong clock did harm")
+
+
+if __name__ == "__main__":
+    main()
