@@ -546,13 +546,7 @@ paths:
       responses:
         "200":
           description: The clock is trusted.
-          content:
-            application/json:
-              schema:
-                type: object
-                required: [time]
-                properties:
-                  time: {type: integer, format: int64, description: "The confirmed time, in Unix seconds."}
+          content: {application/json: {schema: {$ref: "#/components/schemas/ConfirmedClock"}}}
         "401": {$ref: "#/components/responses/NeedsAdmin"}
         "409":
           description: The clock differs from the leader's.
@@ -1955,6 +1949,12 @@ components:
         isChunked: {type: boolean, description: Whether the file is a chunk manifest.}
         deleted: {type: integer, format: int64, description: "When it was deleted, in Unix seconds, if that is known."}
         isMisdated: {type: boolean, description: "Present if `deleted` is in the future, because a clock was ahead."}
+
+    ConfirmedClock:
+      type: object
+      required: [time]
+      properties:
+        time: {type: integer, format: int64, description: "The confirmed time, in Unix seconds."}
 
     ClusterReport:
       type: object
