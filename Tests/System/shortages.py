@@ -80,7 +80,7 @@ class Shortages(small_disk.DiskTest):
             directory.chmod(0o777)
         commands = [["master", "-peers=none", f"-mdir={self.directories[0]}"]] + [
             ["volume", f"-port={port}", f"-master={MASTER}", f"-dir={directory}", "-max=30", "-preStopSeconds=0"]
-            for port, directory in zip((8080, 8081), self.directories[1:])]
+            for port, directory in zip((8080, 8081), self.directories[1:], strict=True)]
         with self.log.open("ab") as file:
             for words in commands:
                 self.servers.append(subprocess.Popen(
@@ -95,7 +95,7 @@ class Shortages(small_disk.DiskTest):
 
     def await_writes(self):
         before = [len(writer.files) for writer in self.writers]
-        self.eventually(lambda: all(len(writer.files) >= count + 10 for writer, count in zip(self.writers, before)), "uploads")
+        self.eventually(lambda: all(len(writer.files) >= count + 10 for writer, count in zip(self.writers, before, strict=True)), "uploads")
 
     def check_status(self):
         status = self.status()
@@ -156,7 +156,7 @@ class Shortages(small_disk.DiskTest):
                         client.sendall(b"GET /1,01aabbccdd HTTP/1.1\r\nHost: a\r\n\r\n")
             self.await_log("ulimit -n")
             for address in MASTER, SECOND:
-                self.eventually(lambda: request("GET", f"{address}/healthz")[0] == 200, "a health check")
+                self.eventually(lambda address=address: request("GET", f"{address}/healthz")[0] == 200, "a health check")
             status, body = request("GET", f"{SECOND}/1,01aabbccdd")
             self.assertEqual(status, 503)
             self.assertIn(b"400 file descriptors", body)

@@ -1654,7 +1654,7 @@ components:
     Vary: {description: "`Accept-Encoding` for a file that is stored as gzip.", schema: {type: string}}
     X-File-Store: {description: "`chunked` for a file that is assembled from chunks.", schema: {type: string}}
     Access-Control-Allow-Methods: {description: The methods of this port., schema: {type: string}}
-    Access-Control-Allow-Headers: {description: Always `*`., schema: {type: string}}
+    Access-Control-Allow-Headers: {description: "`*`, and `Authorization` if it is requested.", schema: {type: string}}
 
   requestBodies:
     Form: {required: true, content: {multipart/form-data: {schema: {$ref: "#/components/schemas/UploadForm"}}}}
@@ -1686,8 +1686,9 @@ components:
       content: {application/json: {schema: {$ref: "#/components/schemas/Upload"}}}
     InvalidUpload:
       description: >-
-        The file id is invalid or zero, the form is malformed, a POST has no content type, the MD5 differs, the file is too large
-        or partial, or `ttl` is invalid or longer than the volume's.
+        The file id is invalid or zero, a POST has neither type nor body, the MD5 differs, the file is too large or partial, or
+        `ttl` is invalid or longer than the volume's. Or the form is malformed, its file contains the boundary or has a transfer
+        encoding, or its name has an unsupported character set.
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     UploadTimedOut:
       description: The body made no progress for 30 s.

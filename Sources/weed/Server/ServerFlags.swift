@@ -78,7 +78,8 @@ struct StoreFlags {
             "dataCenter", default: "", "This server's data center.")
         rack = flags.value("rack", default: "", "This server's rack.")
         idleTimeout = flags.value(
-            "idleTimeout", default: 30, "Idle connection timeout in seconds.")
+            "idleTimeout", default: 30,
+            "Seconds that a connection may be idle, or a download paused.")
         sync = flags.value(
             "sync", default: .always,
             """
