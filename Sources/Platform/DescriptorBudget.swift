@@ -6,15 +6,17 @@ internal import Synchronization
 /// left. The highest numbers form a reserve, and each ``Use`` may reach a certain depth into it.
 /// Volumes, Raft's and the heartbeats' own dials, and the runtime do not ask, and so get the rest.
 package enum DescriptorBudget {
-    /// What a descriptor is for; the raw value is the number of quarters of the reserve that must
+    /// What a descriptor is for; the raw value is the number of eighths of the reserve that must
     /// stay free.
     package enum Use: Int, Sendable {
         /// A connection from a client.
-        case client = 4
-        /// A connection that is, or may turn out to be, from another server.
-        case peer = 2
+        case client = 8
+        /// A gRPC connection, which may come from a client or a server, and may last.
+        case rpc = 4
+        /// An HTTP connection that is kept only if it comes from a server or a health check.
+        case peer = 3
         /// A temporary file or an outgoing connection that serves a request.
-        case request = 1
+        case request = 2
     }
 
     private static let connections = Atomic(0)
@@ -29,7 +31,7 @@ package enum DescriptorBudget {
     static func allows(_ descriptor: CInt, for use: Use, limit: Int, connections: Int) -> Bool {
         // If volumes have taken most descriptors, connections still get half of the rest.
         let reserve = min(max(limit / 8, 16), 2048, connections)
-        return limit - Int(descriptor) - 1 >= reserve * use.rawValue / 4
+        return limit - Int(descriptor) - 1 >= reserve * use.rawValue / 8
     }
 
     /// Counts accepted connections: 1 when one opens, and -1 when it closes.

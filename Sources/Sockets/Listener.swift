@@ -25,9 +25,10 @@ public final class Listener: Sendable {
     /// For a host name, all of its local addresses are bound; `::` also accepts IPv4. `accept` runs
     /// on the connection's loop and must set its `events`. `refused` reports connections that were
     /// closed at once, usually for lack of descriptors, at most once a second. With `tls`, `accept` is called after the
-    /// handshake, and only for connections that the policy admits.
+    /// handshake, and only for connections that the policy admits. `isRPC` selects the port's share
+    /// of the last descriptors.
     public static func start(
-        host: String, port: Int, on loops: Loops, tls: TLSAcceptor? = nil,
+        host: String, port: Int, on loops: Loops, tls: TLSAcceptor? = nil, isRPC: Bool = false,
         refused: @escaping @Sendable (SocketError) -> Void = { _ in },
         accept: @escaping @Sendable (Connection) -> Void
     ) async throws(SocketError) -> Listener {
@@ -39,8 +40,8 @@ public final class Listener: Sendable {
         let accept = tls?.securing(accept, on: loops) ?? accept
         let accepting = sockets.map {
             Acceptor(
-                descriptor: $0, pacing: Pacing.stop(on: $0), loops: loops, refused: refused,
-                accept: accept)
+                descriptor: $0, pacing: Pacing.stop(on: $0), loops: loops,
+                surplusUse: isRPC ? .rpc : .peer, refused: refused, accept: accept)
         }
         let listener = Listener(
             port: Int(PeerName(localOf: sockets[0]).port), loops: loops, accepting: accepting)
@@ -95,6 +96,8 @@ private final class Acceptor {
     private let loops: Loops
     private let descriptor: CInt
     private let pacing: Pacing?
+    /// What a connection counts as once clients have used up their share of the descriptors.
+    private let surplusUse: DescriptorBudget.Use
     private let refused: @Sendable (SocketError) -> Void
     private let accept: @Sendable (Connection) -> Void
     /// A spare descriptor, used to reject connections when the process has run out.
@@ -108,12 +111,13 @@ private final class Acceptor {
     private static let atOnce = 64
 
     init(
-        descriptor: CInt, pacing: Pacing?, loops: Loops,
+        descriptor: CInt, pacing: Pacing?, loops: Loops, surplusUse: DescriptorBudget.Use,
         refused: @escaping @Sendable (SocketError) -> Void,
         accept: @escaping @Sendable (Connection) -> Void
     ) {
         self.descriptor = descriptor
         self.pacing = pacing
+        self.surplusUse = surplusUse
         self.loops = loops
         self.refused = refused
         self.accept = accept
@@ -144,14 +148,14 @@ private final class Acceptor {
             let socket = unsafe weed_accept(descriptor, &bytes, &port)
             if socket >= 0 {
                 let isClient = DescriptorBudget.allows(socket, for: .client)
-                guard isClient || DescriptorBudget.allows(socket, for: .peer) else {
+                guard isClient || DescriptorBudget.allows(socket, for: surplusUse) else {
                     close(socket)
                     tell(.noDescriptor)
                     continue
                 }
                 let peer = PeerName(bytes, port: port)
                 if !peer.address.isLoopback { pacing?.resume(on: socket) }
-                handOut(socket, peer, as: isClient ? .client : .peer)
+                handOut(socket, peer, as: isClient ? .client : surplusUse)
                 continue
             }
             switch errno {

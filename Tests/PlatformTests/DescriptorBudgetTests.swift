@@ -18,7 +18,8 @@ import Testing
     @Test(arguments: [(1024, 128), (65_536, 2048), (100, 16)])
     func eachUseLeavesItsShareOfTheReserve(_ limit: Int, _ reserve: Int) {
         #expect(left(for: .client, limit: limit, files: 20) == reserve)
-        #expect(left(for: .peer, limit: limit, files: 20) == reserve / 2)
+        #expect(left(for: .rpc, limit: limit, files: 20) == reserve / 2)
+        #expect(left(for: .peer, limit: limit, files: 20) == reserve * 3 / 8)
         #expect(left(for: .request, limit: limit, files: 20) == reserve / 4)
     }
 

@@ -166,6 +166,18 @@ class Shortages(small_disk.DiskTest):
             self.check_status()
         self.finish()
 
+    def test_idle_grpc_clients_leave_room_for_health_checks(self):
+        self.begin(["prlimit", "--nofile=400"])
+        with contextlib.ExitStack() as clients:
+            for _ in range(450):
+                client = clients.enter_context(socket.create_connection(("127.0.0.1", 18081)))
+                with contextlib.suppress(OSError):
+                    client.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]))
+            self.await_log("ulimit -n")
+            self.assertEqual(request("GET", f"{SECOND}/healthz")[0], 200)
+            self.await_writes()
+        self.finish()
+
     def test_no_descriptor_at_all(self):
         self.begin()
         with self.limited("nofile", 3):
@@ -211,6 +223,16 @@ class Shortages(small_disk.DiskTest):
             self.eventually(lambda: "ulimit -f" in self.status().stdout, "a report")
             self.assertEqual(self.status().returncode, 1)
             self.check(dict(self.writers[0].files))
+        # The volumes whose writes have failed stay read-only until a restart.
+        self.await_writes()
+        self.read_back()
+        self.stop_servers()
+
+    def test_an_impossible_preallocation_is_no_fault_of_the_directory(self):
+        self.begin()
+        request("GET", f"{MASTER}/vol/grow?count=1&collection=huge&preallocate={1 << 62}")
+        time.sleep(3)
+        self.assertNotIn("takes no writes", self.log.read_text(errors="replace"))
         self.finish()
 
     def test_no_proc(self):

@@ -64,18 +64,18 @@ package final class DiskMonitor: Sendable {
         try longCalls.measure(call)
     }
 
-    /// Like ``measure(_:)``, for a call that writes up to the file offset `end`.
-    func measureWrite<R>(upTo end: UInt64 = 0, _ call: () throws(DiskError) -> R) throws(DiskError)
+    /// Like ``measure(_:)``, for a call that changes the disk.
+    func measureWrite<R>(_ call: () throws(DiskError) -> R) throws(DiskError)
         -> R
     {
-        try writes.observe(upTo: end) { () throws(DiskError) in try measure(call) }
+        try writes.observe { () throws(DiskError) in try measure(call) }
     }
 
-    /// Like ``measureLong(_:)``, for a call that writes up to the file offset `end`.
-    func measureLongWrite<R>(upTo end: UInt64 = 0, _ call: () throws(DiskError) -> R)
+    /// Like ``measureLong(_:)``, for a call that changes the disk.
+    func measureLongWrite<R>(_ call: () throws(DiskError) -> R)
         throws(DiskError) -> R
     {
-        try writes.observe(upTo: end) { () throws(DiskError) in try measureLong(call) }
+        try writes.observe { () throws(DiskError) in try measureLong(call) }
     }
 
     /// Whether the device's queue may be full, so that an event loop must not start reads.

@@ -105,7 +105,7 @@ final class MonitoredFile: DiskFile {
 
     func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) {
         noteWrite(UInt64(bytes.byteCount))
-        try monitor.measureWrite(upTo: offset + UInt64(bytes.byteCount)) { () throws(DiskError) in
+        try monitor.measureWrite { () throws(DiskError) in
             try base.write(bytes, at: offset)
         }
     }
@@ -113,7 +113,7 @@ final class MonitoredFile: DiskFile {
     func write(_ parts: [UnsafeRawBufferPointer], at offset: UInt64) throws(DiskError) {
         let bytes = unsafe parts.reduce(0) { $0 + $1.count }
         noteWrite(UInt64(bytes))
-        try monitor.measureWrite(upTo: offset + UInt64(bytes)) { () throws(DiskError) in
+        try monitor.measureWrite { () throws(DiskError) in
             try unsafe base.write(parts, at: offset)
         }
     }
@@ -121,8 +121,7 @@ final class MonitoredFile: DiskFile {
     func writeUncached(
         _ parts: [UnsafeRawBufferPointer], at offset: UInt64, through buffer: DirectBuffer
     ) throws(DiskError) {
-        let bytes = unsafe parts.reduce(0) { $0 + $1.count }
-        try monitor.measureWrite(upTo: offset + UInt64(bytes)) { () throws(DiskError) in
+        try monitor.measureWrite { () throws(DiskError) in
             try unsafe base.writeUncached(parts, at: offset, through: buffer)
         }
     }
@@ -151,7 +150,7 @@ final class MonitoredFile: DiskFile {
     }
 
     func reserve(at offset: UInt64, length: UInt64) throws(DiskError) {
-        try monitor.measureLongWrite(upTo: offset + length) { () throws(DiskError) in
+        try monitor.measureLongWrite { () throws(DiskError) in
             try base.reserve(at: offset, length: length)
         }
     }
@@ -165,7 +164,7 @@ final class MonitoredFile: DiskFile {
     ) throws(DiskError) {
         noteWrite(length)
         let source = (source as? MonitoredFile)?.base ?? source
-        try monitor.measureLongWrite(upTo: offset + length) { () throws(DiskError) in
+        try monitor.measureLongWrite { () throws(DiskError) in
             try base.copy(from: source, at: sourceOffset, to: offset, length: length)
         }
     }

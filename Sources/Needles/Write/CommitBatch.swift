@@ -363,8 +363,7 @@ struct CommitBatch: ~Copyable {
                 "a failed write could not be rolled back (\(error)); restart after checking the disk"
             )
         }
-        // A limit says nothing against the disk, and the directory's gate keeps track of it.
-        if !error.isNoSpace, error.code != DiskError.fileTooLarge {
+        if !error.isNoSpace {
             volume.becomeReadOnly("writing failed (\(error)); restart after checking the disk")
         }
         return reason

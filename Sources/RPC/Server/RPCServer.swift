@@ -51,7 +51,7 @@ public final class RPCServer: Sendable {
         do {
             let listener = try await Listener.start(
                 host: host.isEmpty ? "0.0.0.0" : host, port: port, on: loops,
-                tls: tls.map { TLSAcceptor($0) },
+                tls: tls.map { TLSAcceptor($0) }, isRPC: true,
                 refused: { [logger = logger.countingRepeats()] in
                     logger.warning("cannot accept a gRPC connection: \($0)")
                 },
