@@ -21,7 +21,8 @@ import Testing
         var received: [UInt8] = []
         var buffer = [UInt8](repeating: 0, count: 4096)
         while received.count / 1000 + dropped.load(ordering: .relaxed) < lines.count {
-            received += buffer.prefix(max(0, unsafe read(ends[0], &buffer, buffer.count)))
+            let count = unsafe read(ends[0], &buffer, buffer.count)
+            received += buffer.prefix(max(0, count))
             try await Task.sleep(for: .milliseconds(1))
         }
         #expect(dropped.load(ordering: .relaxed) > 100)
