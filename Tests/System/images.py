@@ -123,7 +123,10 @@ class Resizing(ServerTest):
             self.expect(fid + ".webp?width=32", "WEBP 32x24 rgbw")
             self.expect(fid.replace(",", "/") + "/b.Jpg?width=32", "JPEG 32x24 rgbw")
             self.expect(fid + ".bin?width=32", data)
-            self.expect(self.store("nameless", data) + "?width=32", f"{kind} 32x24 rgbw")
+            self.expect(self.store("no-extension", data) + "?width=32", data)
+            nameless = self.assign()
+            self.assertEqual(self.request("PUT", nameless, data, {"Content-Type": "application/octet-stream"}).status, 201)
+            self.expect(nameless + "?width=32", f"{kind} 32x24 rgbw")
 
     def test_orientation_is_applied_and_metadata_dropped(self):
         for orientation in range(1, 9):

@@ -38,17 +38,20 @@ extension ReadJob {
         }
     }
 
-    /// Returns the extension in the URL, or else that of the stored name.
+    /// Returns the extension in the URL, or else that of the stored name, which may be empty.
+    ///
+    /// The result is `nil` for a file without a name. A `PUT` stores the file id as its name.
     private func fileExtension(of needle: StoredNeedle, _ manifest: ChunkManifest?) -> Substring? {
         let stored = needle.name.map { String(decoding: $0.readableBytesView, as: UTF8.self) }
         for name in [UploadRules.baseName(request.decodedPath), manifest?.name, stored] {
             guard let name, let dot = name.lastIndex(of: ".") else { continue }
             return name[name.index(after: dot)...]
         }
-        return nil
+        let names = [manifest?.name, stored].compactMap(\.self)
+        return names.allSatisfy { $0.isEmpty || (try? FileID($0)) != nil } ? nil : ""
     }
 
-    /// Resizes to the format that the extension names or, without one, to that of the content.
+    /// Resizes to the format that the extension names or, without a name, to that of the content.
     private func chooseFormat(_ needle: StoredNeedle, _ source: ReadPlan.Source, _ resize: Resize) {
         let proceed = { (name: Substring) in
             guard let format = ImageFormat(extension: name) else { return respondAsStored(needle) }
