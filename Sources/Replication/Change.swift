@@ -74,26 +74,6 @@ package struct Admission: Sendable {
     package func end() { replica.leave(after: drains) }
 }
 
-/// Where to serve a read of a volume that is open on this server.
-package enum ReadRule: Sendable, Hashable {
-    /// Read the local replica.
-    case local
-    /// Read the local replica, which may be stale, so a missing file is 503 instead of 404.
-    case unconfirmed
-    /// Forward to one of these witnesses (members known to be current).
-    ///
-    /// `isMember` says whether the local replica is a member. If no witness responds, a member
-    /// falls back to ``unconfirmed``, and a non-member responds with 503.
-    case witnesses([String], isMember: Bool)
-    /// Forward to the last known members, which the replica remembers in its `.replica` file.
-    ///
-    /// If none of them can serve the read, fall back to ``unconfirmed``. There is no fallback if
-    /// one of them has stored a newer epoch than the local replica.
-    case remembered([String])
-    /// Not known yet; see ``ReplicaHost/awaitReadRule(of:_:)``.
-    case pending
-}
-
 extension NeedleError {
     /// Whether this error guarantees that the replica is unchanged.
     package var isRefusal: Bool {

@@ -51,6 +51,11 @@ final class Replica: Sendable {
         /// waiting.
         var generation: UInt64 = 0
 
+        /// The other members of this replica's epoch, or `nil` if it has none or is no witness.
+        var otherMembers: [String]? {
+            status.isWitness && !isUnmanaged && !peers.isEmpty ? peers : nil
+        }
+
         /// Admits a change outside any epoch, and notes that other replicas may lack it.
         mutating func admitUnreplicated() {
             admitted += 1

@@ -16,9 +16,7 @@ extension ReplicaHost {
     /// Returns `nil` if there are none, or if this replica is not a witness. A result therefore
     /// also shows that this replica has every acknowledged change.
     package func members(of volume: Volume) -> [String]? {
-        replica(volume)?.state.withLock { state in
-            state.status.isWitness && !state.isUnmanaged && !state.peers.isEmpty ? state.peers : nil
-        }
+        replica(volume)?.state.withLock { $0.otherMembers }
     }
 
     /// Returns whether a replica was last activated under the epoch protocol, which implies that no

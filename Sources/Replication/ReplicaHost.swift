@@ -38,6 +38,7 @@ package final class ReplicaHost: Sendable {
     /// Serializes the version check and disk write of each key.
     private let applying = KeyQueues()
     private let table: Mutex<Table>
+    private let hasLeftCluster = Atomic(false)
     private let isStopping = Atomic(false)
 
     /// Creates a host.
@@ -132,8 +133,14 @@ package final class ReplicaHost: Sendable {
         environment.statusChanged()
     }
 
+    /// Notes that this server is about to end its heartbeats for good, although it still serves.
+    ///
+    /// The leader can then exclude its replicas without telling them.
+    package func leaveCluster() { hasLeftCluster.store(true, ordering: .sequentiallyConsistent) }
+
     /// Ends all current and future waits for a replica, because the server is stopping.
     package func stopWaiting() {
+        leaveCluster()
         isStopping.store(true, ordering: .sequentiallyConsistent)
         let replicas = table.withLock { Array($0.replicas.values) }
         for replica in replicas.sorted(by: { $0.volume.id < $1.volume.id }) {
@@ -312,26 +319,49 @@ package final class ReplicaHost: Sendable {
         if !waits { completion(ReplicaHost.ruleWithoutLeader(volume)) }
     }
 
-    private func readRule(_ replica: Replica) -> (rule: ReadRule, generation: UInt64) {
-        let (rule, generation) = replica.state.withLock { state -> (ReadRule, UInt64) in
-            if state.isUnmanaged || state.status.isWitness || state.status.phase.isServing {
-                return (.local, 0)
-            }
-            guard let standby = state.standby else { return (.pending, state.generation) }
-            if standby.isMember, standby.witnesses.isEmpty { return (.unconfirmed, 0) }
-            return (.witnesses(standby.witnesses, isMember: standby.isMember), 0)
-        }
-        let isLate =
-            rule == .pending && environment.now >= replica.openedAt + ReplicaHost.readTimeout
-        return (isLate ? ReplicaHost.ruleWithoutLeader(replica.volume) : rule, generation)
+    /// Returns the next step of a read that has not found `key` in the local replica.
+    package func readStep(
+        afterMissing key: NeedleKey, in volume: Volume, isConfirmed: Bool, mayForward: Bool
+    ) -> ReadStep {
+        let isUnprotected = volume.replication.copies > 1 && members(of: volume) == nil
+        return .afterLocalMiss(
+            isConfirmed: isConfirmed,
+            mayHaveMissedWrite: isUnprotected && (try? volume.isKnown(key)) != true,
+            mayForward: mayForward)
     }
 
-    /// Returns the read rule for a replica that no leader has contacted.
+    /// Returns the next step of a read that has failed in the local replica.
+    package func readStep(afterErrorIn volume: Volume, mayForward: Bool) -> ReadStep {
+        var others = members(of: volume).map(ReadDetour.Peers.known)
+        if others == nil, volume.replication.copies > 1 { others = .lookedUp }
+        return .afterLocalError(others: others, mayForward: mayForward)
+    }
+
+    private func readRule(_ replica: Replica) -> (rule: ReadRule, generation: UInt64) {
+        let hasLeft = hasLeftCluster.load(ordering: .sequentiallyConsistent)
+        let (rule, generation) = replica.state.withLock { state -> (ReadRule, UInt64) in
+            if state.isUnmanaged || state.status.isWitness || state.status.phase.isServing {
+                guard hasLeft, let members = state.otherMembers else { return (.local, 0) }
+                return (.remembered(members, epoch: state.stampEpoch), 0)
+            }
+            guard let standby = state.standby else { return (.pending, state.generation) }
+            if standby.isMember, standby.witnesses.isEmpty {
+                return (hasLeft ? .pending : .unconfirmed, 0)
+            }
+            return (.witnesses(standby.witnesses, isMember: standby.isMember), 0)
+        }
+        guard case .pending = rule,
+            hasLeft || environment.now >= replica.openedAt + ReplicaHost.readTimeout
+        else { return (rule, generation) }
+        return (ReplicaHost.ruleWithoutLeader(replica.volume), generation)
+    }
+
+    /// Returns the read rule for an inactive replica that does not hear from a leader.
     ///
     /// The replica may have lost its membership, so reads try its last known peers first.
     private static func ruleWithoutLeader(_ volume: Volume) -> ReadRule {
-        guard let peers = volume.replicaFile?.peers, !peers.isEmpty else { return .unconfirmed }
-        return .remembered(peers)
+        guard let file = volume.replicaFile, !file.peers.isEmpty else { return .unconfirmed }
+        return .remembered(file.peers, epoch: file.epoch)
     }
 
     // MARK: The table

@@ -296,7 +296,12 @@ public final class VolumeService: Sendable {
     }
 
     /// Fails health checks with 503 so that load balancers divert traffic, but keeps serving.
-    public func drain() { state.withLock { $0.isDraining = true } }
+    ///
+    /// Call it before leaving the cluster. Reads of replicated volumes then go to the other members.
+    public func drain() {
+        replicas.leaveCluster()
+        state.withLock { $0.isDraining = true }
+    }
 
     /// Mounts volumes added to the data directories since startup, and returns a message for each.
     public func loadNewVolumes() async throws -> [String] {

@@ -186,8 +186,42 @@ import Testing
                 rule.value = $0
             }
             try world.wait(for: "a rule") { rule.value != nil }
+            let epoch = try world.volume(id, on: 2).replicaFile?.epoch ?? 0
             try world.expect(
-                rule.value == .remembered(["s0:8080", "s1:8080"]), "the members")
+                rule.value == .remembered(["s0:8080", "s1:8080"], epoch: epoch), "the members")
+        }
+    }
+
+    @Test func anExcludedReplicaRefusesReadsAfterAllHaveRestartedWithoutMasters() {
+        World.play(racks: [3], catching: [.newerEpoch]) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            _ = try world.excludeLastServer(of: id, afterSnapshotOf: [])
+            let current = world.contents(id, on: 0).map { ClientRead.Reply.found($0[1]) }
+            world.elect(after: 60 * second)
+            for machine in world.machines { machine.stop() }
+            for machine in world.machines { machine.start() }
+            try world.run(for: 3 * second)
+            try world.expect(try world.get(1, in: id, on: 2) == .miss(503), "a refusal")
+            try world.expect(try world.get(1, in: id, on: 0) == current, "the file on a member")
+        }
+    }
+
+    @Test func aServerThatHasLeftTheClusterPassesReadsOn() {
+        World.play(racks: [3], catching: [.leaving]) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            if world.plant != .leaving { world.machines[2].server?.host.leaveCluster() }
+            for master in Network.firstMaster..<Network.nodes {
+                world.network.block(from: 2, to: master, until: world.now + 600 * second)
+                world.network.block(from: master, to: 2, until: world.now + 600 * second)
+            }
+            world.machines[1].stop()
+            world.machines[1].start()
+            try world.wait(for: "the exclusion") { world.register.catalog[id]?.members.count == 2 }
+            try world.put(0, in: id, on: 0)
+            try world.delete(1, in: id, on: 0)
+            let current = world.contents(id, on: 0).map { ClientRead.Reply.found($0[0]) }
+            try world.expect(try world.get(0, in: id, on: 2) == current, "the new file")
+            try world.expect(try world.get(1, in: id, on: 2) == .miss(404), "no deleted file")
         }
     }
 

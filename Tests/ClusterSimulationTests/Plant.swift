@@ -84,6 +84,10 @@ enum Plant: String, CaseIterable, Sendable {
     case peerHealth
     /// A replica forgets the other members when it restarts.
     case rememberedPeers
+    /// A replica without a leader overlooks that a peer has stored a newer epoch.
+    case newerEpoch
+    /// A server that has left the cluster still takes its replicas for current.
+    case leaving
     /// A change is begun without asking members that have been quiet.
     case probe
     /// Members do not store an epoch before it is committed.

@@ -308,40 +308,7 @@ extension World {
         }
     }
 
-    func read(_ key: Int, of id: VolumeID, on server: Server, isProxied: Bool = false) {
-        guard let volume = server.volumes[id] else { return }
-        server.host.awaitReadRule(of: volume) { [self] rule in
-            server.after(0) { [self] in
-                guard server.volumes[id] === volume else { return }
-                let others: [String]? =
-                    switch rule {
-                    case .witnesses(let urls, _), .remembered(let urls): urls
-                    default: nil
-                    }
-                if let urls = others {
-                    guard !isProxied,
-                        let witness = pick(from: urls).flatMap({ machine(at: $0).server })
-                    else { return }
-                    coverage.count("proxied reads")
-                    return witness.after(millisecond) {
-                        self.read(key, of: id, on: witness, isProxied: true)
-                    }
-                }
-                guard !volume.mayBeOutdated(NeedleKey(key + 1)) else {
-                    return coverage.count("reads refused for a gap")
-                }
-                var content = Content.damaged
-                do {
-                    content = Content(try volume.read(NeedleKey(key + 1), cookie: Oracle.cookie))
-                } catch let error as NeedleError where error.isBaseUnreachable {
-                    return coverage.count("reads without a base")
-                } catch {
-                    coverage.count("reads of damaged files")
-                    shards.checkDamage(of: id)
-                }
-                content = checked(content, key: key, of: id)
-                if rule == .local { checkRead(content, key: key, of: id, on: server) }
-            }
-        }
+    func read(_ key: Int, of id: VolumeID, on server: Server) {
+        ClientRead(key: key, id: id, server: server) { _ in }.start()
     }
 }

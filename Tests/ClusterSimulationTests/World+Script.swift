@@ -119,6 +119,15 @@ extension World {
         try expect(isDone, "a delete to succeed", line: line)
     }
 
+    /// Returns what a server replies to a client's read.
+    func get(_ key: Int, in id: VolumeID, on number: Int) throws -> ClientRead.Reply? {
+        guard let server = machines[number].server else { return nil }
+        let reply = Box<ClientRead.Reply?>(nil)
+        ClientRead(key: key, id: id, server: server) { reply.value = $0 }.start()
+        try wait(for: "an answer") { reply.value != nil }
+        return reply.value
+    }
+
     /// Submits a request, and calls `meanwhile` after each event until its job has ended.
     @discardableResult
     func perform(

@@ -25,9 +25,7 @@ struct ChunkError: Error, Equatable, CustomStringConvertible {
 /// Methods are called on the event loop, and call `then` on it once, possibly synchronously.
 protocol ChunkFetcher: Sendable {
     /// Opens a reader of a chunk's decompressed content, or fails with `ChunkError`.
-    func open(
-        _ chunk: FileID, on loop: Loop,
-        then: @escaping (Result<any ContentReader, any Error>) -> Void)
+    func open(_ chunk: FileID, on loop: Loop, then: @escaping ChunkCompletion)
     /// Calls `then` with the error of the first missing or unavailable chunk, or with `nil` if it
     /// finds none.
     ///
@@ -55,10 +53,7 @@ struct LocalChunkFetcher: ChunkFetcher {
         self.remote = remote
     }
 
-    func open(
-        _ chunk: FileID, on loop: Loop,
-        then: @escaping (Result<any ContentReader, any Error>) -> Void
-    ) {
+    func open(_ chunk: FileID, on loop: Loop, then: @escaping ChunkCompletion) {
         guard let volume = store.volume(chunk.volume) else {
             if let shards = seaweedFS.host.volume(chunk.volume) {
                 return open(chunk, in: shards, loop, then)
@@ -66,29 +61,43 @@ struct LocalChunkFetcher: ChunkFetcher {
             guard let remote else { return then(.failure(absence(of: chunk))) }
             return remote.open(chunk, on: loop, then: then)
         }
-        let unconfirmed: ChunkOpener = { open(chunk, in: volume, isConfirmed: false, loop, $0) }
         replicas.withReadRule(of: volume, on: loop) { rule in
-            switch rule {
-            case .local: open(chunk, in: volume, isConfirmed: true, loop, then)
-            case .unconfirmed, .pending: unconfirmed(then)
-            case .remembered(let members):
-                guard let remote else { return unconfirmed(then) }
-                then(
-                    .success(remote.reader(of: chunk, at: members, on: loop, fallback: unconfirmed))
-                )
-            case .witnesses(let witnesses, let isMember):
-                guard let remote else { return then(.failure(LocalChunkFetcher.stale(chunk))) }
-                guard !witnesses.isEmpty else { return remote.open(chunk, on: loop, then: then) }
-                let fallback = isMember ? unconfirmed : nil
-                then(
-                    .success(remote.reader(of: chunk, at: witnesses, on: loop, fallback: fallback)))
+            perform(.first(under: rule, mayForward: mayForward), for: chunk, in: volume, loop, then)
+        }
+    }
+
+    private var mayForward: Bool { remote != nil }
+
+    /// Carries out a step of a chunk's read; `localError` is that of an earlier local attempt.
+    private func perform(
+        _ step: ReadStep, for chunk: FileID, in volume: Volume, localError: (any Error)? = nil,
+        _ loop: Loop, _ then: @escaping ChunkCompletion
+    ) {
+        switch step {
+        case .readLocally(let isConfirmed):
+            open(chunk, in: volume, isConfirmed: isConfirmed, loop, then)
+        case .ask(let detour):
+            let goOn: RemoteChunk.Fallback = { misses, then in
+                let next = ReadStep.after(misses, from: detour)
+                perform(next, for: chunk, in: volume, localError: localError, loop, then)
             }
+            guard let remote else { return goOn(ReadMisses(), then) }
+            remote.locate(detour.peers, of: volume.id, on: loop) { peers in
+                let servers = ChunkServers(
+                    peers, for: chunk, remote, on: loop, skipsSlowPeers: detour.skipsSlowPeers)
+                then(.success(RemoteChunk(servers, fallback: goOn)))
+            }
+        case .notFound: then(.failure(ChunkError(status: 404, fileID: chunk)))
+        case .failed: then(.failure(localError ?? ChunkError(status: 500, fileID: chunk)))
+        case .unavailable:
+            let reason = "its replica here may be stale, try again"
+            then(.failure(ChunkError(status: 503, fileID: chunk, reason: reason)))
         }
     }
 
     private func open(
         _ chunk: FileID, in shards: SeaweedFSVolume, _ loop: Loop,
-        _ then: @escaping (Result<any ContentReader, any Error>) -> Void
+        _ then: @escaping ChunkCompletion
     ) {
         let pool = seaweedFS.pool
         let find = { @Sendable in
@@ -109,13 +118,9 @@ struct LocalChunkFetcher: ChunkFetcher {
         }
     }
 
-    private static func stale(_ chunk: FileID) -> ChunkError {
-        ChunkError(status: 503, fileID: chunk, reason: "its replica here may be stale, try again")
-    }
-
     private func open(
         _ chunk: FileID, in volume: Volume, isConfirmed: Bool, _ loop: Loop,
-        _ then: @escaping (Result<any ContentReader, any Error>) -> Void
+        _ then: @escaping ChunkCompletion
     ) {
         let pool = directories[volume].readers(of: volume)
         loop.run({ try Self.find(chunk, in: volume) }, on: pool) { result in
@@ -124,18 +129,14 @@ struct LocalChunkFetcher: ChunkFetcher {
                 then(.success(InflateReader(body, pool: pool, on: loop)))
             case .success((let body, isGzip: false)):
                 then(.success(StoredReader(body, pool: pool, on: loop)))
+            case .failure(let error as ChunkError) where error.status == 404:
+                let next = replicas.readStep(
+                    afterMissing: chunk.key, in: volume, isConfirmed: isConfirmed,
+                    mayForward: mayForward)
+                perform(next, for: chunk, in: volume, loop, then)
             case .failure(let error):
-                let isMissing = (error as? ChunkError)?.status == 404
-                if isMissing, !isConfirmed { return then(.failure(LocalChunkFetcher.stale(chunk))) }
-                if let remote, let members = replicas.members(of: volume) {
-                    guard !isMissing, !members.isEmpty else { return then(.failure(error)) }
-                    return then(.success(remote.reader(of: chunk, at: members, on: loop)))
-                }
-                // Another replica may have the chunk intact.
-                guard let remote, volume.replication.copies > 1 else {
-                    return then(.failure(error))
-                }
-                remote.open(chunk, on: loop) { then($0.mapError { _ in error }) }
+                let next = replicas.readStep(afterErrorIn: volume, mayForward: mayForward)
+                perform(next, for: chunk, in: volume, localError: error, loop, then)
             }
         }
     }
@@ -227,18 +228,14 @@ struct LocalChunkFetcher: ChunkFetcher {
         // The index is unavailable, so leave any error to the read.
         case .opening, .failed: return true
         case .open(let volume):
-            switch replicas.readRule(of: volume) {
-            case .local: break
-            case .witnesses(_, isMember: false): return nil
-            // The replica may be stale, so leave the decision to the read.
-            case .witnesses, .remembered, .unconfirmed, .pending: return true
-            }
+            // If the replica may be stale, leave the decision to the read.
+            guard replicas.readRule(of: volume) == .local else { return true }
             if volume.mayBeOutdated(chunk.key) || (try? volume.isLive(chunk.key)) ?? true {
                 return true
             }
-            let mayBeElsewhere =
-                volume.replication.copies > 1 && replicas.members(of: volume) == nil
-            return remote != nil && mayBeElsewhere ? nil : false
+            let next = replicas.readStep(
+                afterMissing: chunk.key, in: volume, isConfirmed: true, mayForward: mayForward)
+            return next == .notFound ? false : nil
         }
     }
 

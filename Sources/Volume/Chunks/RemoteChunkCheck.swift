@@ -1,5 +1,6 @@
 import HTTPClient
 import Model
+import Replication
 import Sockets
 import Synchronization
 
@@ -49,8 +50,7 @@ private final class RemoteChunkCheck {
         reader.locationCache.find(chunk.volume, copies: 1, on: loop) { [self] result in
             switch result {
             case .success(let locations):
-                let missing = ChunkError(status: 404, fileID: chunk)
-                ask(locations.shuffled()[...], of: locations, else: missing)
+                check(chunk, at: ChunkServers(locations, for: chunk, reader, on: loop))
             case .failure(let error):
                 let reason = error.message(for: chunk.volume, copies: 1)
                 end(ChunkError(status: 503, fileID: chunk, reason: reason))
@@ -58,44 +58,18 @@ private final class RemoteChunkCheck {
         }
     }
 
-    /// Tries each replica in turn, and ends with `error` if none can serve the chunk.
-    ///
-    /// After a failure other than 404, the volume may have moved, so it is looked up once more.
-    /// `all` lists the servers from the first lookup, and is `nil` after the second lookup.
-    private func ask(_ locations: ArraySlice<String>, of all: [String]?, else error: ChunkError) {
-        let chunk = error.fileID
-        guard let location = locations.first else {
-            guard let all, error.status != 404 else { return end(error) }
-            return reader.locationCache.find(chunk.volume, besides: all, on: loop) { [self] in
-                ask($0[...], of: nil, else: error)
-            }
-        }
+    private func check(_ chunk: FileID, at servers: ChunkServers) {
         // With this condition, the peer responds 304 for an existing chunk without decoding its
         // content.
-        var headers = [(name: "If-None-Match", value: "*")]
-        if let token = reader.token(chunk) {
-            headers.append((name: "Authorization", value: "Bearer \(token)"))
-        }
-        var request = ClientRequest(
-            address: location,
-            head: ClientRequest.head(
-                "HEAD", "/\(chunk)?proxied=true", to: location, headers: headers))
-        (request.isHead, request.isForClient) = (true, true)
-        request.timeout = ReplicaUpload.timeout
-        reader.client.send(request, on: loop) { [self] result in
-            let rest = locations.dropFirst()
+        let condition = (name: "If-None-Match", value: "*")
+        servers.send("HEAD", condition, accepts: { !ReadMisses.isMiss($0) }) { [self] result in
             switch result {
-            case .success(let response) where response.status == 404:
-                ask(rest, of: all, else: error)
-            case .success(let response) where response.status >= 500:
-                ask(rest, of: all, else: ChunkError(status: response.status, fileID: chunk))
             case .success(let response):
                 if [200, 304].contains(response.status) { reader.seen.add(chunk) }
                 done()
-            case .failure(let fault):
-                ask(
-                    rest, of: all,
-                    else: ChunkError(status: 502, fileID: chunk, reason: fault.description))
+            case .failure(let error) where error.status == 404: end(error)
+            case .failure(let error):
+                servers.findOthers { $0 ? self.check(chunk, at: servers) : self.end(error) }
             }
         }
     }

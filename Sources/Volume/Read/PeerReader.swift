@@ -6,6 +6,7 @@ import Metrics
 import Model
 import Needles
 import Platform
+import Replication
 import Sockets
 import Synchronization
 
@@ -41,125 +42,29 @@ struct PeerReader: ChunkFetcher {
         access.policy.readTokens.sign(chunk.description, for: .server)
     }
 
-    /// Returns a reader that fetches a chunk from one of the servers in `locations`.
-    ///
-    /// If every server is unreachable or responds with 503 on the first read, the reader switches
-    /// to `fallback`, if given. In other cases in which all servers fail, it asks the master once
-    /// for other locations.
-    func reader(
-        of chunk: FileID, at locations: [String], on loop: Loop, fallback: ChunkOpener? = nil
-    ) -> any ContentReader {
-        RemoteChunk(
-            chunk, locations: locations.shuffled(), self, token: token(chunk), on: loop,
-            fallback: fallback)
+    /// Calls `then` with the addresses of `peers`, or with none if their lookup fails.
+    func locate(
+        _ peers: ReadDetour.Peers, of volume: VolumeID, on loop: Loop,
+        then: @escaping ([String]) -> Void
+    ) {
+        switch peers {
+        case .known(let addresses): then(addresses)
+        case .lookedUp:
+            locationCache.find(volume, copies: 1, on: loop) { then((try? $0.get()) ?? []) }
+        }
     }
 
-    func open(
-        _ chunk: FileID, on loop: Loop,
-        then: @escaping (Result<any ContentReader, any Error>) -> Void
-    ) {
+    func open(_ chunk: FileID, on loop: Loop, then: @escaping ChunkCompletion) {
         locationCache.find(chunk.volume, copies: 1, on: loop) { result in
             switch result {
             case .success(let locations) where locations.isEmpty:
                 then(.failure(ChunkError(status: 404, fileID: chunk)))
-            case .success(let locations): then(.success(reader(of: chunk, at: locations, on: loop)))
+            case .success(let locations):
+                then(.success(RemoteChunk(ChunkServers(locations, for: chunk, self, on: loop))))
             case .failure(let error):
                 let reason = error.message(for: chunk.volume, copies: 1)
                 then(.failure(ChunkError(status: 503, fileID: chunk, reason: reason)))
             }
-        }
-    }
-}
-
-/// A function that opens a chunk and passes the result to a callback, on the event loop.
-typealias ChunkOpener = (@escaping (Result<any ContentReader, any Error>) -> Void) -> Void
-
-/// Reads a chunk on another server, a range at a time.
-private final class RemoteChunk: ContentReader {
-    private let chunk: FileID
-    private let reader: PeerReader
-    private let token: String?
-    private let loop: Loop
-    private var locations: [String]
-    /// The servers that the reader started with, which are excluded when it asks the master for
-    /// more.
-    ///
-    /// This is `nil` after that request, so that the master is asked only once.
-    private var initialLocations: [String]?
-    /// An alternative way to open the chunk, used if all servers are unavailable.
-    ///
-    /// It is discarded as soon as a server responds with a status other than 503.
-    private var fallback: ChunkOpener?
-    private var replacement: (any ContentReader)?
-
-    init(
-        _ chunk: FileID, locations: [String], _ reader: PeerReader, token: String?,
-        on loop: Loop,
-        fallback: ChunkOpener?
-    ) {
-        self.chunk = chunk
-        self.locations = locations
-        initialLocations = locations
-        self.reader = reader
-        self.token = token
-        self.loop = loop
-        self.fallback = fallback
-    }
-
-    func read(
-        at offset: UInt64, count: Int, then: @escaping (Result<ByteBuffer, any Error>) -> Void
-    ) {
-        if let replacement { return replacement.read(at: offset, count: count, then: then) }
-        guard let location = locations.first else {
-            return then(.failure(ChunkError(status: 404, fileID: chunk)))
-        }
-        var headers = [
-            (name: "Range", value: "bytes=\(offset)-\(offset + UInt64(max(count, 1)) - 1)")
-        ]
-        if let token { headers.append((name: "Authorization", value: "Bearer \(token)")) }
-        var request = ClientRequest(
-            address: location,
-            head: ClientRequest.head(
-                "GET", "/\(chunk)?proxied=true", to: location, headers: headers))
-        (request.timeout, request.isForClient) = (ReplicaUpload.timeout, true)
-        reader.client.send(request, on: loop) { [self] result in
-            if case .success(let response) = result, response.status != 503 { fallback = nil }
-            let error: ChunkError
-            switch result {
-            case .success(let response) where response.status == 206:
-                guard response.body.readableBytes > 0, response.body.readableBytes <= count else {
-                    return then(.failure(ContentEndedEarly(offset: offset)))
-                }
-                return then(.success(response.body))
-            case .success(let response):
-                error = ChunkError(status: response.status, fileID: chunk)
-            case .failure(let fault):
-                error = ChunkError(status: 502, fileID: chunk, reason: fault.description)
-            }
-            // Fail over to the next replica for the rest of the chunk.
-            guard locations.count > 1 else {
-                return findAnother { isFound in
-                    isFound
-                        ? self.read(at: offset, count: count, then: then) : then(.failure(error))
-                }
-            }
-            locations.removeFirst()
-            read(at: offset, count: count, then: then)
-        }
-    }
-
-    /// Looks for another source after the last known one has failed.
-    private func findAnother(_ then: @escaping (_ isFound: Bool) -> Void) {
-        if let fallback = fallback.take() {
-            return fallback { [self] result in
-                replacement = try? result.get()
-                then(replacement != nil)
-            }
-        }
-        guard let tried = initialLocations.take() else { return then(false) }
-        reader.locationCache.find(chunk.volume, besides: tried, on: loop) { [self] others in
-            if !others.isEmpty { locations = others }
-            then(!others.isEmpty)
         }
     }
 }
@@ -199,7 +104,7 @@ private struct ReadFailover {
         }
         proxy.send(message, over: reader.client) { [deadline] head in
             deadline?.cancel()
-            guard head.status == 404 || head.status >= 500 else {
+            guard ReadMisses.isMiss(head.status) else {
                 return relay(head, proxy.stream(head))
             }
             // The server may no longer have the volume.

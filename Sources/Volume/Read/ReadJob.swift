@@ -22,12 +22,8 @@ struct ReadJob: Sendable {
     var isConfirmed = true
     var isInSeaweedFSShards = false
 
-    /// A copy of this job for a local replica that may be stale.
-    var unconfirmed: ReadJob {
-        var job = self
-        job.isConfirmed = false
-        return job
-    }
+    /// Whether the read may be passed to another replica.
+    var mayForward: Bool { context.locationCache != nil && !request.isFromServer }
 
     /// The worker threads for blocking reads of the local replica.
     var pool: WorkerPool {
@@ -37,8 +33,35 @@ struct ReadJob: Sendable {
 
     var includesDeleted: Bool { ask.query?.includesDeleted ?? false }
 
+    /// Carries out a step of the read; `localFailure` is the response to an earlier local error.
+    func perform(_ step: ReadStep, in volume: Volume, localFailure: ReadResponse? = nil) {
+        switch step {
+        case .readLocally(isConfirmed: true): read(volume)
+        case .readLocally(isConfirmed: false):
+            var job = self
+            job.isConfirmed = false
+            job.read(volume)
+        case .ask(let detour):
+            let goOn = { (misses: ReadMisses) in
+                perform(.after(misses, from: detour), in: volume, localFailure: localFailure)
+            }
+            guard let forwarder = context.forwarder else { return goOn(ReadMisses()) }
+            forwarder.locate(detour.peers, of: volume.id, on: exchange.loop) { peers in
+                forwarder.forward(
+                    self, to: peers.shuffled(), skipsSlowPeers: detour.skipsSlowPeers,
+                    otherwise: goOn)
+            }
+        case .notFound: send(.failure(404))
+        case .failed: send(localFailure ?? .failure(500))
+        case .unavailable(let epoch):
+            var response = ReadResponse.unavailable
+            if let epoch { response.extras.append((ReadMisses.epochHeader, "\(epoch)")) }
+            send(response)
+        }
+    }
+
     /// Serves the read from the local replica.
-    func read(_ volume: Volume) {
+    private func read(_ volume: Volume) {
         if let isOutdated = volume.mayBeOutdatedCached(fileID.key) {
             return read(volume, mayBeOutdated: isOutdated)
         }
@@ -53,9 +76,7 @@ struct ReadJob: Sendable {
     private func read(_ volume: Volume, mayBeOutdated: Bool) {
         let (key, cookie) = (fileID.key, fileID.cookie)
         guard !mayBeOutdated else {
-            let response = ReadResponse.failure(500, message: volume.gapRefusal + "\n")
-            if !RemoteRead.tryOthers(self, else: response) { send(response) }
-            return
+            return recover(from: .failure(500, message: volume.gapRefusal + "\n"))
         }
         do {
             switch try volume.readCached(key, cookie: cookie, includeDeleted: includesDeleted) {
@@ -113,18 +134,19 @@ struct ReadJob: Sendable {
         }
     }
 
-    /// Responds when the local replica lacks the file: with 404, or with 503 if the replica may be
-    /// stale.
-    ///
-    /// In compatibility mode the local replica may have missed the write, so the other replicas are
-    /// tried before a 404.
+    /// Goes on after the file was not found; `volume` is `nil` for SeaweedFS's shards.
     func notFound(_ volume: Volume?) {
-        guard isConfirmed else { return send(.unavailable) }
-        guard let volume, volume.replication.copies > 1,
-            context.replicas.members(of: volume) == nil,
-            (try? volume.isKnown(fileID.key)) != true,
-            RemoteRead.tryOthers(self, else: .failure(404))
-        else { return send(.failure(404)) }
+        guard let volume else { return send(.failure(404)) }
+        let step = context.replicas.readStep(
+            afterMissing: fileID.key, in: volume, isConfirmed: isConfirmed, mayForward: mayForward)
+        perform(step, in: volume)
+    }
+
+    /// Goes on after the file could not be read here, and sends `failure` if no replica has it.
+    private func recover(from failure: ReadResponse) {
+        guard let volume = context.store.volume(fileID.volume) else { return send(failure) }
+        let step = context.replicas.readStep(afterErrorIn: volume, mayForward: mayForward)
+        perform(step, in: volume, localFailure: failure)
     }
 
     /// Plans a response on a worker thread; returns `nil` if the file has gone meanwhile.
@@ -310,13 +332,11 @@ struct ReadJob: Sendable {
             if error.lacksShards { context.failures.noteUnavailable() }
             var response = ReadResponse.failure(503, message: "\(error)\n")
             response.extras = ReadResponse.unavailable.extras
-            if !RemoteRead.tryOthers(self, else: response) { send(response) }
-            return
+            return recover(from: response)
         }
         context.failures.report(fileID, error)
         let message = (error as? ChunkManifestError).map { "\($0)\n" } ?? ""
         let response = ReadResponse.failure(500, message: message)
-        if error is NeedleError, RemoteRead.tryOthers(self, else: response) { return }
-        send(response)
+        if error is NeedleError { recover(from: response) } else { send(response) }
     }
 }

@@ -31,15 +31,7 @@ enum ReadPath {
             request: request, ask: ReadRequest(request, urlName: urlName), exchange: exchange,
             fileID: fileID, context: context)
         context.replicas.withReadRule(of: volume, on: exchange.loop) { rule in
-            switch rule {
-            case .local: job.read(volume)
-            case .unconfirmed, .pending: job.unconfirmed.read(volume)
-            case .remembered(let members): RemoteRead.ask(remembered: members, of: volume, job)
-            case .witnesses(let witnesses, let isMember):
-                RemoteRead.ask(witnesses, job) { _ in
-                    isMember ? job.unconfirmed.read(volume) : job.send(.unavailable)
-                }
-            }
+            job.perform(.first(under: rule, mayForward: job.mayForward), in: volume)
         }
     }
 }

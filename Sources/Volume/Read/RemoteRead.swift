@@ -7,32 +7,19 @@ internal import Needles
 import Replication
 internal import Sockets
 
-/// A summary of the responses from servers that did not deliver a file.
-struct ReadMisses {
-    /// A server said that there is no such file.
-    var hasNotFound = false
-    /// A server has the volume and failed to read the file.
-    var hasFailed = false
-    /// A server did not say whether the file exists.
-    var isUncertain = false
-    /// A server asked for the read to be repeated later.
-    var isTemporary = false
-    /// The epochs that peers have stored on disk, as reported in ``epochHeader``.
-    ///
-    /// A peer sends that header when it refuses a read because it has not heard from a leader yet.
-    var storedEpochs: [UInt64] = []
-
+extension ReadMisses {
+    /// The header in which a replica that is out of touch with the leader names its stored epoch.
     static let epochHeader: StaticString = "x-stored-epoch"
+
+    /// Returns whether a response with this status is a reason to try another server.
+    static func isMiss(_ status: Int) -> Bool { status == 404 || status >= 500 }
 
     /// Returns these misses plus one more; `head` is `nil` if the server did not respond.
     func adding(_ head: ResponseHead?) -> ReadMisses {
         var misses = self
-        if head?.status == 404 { misses.hasNotFound = true } else { misses.isUncertain = true }
-        if head?.status == 500 { misses.hasFailed = true }
+        let epoch = head.flatMap { $0.withHeader(ReadMisses.epochHeader, MemberMessage.number) }
+        misses.add(status: head?.status, storedEpoch: epoch)
         if head?.header("retry-after") != nil { misses.isTemporary = true }
-        if let head, let epoch = head.withHeader(ReadMisses.epochHeader, MemberMessage.number) {
-            misses.storedEpochs.append(epoch)
-        }
         return misses
     }
 }
@@ -53,7 +40,7 @@ private struct VolumeUnusable: Error, CustomStringConvertible {
     var description: String { "its volume is unavailable: \(reason)" }
 }
 
-/// Serves reads that the local disk cannot satisfy, by proxying or redirecting them.
+/// Serves reads of volumes that are not open here, by proxying or redirecting them.
 enum RemoteRead {
     /// Serves a read of a volume that is not open here, according to the configured ``ReadMode``.
     ///
@@ -103,68 +90,6 @@ enum RemoteRead {
             }
         }
         return mode == .redirect || context.forwarder != nil ? mode : nil
-    }
-
-    /// Proxies a read because the local replica may be stale; calls `otherwise` if no peer is
-    /// available.
-    ///
-    /// A request that another server has already forwarded gets the response `refusal`: serving it
-    /// locally could return stale data, and forwarding it again could create a loop.
-    static func ask(
-        _ peers: [String], _ job: ReadJob, skipsSlowPeers: Bool = false,
-        refusal: ReadResponse = .unavailable, otherwise: @escaping (ReadMisses) -> Void
-    ) {
-        guard !job.request.isFromServer, let forwarder = job.context.forwarder else {
-            return job.send(refusal)
-        }
-        forwarder.forward(job, to: peers.shuffled(), skipsSlowPeers: skipsSlowPeers) { misses in
-            // Corruption on a peer must not cause an old local version to be served.
-            if misses.hasFailed { return job.send(.failure(500)) }
-            misses.hasNotFound ? job.send(.failure(404)) : otherwise(misses)
-        }
-    }
-
-    /// Serves a read when the local replica has not heard from a leader since it was opened.
-    ///
-    /// The replica may have lost its membership and missed writes meanwhile. So the read goes first
-    /// to `members`, the other members that it last stored on disk. If none is available, the local
-    /// replica serves the read, unless a peer reports a newer epoch.
-    static func ask(remembered members: [String], of volume: Volume, _ job: ReadJob) {
-        let epoch = volume.replicaFile?.epoch ?? 0
-        var refusal = ReadResponse.unavailable
-        refusal.extras.append((ReadMisses.epochHeader, "\(epoch)"))
-        ask(members, job, skipsSlowPeers: true, refusal: refusal) { misses in
-            // A stored epoch is the epoch number plus the catalog's 64-bit id (its authority).
-            // Within one catalog the id cancels out, so a small positive difference means that the
-            // peer has a newer epoch. An epoch of another catalog gives a huge difference.
-            let isBehind = misses.storedEpochs.contains {
-                $0 != 0 && (1..<epochLimit).contains($0 &- epoch)
-            }
-            isBehind ? job.send(.unavailable) : job.unconfirmed.read(volume)
-        }
-    }
-
-    /// Tries the other replicas for a file that is unreadable here, and sends `failure` if none has
-    /// it.
-    ///
-    /// Returns `false`, without responding, if the read cannot be forwarded.
-    static func tryOthers(_ job: ReadJob, else failure: ReadResponse) -> Bool {
-        let context = job.context
-        guard let locationCache = context.locationCache, let forwarder = context.forwarder,
-            let volume = context.store.volume(job.fileID.volume), !job.request.isFromServer
-        else { return false }
-        let ask = { (locations: [String]) in
-            forwarder.forward(job, to: locations.shuffled()) { _ in job.send(failure) }
-        }
-        if let members = context.replicas.members(of: volume) {
-            ask(members)
-            return true
-        }
-        guard volume.replication.copies > 1 else { return false }
-        locationCache.find(volume.id, copies: 1, on: job.exchange.loop) {
-            ask((try? $0.get()) ?? [])
-        }
-        return true
     }
 
     /// Returns the response to send if no other server has the volume.

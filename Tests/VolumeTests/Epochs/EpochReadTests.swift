@@ -22,12 +22,16 @@ struct EpochReadTests {
             try await cluster.plant([3], as: Self.added, on: 0)
             for id in [Self.changed, Self.deleted] { try await cluster.plant([1], as: id, on: 1) }
             try await cluster.activate([0], 1, others: [cluster[1].service.url])
-            try await cluster.makeVolume(4, on: [1], replication: 0)
-            let json = #"{"size":1,"chunks":[{"fid":"\#(Self.changed)","offset":0,"size":1}]}"#
-            let stored = try await cluster[1].post("/\(Self.manifest)?cm=true", Array(json.utf8))
-            #expect(stored.status == 201)
+            try await addManifest(to: cluster)
             try await body(cluster)
         }
+    }
+
+    private func addManifest(to cluster: CopiesFixture) async throws {
+        try await cluster.makeVolume(4, on: [1], replication: 0)
+        let json = #"{"size":1,"chunks":[{"fid":"\#(Self.changed)","offset":0,"size":1}]}"#
+        let stored = try await cluster[1].post("/\(Self.manifest)?cm=true", Array(json.utf8))
+        #expect(stored.status == 201)
     }
 
     /// The byte of each file, or the status.
@@ -58,6 +62,8 @@ struct EpochReadTests {
                     }
                 }
                 #expect(try await cluster[1].send("GET", "/\(Self.changed)").status == 503)
+                try await addManifest(to: cluster)
+                #expect(try await cluster[1].send("GET", "/\(Self.manifest)").status == 503)
                 for _ in 0..<3 {
                     #expect(try await cluster[0].send("GET", "/\(Self.changed)").body == [0])
                 }
@@ -76,7 +82,21 @@ struct EpochReadTests {
             #expect(try await read(cluster[1], "?proxied=true") == [503, 503, 503, 2])
             await cluster.stop(0)
             #expect(
-                try await read(cluster[1]) == (isMember ? [1, 1, 503, 1] : [503, 503, 503, 500]))
+                try await read(cluster[1]) == (isMember ? [1, 1, 503, 1] : [503, 503, 503, 503]))
+        }
+    }
+
+    @Test("a server that has left the cluster serves its own content only if no member answers")
+    func stopping() async throws {
+        try await run { cluster in
+            try await cluster.activate([1], 1, others: [cluster[0].service.url])
+            #expect(try await read(cluster[1]) == [1, 1, 404, 1])
+            cluster[1].service.drain()
+            #expect(try await read(cluster[1]) == [2, 404, 3, 2])
+            cluster[0].service.drain()
+            #expect(try await read(cluster[1]) == [1, 1, 503, 1])
+            try await cluster.activate([0], 2, others: [cluster[1].service.url])
+            #expect(try await read(cluster[1]) == [503, 503, 503, 503])
         }
     }
 
