@@ -17,10 +17,14 @@ internal import ReplicaControl
 package struct Scheduler: Sendable {
     /// The maximum number of queued requests, which are jobs that a caller asked for.
     package static let waitingLimit = 10_000
+    /// The further places in the queue that only creations may take, because uploads wait for them.
+    private static let creationReserve = 1024
     /// The maximum number of ended jobs kept for listings.
     package static let endedLimit = 1000
-    /// The maximum number of rows, timers or waiting requests examined in one batch.
+    /// The maximum number of rows or timers examined in one batch.
     static let pageLimit = 512
+    /// The maximum number of blocked requests examined in one batch.
+    private static let blockedLimit = 256
     /// The maximum number of volumes checked per call of `next`, because assigns wait during the
     /// call.
     static let checkLimit = 64
@@ -66,6 +70,10 @@ package struct Scheduler: Sendable {
     private var nextPatrol = Duration.zero
     private var nextCheck = Duration.zero
     private var patrolCursor: VolumeID = 0
+    /// The job id at which the rotating pass over the queued requests goes on.
+    private var requestCursor = 0
+    /// The job id from which on queued requests have never been examined.
+    private var firstNewRequest = 0
     private var knownDrains: [DirectoryID] = []
     private var restrictionChanges: [VolumeID] = []
     private var lastID = 0
@@ -112,7 +120,8 @@ package struct Scheduler: Sendable {
     package mutating func submit(
         _ request: JobRequest, for id: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
     ) throws(Obstacle) -> Job {
-        guard waiting.count < Scheduler.waitingLimit else {
+        let reserve = request.kind == .create ? Scheduler.creationReserve : 0
+        guard waiting.count < Scheduler.waitingLimit + reserve else {
             throw Obstacle(
                 .overloaded, "\(Scheduler.waitingLimit) jobs are already queued: try again later")
         }
@@ -185,7 +194,8 @@ package struct Scheduler: Sendable {
         if let job = balance.next(planner), obstacle(to: job, conditions) == nil {
             started.append(start(job, conditions))
         }
-        let hasMore = !dirty.isEmpty && hasRoom(.light, on: [])
+        let hasNewRequests = waiting.last.map { $0.id >= firstNewRequest } ?? false
+        let hasMore = hasNewRequests || !dirty.isEmpty && hasRoom(.light, on: [])
         let times = [timers.earliest, nextSweep, balance.resumeAt].compactMap(\.self)
         return (started, hasMore ? max(conditions.now, nextCheck) : times.reduce(nextPatrol, min))
     }
@@ -237,11 +247,27 @@ package struct Scheduler: Sendable {
         for _ in 0..<64 { if let id = backlog.popFirst() { dirty.append(id) } }
     }
 
+    /// Starts the queued requests that nothing blocks.
+    ///
+    /// So that a call stays short, it examines three batches of a long queue: the oldest requests,
+    /// which have the first claim to a free slot, a batch that rotates through the others, and the
+    /// new ones.
     private mutating func startRequests(_ map: some ClusterMap, _ conditions: Conditions) -> [Job] {
         var started: [Job] = []
-        var (index, passed) = (0, 0)
-        // Bound the number of blocked requests examined, so that one call stays short.
-        while index < waiting.count, passed < Scheduler.pageLimit {
+        var next = startRequests(from: 0, &started, map, conditions)
+        next = startRequests(from: max(next, requestCursor), &started, map, conditions)
+        requestCursor = next > lastID ? 0 : next
+        firstNewRequest = startRequests(from: max(next, firstNewRequest), &started, map, conditions)
+        return started
+    }
+
+    /// Examines one batch of requests from the job id `first` on, and returns the id of the next.
+    private mutating func startRequests(
+        from first: Int, _ started: inout [Job], _ map: some ClusterMap, _ conditions: Conditions
+    ) -> Int {
+        var index = waiting.indices.first { waiting[$0].id >= first } ?? waiting.count
+        var passed = 0
+        while index < waiting.count, passed < Scheduler.blockedLimit {
             let queued = waiting[index]
             guard let request = queued.request else { break }
             do throws(Obstacle) {
@@ -265,7 +291,7 @@ package struct Scheduler: Sendable {
                 _ = end(waiting.remove(at: index), StepError(kind, error.description), conditions)
             }
         }
-        return started
+        return index < waiting.count ? waiting[index].id : lastID + 1
     }
 
     private mutating func check(

@@ -1,0 +1,44 @@
+import Allocation
+import Model
+import ReplicaControl
+import Testing
+
+@testable import Cluster
+
+/// The order in which jobs run, and the limits on how many run at once.
+@Suite(.serialized) struct SchedulingTests {
+    @Test func blockedRequestsDoNotHoldBackOthers() {
+        World.play(racks: [2], seeds: 1...1) { world in
+            let (blocked, other) = (
+                try world.makeVolume(0, on: [0]), try world.makeVolume(0, on: [1])
+            )
+            guard let leader = world.leader else { throw World.Unmet(description: "no leader") }
+            // No executor drives this scheduler, so its jobs run until the test ends them.
+            var scheduler = Scheduler(world.settings)
+            let conditions = leader.conditions
+            func start(_ id: VolumeID, calls: Int) -> Job? {
+                for _ in 0..<calls where scheduler.running[id] == nil {
+                    _ = scheduler.next(leader, conditions)
+                }
+                return scheduler.running[id]
+            }
+            _ = try scheduler.submit(.audit, for: other, leader, conditions)
+            _ = try scheduler.submit(.audit, for: blocked, leader, conditions)
+            let first = start(other, calls: 1)
+            for place in 0..<Scheduler.waitingLimit {
+                _ = try scheduler.submit(
+                    .audit, for: place == 5000 ? other : blocked, leader, conditions)
+            }
+            for _ in 0..<100 {
+                if scheduler.next(leader, conditions).wakeAt > conditions.now { break }
+            }
+
+            let creation = JobRequest.create(
+                VolumeInfo(id: 3), on: [world.key(1)], preallocate: 0, timeout: .seconds(5))
+            _ = try scheduler.submit(creation, for: 3, leader, conditions)
+            try world.expect(start(3, calls: 1) != nil, "a creation behind a full queue")
+            if let first { scheduler.finish(first, nil, conditions) }
+            try world.expect(start(other, calls: 40) != nil, "a job from the middle of the queue")
+        }
+    }
+}
