@@ -97,6 +97,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     var catalog: Catalog
     var legacyMembership: LegacyMembership
     var lockHolder: String?
+    /// What a script has added to the scheduler's clock, to reach a long timeout.
+    var skippedTime = Duration.zero
     private(set) var hasEnded = false
     /// By address.
     private(set) var connections: [Connection] = []
@@ -123,7 +125,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     var conditions: Conditions {
         let now = world.now
         var conditions = Conditions(
-            now: .microseconds(now - began), wallSeconds: UInt64((World.origin + now) / second))
+            now: .microseconds(now - began) + skippedTime,
+            wallSeconds: UInt64((World.origin + now) / second))
         conditions.isWarmingUp = now - began < 3 * second
         (conditions.lockHolder, conditions.stateVersion) = (lockHolder, stateVersion)
         return conditions

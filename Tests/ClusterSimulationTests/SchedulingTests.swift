@@ -7,6 +7,21 @@ import Testing
 
 /// The order in which jobs run, and the limits on how many run at once.
 @Suite(.serialized) struct SchedulingTests {
+    @Test func aMoveFailsIfTheAdminLockIsNeverReleased() {
+        World.play(racks: [2], seeds: 1...1) { world in
+            let id = try world.makeVolume(0, on: [0])
+            let deadline = world.now + 10 * second
+            let job = try world.perform(.move(from: nil, to: nil), for: id) {
+                if world.leader?.scheduler.running[id] != nil {
+                    world.leader?.lockHolder = "a tool"
+                }
+                if world.now > deadline { world.leader?.skippedTime = JobRun.longTimeout }
+            }
+            try world.expect(job.error.contains("waiting for the admin lock"), "a timeout")
+            try world.expect(world.lookup(id).map(\.number) == [0], "the old member")
+        }
+    }
+
     @Test func blockedRequestsDoNotHoldBackOthers() {
         World.play(racks: [2], seeds: 1...1) { world in
             let (blocked, other) = (

@@ -81,7 +81,8 @@ struct JobRun: Sendable {
         case .reconfigure, .remove: isExclusive = true
         default: isExclusive = false
         }
-        _ = try await environment.wait(within: JobRun.longTimeout) { scheduler, _, conditions in
+        let hasEntered = try await environment.wait(within: JobRun.longTimeout) {
+            scheduler, _, conditions in
             let isBlocked =
                 scheduler.controlling[id] != nil
                 || job.yieldsToTools && conditions.lockHolder != nil
@@ -91,6 +92,12 @@ struct JobRun: Sendable {
             return true
         }
         if Task.isCancelled { throw StepError(.cancelled, "stopped") }
+        guard hasEntered != nil else {
+            throw StepError(
+                .failed,
+                "volume \(id): the \(step.name) step timed out waiting for the admin lock or a "
+                    + "reconfiguration: unlock the shell, and try again")
+        }
     }
 
     private mutating func perform(_ step: Step) async throws(StepError) {
