@@ -22,6 +22,31 @@ import Testing
         }
     }
 
+    @Test func theCopiesThatCompleteAnEncodeWaitForASlot() {
+        World.play(racks: [4], seeds: 1...1, hasErasure: true) { world in
+            let ids = try (0..<3).map { _ in try world.makeVolume(0, on: [0]) }
+            guard let leader = world.leader else { throw World.Unmet(description: "no leader") }
+            let conditions = leader.conditions
+            // The executor does not learn of these two moves, so they keep their slots.
+            for id in ids.dropFirst() {
+                let move = JobRequest.move(from: nil, to: nil)
+                _ = try leader.scheduler.submit(move, for: id, leader, conditions)
+            }
+            let moves = leader.scheduler.next(leader, conditions).jobs
+            try world.expect(moves.count == Load.transfer.limits.server, "a busy server")
+
+            world.submit(.encode(ShardRatio(data: 2, parity: 1), force: false), ids[0])
+            try world.run(for: 30 * second)
+            try world.expect(world.holders(of: ids[0]) == [0], "no third copy from that server")
+            try world.expect(leader.scheduler.running[ids[0]]?.kind == .encode, "a waiting encode")
+            leader.scheduler.finish(moves[0], nil, conditions)
+            try world.expect(
+                !leader.scheduler.hasRoom(.transfer, on: [world.key(0)]), "no room for new jobs")
+            try world.waitForOrder(ids[0])
+            try world.expect(world.holders(of: ids[0]).count == 3, "three members")
+        }
+    }
+
     @Test func blockedRequestsDoNotHoldBackOthers() {
         World.play(racks: [2], seeds: 1...1) { world in
             let (blocked, other) = (

@@ -47,13 +47,7 @@ extension JobRun {
             guard garbage.contains(where: { $0 > threshold }) else { return [] }
             updateJob { $0.isCompacting = true }
         }
-        var result = Result<Job?, Obstacle>.success(nil)
-        _ = try await environment.wait(within: JobRun.reportTimeout) { scheduler, map, conditions in
-            result = scheduler.continuation(goal, of: id, map, conditions)
-            if case .failure(let obstacle) = result, obstacle.kind == .busy { return Bool?.none }
-            return true
-        }
-        switch result {
+        switch try await awaitPart(toward: goal) {
         case .failure(let obstacle):
             throw StepError(obstacle.kind == .busy ? .failed : .refused, obstacle.description)
         case .success(nil): return []
@@ -66,6 +60,22 @@ extension JobRun {
             }
             return part.steps
         }
+    }
+
+    /// Plans the next part of the job, and waits until the concurrency limits let it run.
+    private func awaitPart(toward goal: Goal) async throws(StepError) -> Result<Job?, Obstacle> {
+        var result = Result<Job?, Obstacle>.success(nil)
+        var deadline: Duration?
+        _ = try await environment.wait(within: JobRun.longTimeout) {
+            scheduler, map, conditions -> Bool? in
+            result = scheduler.startPart(toward: goal, of: id, map, conditions)
+            guard case .failure(let obstacle) = result, obstacle.kind == .busy else { return true }
+            // Other jobs are certain to end, but any other obstacle may last.
+            deadline = obstacle.isQueue ? nil : deadline ?? conditions.now + JobRun.reportTimeout
+            if let deadline, conditions.now >= deadline { return true }
+            return nil
+        }
+        return result
     }
 
     /// Returns the volume's replicas and shards, even if only shards are left.
@@ -97,8 +107,8 @@ extension JobRun {
 }
 
 extension Scheduler {
-    fileprivate func continuation(
-        _ goal: Goal, of id: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
+    fileprivate mutating func startPart(
+        toward goal: Goal, of id: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
     ) -> Result<Job?, Obstacle> {
         Result { () throws(Obstacle) in
             guard let set = ReplicaSet(id, in: map), set.isLive else {
@@ -107,8 +117,10 @@ extension Scheduler {
             guard controlling[id] == nil, !set.isProvisional else {
                 throw Obstacle(.busy, "its replicas are being reconciled")
             }
-            return try EncodingPlanner(planner: planner(map, conditions), set: set).continuation(
-                goal)
+            return try startPart(of: id) { scheduler throws(Obstacle) in
+                try EncodingPlanner(planner: scheduler.planner(map, conditions), set: set)
+                    .continuation(goal)
+            }
         }
     }
 }

@@ -210,6 +210,8 @@ package struct Job: Sendable {
     var load = Load.light
     /// The servers whose concurrency limits the job counts against.
     var servers: [ServerKey] = []
+    /// Whether the job has started, and its next part waits for room within the limits of `load`.
+    var awaitsSlot = false
 
     package var step: Step? { state == .running && position < steps.count ? steps[position] : nil }
 

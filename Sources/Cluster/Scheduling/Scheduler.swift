@@ -34,6 +34,7 @@ package struct Scheduler: Sendable {
     private static let sweepPause = Duration.milliseconds(10)
     /// The pause per checked volume while heartbeats are backlogged.
     static let backlogPause = Duration.microseconds(500)
+    private static let busyServers = Obstacle.queue("its servers are busy with other volumes")
 
     package let settings: SchedulerSettings
     package var isVacuumDisabled = false
@@ -336,9 +337,7 @@ package struct Scheduler: Sendable {
         if job.yieldsToTools, let holder = conditions.lockHolder {
             return Obstacle(.busy, "\(holder) holds the admin lock")
         }
-        guard hasRoom(job.load, on: job.servers) else {
-            return Obstacle.queue("its servers are busy with other volumes")
-        }
+        guard hasRoom(job.load, on: job.servers) else { return Scheduler.busyServers }
         return nil
     }
 
@@ -372,6 +371,37 @@ package struct Scheduler: Sendable {
                 serverLoads[server] = nil
             }
         }
+    }
+
+    /// Plans the next part of a running job, and exchanges the job's slot for the one that the part
+    /// needs.
+    ///
+    /// If that slot is taken, this throws a queue obstacle, and the caller tries again. The waiting
+    /// job holds no other slot, which rules out a deadlock. It already counts against the limits
+    /// for new jobs, so that they cannot starve it.
+    mutating func startPart(
+        of id: VolumeID, _ plan: (Scheduler) throws(Obstacle) -> Job?
+    ) throws(Obstacle) -> Job? {
+        guard var job = running[id] else { preconditionFailure("volume \(id) has no running job") }
+        // The planner avoids busy servers, and must not count this job among their work.
+        count(job, -1)
+        defer {
+            count(job, 1)
+            running[id] = job
+        }
+        guard let part = try plan(self) else { return nil }
+        let rivals = running.values.filter {
+            $0.volume != id && $0.load == part.load && !$0.awaitsSlot
+        }
+        let limits = part.load.limits
+        (job.load, job.servers) = (part.load, part.servers)
+        job.awaitsSlot =
+            rivals.count >= limits.cluster
+            || part.servers.contains { server in
+                rivals.count { $0.servers.contains(server) } >= limits.server
+            }
+        if job.awaitsSlot { throw Scheduler.busyServers }
+        return part
     }
 
     /// Updates the recorded progress of a running job.
