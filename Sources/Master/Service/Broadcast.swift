@@ -56,12 +56,7 @@ final class Broadcast: Sendable {
             state.next += 1
             return state.next
         }
-        let timer = limit.map { limit in
-            Task {
-                guard (try? await Task.sleep(for: limit)) != nil else { return }
-                self.end(id)
-            }
-        }
+        var timer: Task<Void, Never>?
         defer { timer?.cancel() }
         return await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
@@ -70,6 +65,12 @@ final class Broadcast: Sendable {
                     end(id, true)
                 } else if Task.isCancelled {
                     end(id)
+                } else if let limit {
+                    // A timer that fired before the registration would find no waiter to resume.
+                    timer = Task {
+                        guard (try? await Task.sleep(for: limit)) != nil else { return }
+                        self.end(id)
+                    }
                 }
             }
         } onCancel: {
