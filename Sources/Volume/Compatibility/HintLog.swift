@@ -27,6 +27,8 @@ struct NeedleRef: Hashable, Sendable {
 final class HintLog: Sendable {
     /// The maximum number of pending hints; at the limit, this server refuses to lead changes.
     static let hintLimit = 1 << 20
+    /// The maximum number of changes that wait for one file.
+    static let waiterLimit = 1024
     /// The record count above which the hint file is compacted, if most records are obsolete.
     static let rewriteRecords = 4096
 
@@ -167,6 +169,11 @@ final class HintLog: Sendable {
                 return .refused(
                     "too many pending hints (\(HintLog.hintLimit)): check that all volume servers are "
                         + "up")
+            }
+            guard state.leading[ref]?.count ?? 0 < HintLog.waiterLimit else {
+                return .refused(
+                    "too many changes are waiting for this file (\(HintLog.waiterLimit)): try again"
+                )
             }
             state.copied.change(id, isLeader: true)
             let waiter = Waiter(id: id, start: start)
