@@ -4,8 +4,8 @@ internal import Needles
 
 /// Restores individual files by id.
 ///
-/// A large file may be stored as chunks and a manifest that lists them. In an existing volume, the
-/// manifest is written last, so that clients do not find a file with missing chunks.
+/// A large file may be stored as chunks and a manifest that lists them. The manifest is written
+/// last, so that clients do not find a file with missing chunks.
 struct NamedFiles {
     /// The maximum nesting depth of chunk manifests.
     private static let depthLimit = 8
@@ -36,15 +36,17 @@ struct NamedFiles {
                 }
             }
         }
-        let before = try await installer.inspect()
+        var before = try await installer.inspect()
+        if before?.hasMembers != true, needle.isChunkManifest {
+            // If a chunk belongs to the manifest's volume, restoring it creates that volume.
+            try await restoreChunks()
+            before = try await installer.inspect()
+        }
         if before?.hasMembers != true {
             // Create the volume with the file already in it, because the leader removes an empty
             // replica of a deleted volume.
             try await installer.install(.file(file))
-            if run.options.isDryRun {
-                try await restoreChunks()
-                return true
-            }
+            if run.options.isDryRun { return true }
             hasWritten = true
         } else if let before, before.awaitsReplicas, before.members[0].files == 1,
             await (try run.restorer(of: volume, before, RestoreOptions())).restore(file) == .same
