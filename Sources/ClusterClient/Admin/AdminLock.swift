@@ -6,14 +6,16 @@ internal import WireMessages
 extension AdminSession {
     /// The name of the cluster-wide lock that admin commands share with SeaweedFS's shell.
     private static let lock = "shell"
-    /// The renewal interval; masters drop a lock that is not renewed for 10 s.
+    /// How long masters keep a lock that is not renewed.
+    private static let lifetime = Duration.seconds(10)
     private static let renewal = Duration.seconds(3)
 
     /// Runs `body` under the admin lock, or throws an error that names the lock's current owner.
     ///
-    /// The lock is a lease, so it expires within seconds if this process dies.
+    /// The lock is a lease, so it expires within seconds if this process dies. If the lease is
+    /// lost, `body` is cancelled, and its further calls fail.
     package func exclusively<Value: Sendable>(
-        _ purpose: String, _ body: () async throws(ClientFailure) -> Value
+        _ purpose: String, _ body: @escaping @Sendable () async throws(ClientFailure) -> Value
     ) async throws(ClientFailure) -> Value {
         let first: MasterPb_LeaseAdminTokenResponse
         do throws(ClientFailure) {
@@ -21,22 +23,23 @@ extension AdminSession {
         } catch {
             throw AdminSession.lockFailure(error.description)
         }
-        let renewal = Task {
-            var last = first
-            while (try? await Task.sleep(for: AdminSession.renewal)) != nil {
+        let held = LockLease(first, lifetime: AdminSession.lifetime) { last in
+            do throws(ClientFailure) {
                 // A new leader has no lock state, and grants the lease again.
-                if let next = try? await lease(after: last, purpose) { last = next }
+                return .granted(try await lease(after: last, purpose))
+            } catch {
+                return AdminSession.isLockRefusal("\(error)") ? .refused("\(error)") : .unanswered
             }
-            return last
         }
-        let result: Result<Value, ClientFailure>
-        do throws(ClientFailure) {
-            result = .success(try await body())
-        } catch {
-            result = .failure(error)
+        let result = try await held.hold(renewingEvery: AdminSession.renewal) {
+            () -> Result<Value, ClientFailure> in
+            do throws(ClientFailure) {
+                return .success(try await body())
+            } catch {
+                return .failure(error)
+            }
         }
-        renewal.cancel()
-        let last = await renewal.value
+        let last = held.token
         _ = try? await ask(
             MasterPb_Seaweed.releaseAdminToken,
             .with {
@@ -71,9 +74,12 @@ extension AdminSession {
         }
     }
 
+    /// Returns whether an error says that the lock is held; SeaweedFS has no code for that.
+    private static func isLockRefusal(_ text: String) -> Bool { text.contains("already locked by") }
+
     /// Converts an error message to a failure, adding advice if the lock is held.
     private static func lockFailure(_ refusal: String) -> ClientFailure {
-        guard refusal.contains("already locked by") else { return ClientFailure(refusal) }
+        guard isLockRefusal(refusal) else { return ClientFailure(refusal) }
         // SeaweedFS's shell gives no purpose, which leaves a trailing colon.
         let text = refusal.hasSuffix(": ") ? String(refusal.dropLast(2)) : refusal
         return ClientFailure(

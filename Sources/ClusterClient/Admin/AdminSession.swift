@@ -58,12 +58,18 @@ package struct AdminSession: Sendable {
 }
 
 extension AdminSession {
+    /// Throws in a cancelled task, whose call would otherwise be sent before it is abandoned.
+    private static func checkCancellation() throws(ClientFailure) {
+        if Task.isCancelled { throw ClientFailure("not attempted: the command was stopped") }
+    }
+
     /// Calls a gRPC method on the leader.
     package func ask<Request, Response>(
         _ method: UnaryMethod<Request, Response>, _ request: Request,
         within timeout: Duration? = AdminSession.timeout
     ) async throws(ClientFailure) -> Response {
-        try await client.withLeader(leader) { leader async throws(ClientFailure) in
+        try AdminSession.checkCancellation()
+        return try await client.withLeader(leader) { leader async throws(ClientFailure) in
             try await ask(leader, method, request, within: timeout)
         }
     }
@@ -72,6 +78,7 @@ extension AdminSession {
         _ server: PeerAddress, _ method: UnaryMethod<Request, Response>, _ request: Request,
         within timeout: Duration? = AdminSession.timeout
     ) async throws(ClientFailure) -> Response {
+        try AdminSession.checkCancellation()
         do throws(PeerError) {
             return try await channels.call(server, timeout: timeout) {
                 try await $0.unary(method, request)

@@ -118,7 +118,7 @@ enum CollectionCommand {
                 + "\(Quantity.count(files, "file")), \(Quantity.size(bytes))"
             try Confirmation.ask(summary + found.uncounted, isGiven: isConfirmed)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                func delete() async throws(CommandFailure) {
+                @Sendable func delete() async throws(CommandFailure) {
                     _ = try await cluster.ask(
                         MasterPb_Seaweed.collectionDelete, .with { $0.name = name },
                         within: .seconds(600))
