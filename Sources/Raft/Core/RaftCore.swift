@@ -9,8 +9,8 @@ public struct RaftCore: Sendable {
     /// The cluster's recovery epoch, which increases with each `weed raft recover`.
     ///
     /// This node does not campaign while the latest membership in its log is from an earlier
-    /// recovery epoch.
-    let epoch: UInt64
+    /// recovery epoch. The driver raises it if the cluster is recovered while this node is joining.
+    package var epoch: UInt64
     var random: SplitMix64
     /// The latest time passed to any call.
     var now: Milliseconds

@@ -34,7 +34,9 @@ extension Driver {
             write({ (log) throws(RaftLogError) in try log.markRemoved(at: index) }) { _ in }
         case .persistHints(let hints):
             remember(hints)
-        case .startCore: startCore()
+        case .startCore(let identity):
+            // A core that exists may have writes under way, so it cannot be loaded anew.
+            if core == nil { startCore() } else { core?.epoch = identity.epoch }
         case .join(let address, let request):
             ask(address, Frame(kind: .joinRequest, payload: request.encoded)) {
                 $0.bootstrap?.handleJoinResponse($1, from: address, now: $0.now)
@@ -111,7 +113,7 @@ extension Driver {
     ///
     /// Reading on this thread is safe, because no entries are being written until the core runs.
     private func startCore() {
-        guard core == nil, stopped == nil else { return }
+        guard stopped == nil else { return }
         do {
             let image = try storage.log.load()
             if let snapshot = image.snapshot {

@@ -184,7 +184,9 @@ extension MastersWorld: MeetingPlace {
         case .persistMember: coverage.joins += master.store.nodeState.genesis == nil ? 1 : 0
         case .persistRemoved(let index): write(.removed(at: index), node)
         case .persistHints(let hints): master.store.remember(hints)
-        case .startCore: if master.process == nil { try startCore(node) }
+        case .startCore(let identity):
+            guard let process = master.process else { return try startCore(node) }
+            process.core.epoch = identity.epoch
         case .join(let address, let request): send(request, to: address, from: master)
         case .readdress(let address, let request): send(request, to: address, from: master)
         case .propose(let change): try propose(change, node)
