@@ -18,6 +18,31 @@ import Testing
         }
     }
 
+    @Test(arguments: [RemovalRule.proof, .force])
+    func theReplicaOfAnInterruptedConversionIsDeletedOnlyByForce(_ rule: RemovalRule) {
+        World.play(racks: [3], seeds: 1...1, hasErasure: true) { world in
+            let id = try world.takeOver().id
+            world.submit(.decode(force: false), id)
+            try world.wait(for: "a replica") { !world.holders(of: id).isEmpty }
+            let builder = world.holders(of: id)[0]
+            // Without one holder, the shards cannot replace the replica, and the conversion waits.
+            let absent = world.machines[(builder + 1) % 3]
+            world.elect(after: millisecond)
+            absent.stop()
+            try world.run(for: 5 * second)
+            try world.expect(world.register.catalog[id]?.stage == .converting, "a conversion")
+
+            do {
+                try world.perform(.remove(world.key(builder), rule, isTool: false), for: id)
+            } catch let refusal as Obstacle {
+                try world.expect(refusal.description.contains("is being converted"), "the reason")
+            }
+            try world.expect(world.holders(of: id).isEmpty == (rule == .force), "no other deletion")
+            absent.start()
+            try world.waitForOrder(id)
+        }
+    }
+
     /// All servers lose power and the leader changes, just after a step has begun.
     @Test(arguments: [
         "seal", "extract", "plan", "copy", "catchUp", "reconfigure", "verify", "removeShards",

@@ -47,6 +47,12 @@ struct ExtractionPlanner<Map: ClusterMap> {
             guard holders.isEmpty, set.shards.allSatisfy({ $0.status.collection.isExactly(name) })
             else { throw Obstacle(.notFound, "volume \(id) is not in the catalog") }
             return try deletion()
+        case .remove(_, .proof, isTool: false) where set.row.stage == .converting:
+            // There is no member to verify, and SeaweedFS's shards have no checksums.
+            throw Obstacle(
+                .refused,
+                "volume \(id) is being converted, and its replica may have files that the shards "
+                    + "have lost: finish that first (weed volume decode \(id))")
         case .delete, .deleteInCollection, .remove: return nil
         case _ where isUnconverted:
             throw Obstacle(
