@@ -48,14 +48,17 @@ import Testing
     }
 
     @Test func aFourthJoinsAndLeaves() async throws {
+        // A busy machine must not cause an election, which would redirect the removal.
+        let electionTimeout: Milliseconds = 5000
         try await withCluster(ports: 4) { cluster in
-            try await cluster.startAll()
+            try await cluster.startAll(electionTimeout: electionTimeout)
             try await cluster.settled()
             try await cluster.add(5)
             cluster.masters.append(
                 try await TestMaster.start(
                     cluster.directory(3), port: cluster.ports[3],
-                    peers: .list(["127.0.0.1:\(cluster.ports[0])"])))
+                    peers: .list(["127.0.0.1:\(cluster.ports[0])"]),
+                    electionTimeout: electionTimeout))
             try await within(.seconds(30), "four voters") {
                 cluster.masters.allSatisfy { $0.node.leadership.membership.voters.count == 4 }
             }
@@ -67,11 +70,15 @@ import Testing
             guard case .members(let members) = try await RaftAdminClient.send(.list, to: asked)
             else { throw Late(what: "a list") }
             #expect(members.map(\.member.id) == cluster.masters.map(\.id).sorted())
-            // A change is refused during an election, which a busy machine can cause at any time.
-            try await within(.seconds(30), "the removal") {
-                let response = try? await RaftAdminClient.send(.remove(id), to: asked)
-                return response == .ok || fourth.node.leadership.stopped != nil
+            // After a stall of this process, the leader has briefly heard from nobody.
+            let stalled = AdminResponse.refused(
+                reason: "too few masters are reachable: removing it would lose quorum")
+            var response: AdminResponse?
+            try await within(.seconds(30), "a quorum") {
+                response = try? await RaftAdminClient.send(.remove(id), to: asked)
+                return response != stalled
             }
+            #expect(response == .ok)
             try await within(.seconds(30), "the removed one to know") {
                 fourth.node.leadership.stopped != nil
             }
