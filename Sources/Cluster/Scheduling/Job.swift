@@ -76,6 +76,9 @@ package struct MemberChange: Sendable, Hashable {
     var transition: Transition?
 
     enum Transition { case toEncoded, toPlain }
+
+    /// Whether nothing is asked for beyond a new epoch with the members that respond.
+    var isEmpty: Bool { self == MemberChange() }
 }
 
 /// One part of a job.

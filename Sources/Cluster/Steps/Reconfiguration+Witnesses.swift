@@ -18,7 +18,7 @@ extension Reconfiguration {
 
     /// Compares the fenced witnesses, and logs any verdict that aborts the reconfiguration.
     func compareWitnesses(_ members: [Fenced], in epoch: Epoch) async -> Verdict {
-        guard set.row.mode == .epochs, !change.merges else { return .explained }
+        guard set.row.mode == .epochs else { return .explained }
         if members.contains(where: { $0.replica.status?.hasUnreplicatedChanges == true }) {
             job.environment.log(
                 .warning, "volume \(id) took a change outside its epoch: comparing its replicas")

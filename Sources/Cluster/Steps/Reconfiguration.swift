@@ -34,6 +34,17 @@ struct Reconfiguration: Sendable {
         }
     }
 
+    /// A new epoch, and the replicas that have stopped their writes for it.
+    private struct Fence {
+        let epoch: Epoch
+        let members: [Fenced]
+        /// The members, and the replicas that are to be added or merged.
+        let replicas: [Fenced]
+    }
+
+    /// The replica that has the content of the new epoch, and whether a merge has changed it.
+    private typealias Content = (source: Fenced, isMerged: Bool)
+
     let job: JobRun
     let change: MemberChange
     /// The replicas as observed before the new epoch.
@@ -59,61 +70,69 @@ struct Reconfiguration: Sendable {
     }
 
     func run() async throws(StepError) {
-        let isPlain = change == MemberChange()
-        guard set.takesDirectives, added.map({ $0.status != nil }) ?? true,
-            set.row.mode != .compatibility || change.merges || isPlain && set.canLeaveCompatibility
-        else { return try await enterCompatibility(applying: change) }
+        switch procedure {
+        case .editWithoutFence: try await enterCompatibility(applying: change)
+        case .adopt: try await adopt()
+        case .merge: try await merge()
+        case .renew: try await renew()
+        }
+    }
 
-        if let added, !ReplicaEvidence(set).provesStale(added) {
-            try await ReplicaGate(job).pass(added.directory, toDelete: false)
+    // MARK: Procedures
+
+    /// The ways in which a volume gets its next epoch.
+    private enum Procedure {
+        /// The volume stays in compatibility mode, or enters it for a server that cannot be fenced.
+        case editWithoutFence
+        /// The volume leaves compatibility mode if its members are equal.
+        case adopt
+        /// An operator has asked to combine replicas that differ.
+        case merge
+        /// The volume goes on with its current content, and with the members that `change` asks for.
+        case renew
+    }
+
+    private var procedure: Procedure {
+        guard self.set.takesDirectives, added.map({ $0.status != nil }) ?? true else {
+            return .editWithoutFence
         }
-        var invited = set.responsive
-        var outsiders = [added].compactMap(\.self)
-        if let key = change.mergeSource { outsiders.append(try set.require(on: key)) }
-        if invited.count + outsiders.count > 1 {
-            // Comparing replicas needs their fingerprints, which are slow to compute. Leave out the
-            // members that have no fingerprints yet, if the other members can form an epoch.
-            let ready = invited.filter { $0.status?.hasFingerprints == true }
-            if isPlain, canFormEpoch(ready) { invited = ready }
-            try await job.prepare(invited + outsiders)
-        }
-        let epoch = try await beginEpoch(invited)
-        let fenced = try await fence(invited, outsiders, in: epoch)
-        try requireReadyBases(fenced.map(\.replica), in: set.row)
-        let responded = fenced.filter { set.row[$0.directory] == .member }
-        let verdict = await compareWitnesses(responded, in: epoch)
+        if change.merges { return .merge }
+        guard self.set.row.mode == .compatibility else { return .renew }
+        return change.isEmpty && self.set.canLeaveCompatibility ? .adopt : .editWithoutFence
+    }
+
+    private func adopt() async throws(StepError) {
+        let fence = try await fenceReplicas()
+        guard try await areAdoptable(fence.members, in: fence.epoch) else { return }
+        let content = try await chooseContent(fence)
+        try await install(reconcile(fence, to: content), after: fence)
+    }
+
+    private func renew() async throws(StepError) {
+        let fence = try await fenceReplicas()
+        let verdict = await compareWitnesses(fence.members, in: fence.epoch)
         if verdict == .unreplicated || verdict == .diverged {
             try await enterCompatibility(
                 applying: MemberChange(), hasDiverged: verdict == .diverged)
-            if isPlain { return }
+            if change.isEmpty { return }
             throw StepError(
                 .refused, "the replicas of volume \(id) may differ: see weed cluster status")
         }
-        if set.row.mode == .compatibility, !change.merges {
-            guard try await areAdoptable(responded, in: epoch) else { return }
-        }
-        let (source, isMerged) = try await chooseContent(responded, fenced, in: epoch)
+        let content = try await chooseContent(fence)
         if case .unknown(let reason) = verdict {
-            warnOfOverwrite(of: responded, by: source, reason)
+            warnOfOverwrite(of: fence.members, by: content.source, reason)
         }
-        let reconciled = try await reconcile(fenced, to: source, isMerged: isMerged, in: epoch)
-        let absorbed = await absorb(fenced, into: source, in: epoch)
-        let members = reconciled.filter { !change.drop.contains($0.directory) }
-        // Without a witness, the members were merged. A member that was not reconciled may then
-        // hold the only copy of a file version that the merge rejected. Make that member an
-        // unlisted replica, so that it is kept.
-        let unlisted =
-            hasWitness(responded)
-            ? []
-            : set.row.members.filter { member in
-                !reconciled.contains { $0.directory == member }
-            }
-        try requireRetirable(members)
-        try await storeEpoch(on: members, excludes: !absorbed.isEmpty, in: epoch)
-        let mode = try await commit(members, excluding: absorbed, unlisting: unlisted, in: epoch)
-        try await activate(members, leaving: responded + absorbed, mode, in: epoch)
+        try await install(reconcile(fence, to: content), after: fence)
+    }
+
+    private func merge() async throws(StepError) {
+        let fence = try await fenceReplicas()
+        let content = try await mergeContent(fence)
+        let reconciled = try await reconcile(fence, to: content)
+        let absorbed = await absorb(fence.replicas, into: content.source, in: fence.epoch)
+        try await install(reconciled, excluding: absorbed, after: fence)
         // Another merge would end the same way. After a failure, status names a command that works.
-        let isUnfinished = absorbed.isEmpty || source.replica.status?.damagedFiles != 0
+        let isUnfinished = absorbed.isEmpty || content.source.replica.status?.damagedFiles != 0
         if isUnfinished, let outsider = change.mergeSource.flatMap(set.replica(on:)),
             set.hasDoubtfulBase(outsider)
         {
@@ -123,6 +142,8 @@ struct Reconfiguration: Sendable {
                     + "cannot be read without their shards: see weed cluster status")
         }
     }
+
+    // MARK: Conditions
 
     /// Returns whether these members include a witness and reach `quorum` after the change.
     private func canFormEpoch(_ members: [ObservedReplica]) -> Bool {
@@ -177,6 +198,28 @@ struct Reconfiguration: Sendable {
 
     // MARK: 1. Fence
 
+    /// Begins a new epoch, and stops the writes of all replicas that take part in it.
+    private func fenceReplicas() async throws(StepError) -> Fence {
+        if let added, !ReplicaEvidence(set).provesStale(added) {
+            try await ReplicaGate(job).pass(added.directory, toDelete: false)
+        }
+        var invited = set.responsive
+        var outsiders = [added].compactMap(\.self)
+        if let key = change.mergeSource { outsiders.append(try set.require(on: key)) }
+        if invited.count + outsiders.count > 1 {
+            // Comparing replicas needs their fingerprints, which are slow to compute. Leave out the
+            // members that have no fingerprints yet, if the other members can form an epoch.
+            let ready = invited.filter { $0.status?.hasFingerprints == true }
+            if change.isEmpty, canFormEpoch(ready) { invited = ready }
+            try await job.prepare(invited + outsiders)
+        }
+        let epoch = try await beginEpoch(invited)
+        let fenced = try await fence(invited, outsiders, in: epoch)
+        try requireReadyBases(fenced.map(\.replica), in: set.row)
+        let members = fenced.filter { set.row[$0.directory] == .member }
+        return Fence(epoch: epoch, members: members, replicas: fenced)
+    }
+
     private func beginEpoch(_ members: [ObservedReplica]) async throws(StepError) -> Epoch {
         let isFanningOut =
             members.count > 1 && members.contains { $0.status?.phase == .compatibility }
@@ -227,7 +270,7 @@ struct Reconfiguration: Sendable {
             try await fence(replica, Reconfiguration.fenceTimeout)
         }
         let responded = results.prefix(members.count).compactMap { try? $0.get().replica }
-        let isEnough = canFormEpoch(responded) && change == MemberChange()
+        let isEnough = canFormEpoch(responded) && change.isEmpty
         let slow = results.indices.filter { index in
             guard case .failure(let error) = results[index] else { return false }
             return error.kind == .unreachable && !isEnough
@@ -285,29 +328,29 @@ struct Reconfiguration: Sendable {
         return false
     }
 
-    /// Returns the replica to reconcile from.
-    ///
-    /// This is normally a witness. If there is none, or a merge was requested, the other replicas
-    /// are first merged into one member, and that member is returned.
-    private func chooseContent(
-        _ members: [Fenced], _ all: [Fenced], in epoch: Epoch
-    ) async throws(StepError) -> (source: Fenced, isMerged: Bool) {
-        let ahead = members.filter(isAheadOfCatalog)
-        let witnesses = (ahead.isEmpty ? members : ahead).filter(\.replica.isWitness)
-        if set.row.mode == .epochs, !change.merges,
-            let best = witnesses.map(\.replica.sourceRank.2).min()
-        {
-            var equals = witnesses.filter { $0.replica.sourceRank.2 == best }
-            let hasFailed = try job.environment.withState { scheduler, _, _ in
-                scheduler.notes[id]?.errors[.reconfigure] != nil
-            }
-            // Prefer a read-only witness, so that a write it refused is undone on the others.
-            if !hasFailed, equals.contains(where: \.replica.info.isReadOnly) {
-                equals.removeAll { !$0.replica.info.isReadOnly }
-            }
-            // Rotate by epoch, so that an unreachable witness is not chosen on every retry.
-            return (equals[Int(epoch % UInt64(equals.count))], false)
+    /// Returns the best witness, or merges the members if there is none.
+    private func chooseContent(_ fence: Fence) async throws(StepError) -> Content {
+        let ahead = fence.members.filter(isAheadOfCatalog)
+        let witnesses = (ahead.isEmpty ? fence.members : ahead).filter(\.replica.isWitness)
+        guard set.row.mode == .epochs, let best = witnesses.map(\.replica.sourceRank.2).min() else {
+            return try await mergeContent(fence)
         }
+        var equals = witnesses.filter { $0.replica.sourceRank.2 == best }
+        let hasFailed = try job.environment.withState { scheduler, _, _ in
+            scheduler.notes[id]?.errors[.reconfigure] != nil
+        }
+        // Prefer a read-only witness, so that a write it refused is undone on the others.
+        if !hasFailed, equals.contains(where: \.replica.info.isReadOnly) {
+            equals.removeAll { !$0.replica.info.isReadOnly }
+        }
+        // Rotate by epoch, so that an unreachable witness is not chosen on every retry.
+        return (equals[Int(fence.epoch % UInt64(equals.count))], false)
+    }
+
+    /// Merges the other replicas into one member, and returns that member.
+    private func mergeContent(_ fence: Fence) async throws(StepError) -> Content {
+        let (members, epoch) = (fence.members, fence.epoch)
+        let ahead = members.filter(isAheadOfCatalog)
         let merged = hasWitness(members) ? members.filter(\.replica.isWitness) + ahead : members
         let complete =
             merged.contains { !$0.isIncomplete } ? merged.filter { !$0.isIncomplete } : merged
@@ -315,7 +358,7 @@ struct Reconfiguration: Sendable {
             throw StepError(.unreachable, "no member of volume \(id) has answered")
         }
         let sources =
-            (complete + all.filter { $0.replica.server.key == change.mergeSource })
+            (complete + fence.replicas.filter { $0.replica.server.key == change.mergeSource })
             .filter { $0.directory != base.directory }
         guard sources.contains(where: { $0.digest != base.digest }) else { return (base, false) }
         let merge = Reconciliation(
@@ -348,10 +391,11 @@ struct Reconfiguration: Sendable {
 
     // MARK: 3. Reconcile
 
-    /// Reconciles the replicas with `source`, and returns those that now match it.
-    private func reconcile(
-        _ fenced: [Fenced], to source: Fenced, isMerged: Bool, in epoch: Epoch
-    ) async throws(StepError) -> [Fenced] {
+    /// Reconciles the replicas with `content`, and returns those that now match it.
+    private func reconcile(_ fence: Fence, to content: Content) async throws(StepError) -> [Fenced]
+    {
+        let (fenced, epoch) = (fence.replicas, fence.epoch)
+        let (source, isMerged) = content
         // After a merge, also reconcile the members that are being dropped. Reconciling backs up
         // their versions of the files that it overwrites.
         let hasWitness = hasWitness(fenced)
@@ -360,7 +404,7 @@ struct Reconfiguration: Sendable {
                 && $0.replica.server.key != change.mergeSource
         }
         let canWait =
-            change == MemberChange() && !isMerged && set.row.mode == .epochs
+            change.isEmpty && !isMerged && set.row.mode == .epochs
             && wanted.count(where: source.hasContent) >= quorum
         let results = await wanted.inParallel { target throws(StepError) in
             guard !source.hasContent(of: target) else { return }
@@ -442,6 +486,24 @@ struct Reconfiguration: Sendable {
     }
 
     // MARK: 4. Commit
+
+    /// Commits the reconciled replicas that stay as the members, and activates them.
+    private func install(
+        _ reconciled: [Fenced], excluding absorbed: [Fenced] = [], after fence: Fence
+    ) async throws(StepError) {
+        let (members, epoch) = (
+            reconciled.filter { !change.drop.contains($0.directory) }, fence.epoch
+        )
+        // Without a witness, the members were merged. A member that was not reconciled may then
+        // hold the only copy of a file version that the merge rejected. Make that member an
+        // unlisted replica, so that it is kept.
+        let behind = set.row.members.filter { !reconciled.map(\.directory).contains($0) }
+        let unlisted = hasWitness(fence.members) ? [] : behind
+        try requireRetirable(members)
+        try await storeEpoch(on: members, excludes: !absorbed.isEmpty, in: epoch)
+        let mode = try await commit(members, excluding: absorbed, unlisting: unlisted, in: epoch)
+        try await activate(members, leaving: fence.members + absorbed, mode, in: epoch)
+    }
 
     /// Tells the members to store the epoch on disk, if a member is added or former members exist.
     ///
