@@ -27,8 +27,10 @@ import Testing
                 case .record(let record): "\(record.header.id)"
                 case .damage(let damage):
                     switch damage.kind {
-                    case .sealed(let frame): "sealed \(frame.header.id)"
-                    case .unknown(let next): "unknown before \(next?.header.id ?? 0)"
+                    case .record(let record): "sealed \(record.sealedFrame?.header.id ?? 0)"
+                    case .gap:
+                        "unknown before \(written.first { $0.offset == damage.range.upperBound }?.header.id ?? 0)"
+                    case .torn: "torn"
                     case .zeros: "zeros"
                     }
                 }

@@ -77,21 +77,17 @@ enum EngineTargets {
         guard let data = try? DataFile(volume: 1, opening: file),
             let length = try? file.length()
         else { return }
-        for strict in [false, true] {
-            var scanner = RecordScanner(
-                data, from: data.superBlock.firstRecord, to: length, rejectsBrokenSeals: strict)
-            var last: UInt64 = 0
-            walk: while let step = try? scanner.next() {
-                switch step {
-                case .end: break walk
-                case .record(let record):
-                    precondition(record.offset >= last && record.end > record.offset, "goes back")
-                    last = record.end
-                case .damage:
-                    let place = scanner.position
-                    guard let next = try? scanner.resynchronise(since: 0) else { break walk }
-                    precondition(next.offset > place, "resynchronising stands still")
-                }
+        let first = data.superBlock.firstRecord
+        for unsynced in [nil, RecordCursor.Unsynced(start: first, isOwn: true, lastAppend: 0)] {
+            var cursor = RecordCursor(data, to: length, unsynced: unsynced)
+            while case let start = cursor.position, let step = try? cursor.next() {
+                let range =
+                    switch step {
+                    case .record(let record): record.offset..<record.end
+                    case .damage(let damage): damage.range
+                    }
+                precondition(cursor.position > start, "the cursor stands still")
+                precondition(range == start..<cursor.position, "bytes are in no step")
             }
         }
     }

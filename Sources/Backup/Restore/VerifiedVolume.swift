@@ -16,7 +16,7 @@ struct VerifiedVolume: Sendable {
 
     /// Returns whether damage may have destroyed a later overwrite or delete of `file`.
     func mayBeOutdated(_ file: VolumeImage.File) -> Bool {
-        let precedesGap = image.gaps.last?.upperBound ?? 0 > file.range.lowerBound
+        let precedesGap = image.doubtfulEnd > file.range.lowerBound
         return !hasHarmlessGaps && (precedesGap || image.length != backup.content?.length)
     }
 

@@ -59,11 +59,12 @@ package struct DirectorySide: ComparedSide {
             where try VolumeContents.volumes(in: directory).contains(volume) {
                 var contents = try open(volume, in: directory)
                 var before: UInt64 = 0
-                while let change = try contents.next() {
+                while let (change, isDamaged) = try contents.nextIncludingDamaged() {
+                    let state: FileListing.Entry.State = isDamaged ? .damaged : .known
                     try listing.append(
                         FileListing.Entry(
                             key: change.key, cookie: change.cookie, checksum: change.checksum,
-                            size: change.size, state: change.isDelete ? .deleted : .known))
+                            size: change.size, state: change.isDelete ? .deleted : state))
                     progress.advance(contents.position - before)
                     before = contents.position
                 }
@@ -87,6 +88,6 @@ package struct DirectorySide: ComparedSide {
         _ key: NeedleKey, in volume: VolumeName, listed: FileListing.Entry?,
         _ progress: ComparisonProgress
     ) async -> FoundFile {
-        FoundFile(listed)
+        listed?.state == .damaged ? .unreadable("its record is damaged") : FoundFile(listed)
     }
 }

@@ -23,6 +23,8 @@ package final class FileListing: Sendable {
             case known
             /// The file exists, but its cookie and checksum must be fetched from the server.
             case listed
+            /// The file exists, but its record fails verification.
+            case damaged
         }
 
         static let bytes = 24

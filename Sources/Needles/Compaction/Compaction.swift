@@ -140,7 +140,7 @@ struct CompactionCopier {
                 let record = try target.appendEnvelope(
                     for: key, entry, in: source, at: end, time: now * 1_000_000_000)
                 (end, bufferStart) = (record.end, record.end)
-                return try builder.apply(record, isDelete: false, summary: summaries(key))
+                return try builder.apply(record, summary: summaries(key))
             }
             time = frame.appendedAt
         }
@@ -204,9 +204,9 @@ struct CompactionCopier {
     {
         let record = ScannedRecord(
             offset: end, header: RecordHeader(buffer: key, size: size),
-            length: target.length(size: size), appendedAt: summary.stamp, isMarkedEmpty: false)
+            length: target.length(size: size), appendedAt: summary.stamp, isDelete: size == 0)
         end = record.end
-        try builder.apply(record, isDelete: size == 0, summary: summary)
+        try builder.apply(record, summary: summary)
         if buffer.readableBytes >= CompactionCopier.piece { try flush() }
     }
 
@@ -269,13 +269,12 @@ struct CompactionCopier {
     /// This is not rate-limited, because any backlog must finally be copied while writes are
     /// paused.
     mutating func copyAppended(_ record: ScannedRecord) throws(NeedleError) {
-        let isDelete = record.header.size == 0 && !record.isMarkedEmpty
         expired?.remove(record.header.id)
         // Skip the delete of a needle that was not copied.
-        if isDelete, try builder.entry(record.header.id) == nil { return }
+        if record.isDelete, try builder.entry(record.header.id) == nil { return }
         try append(
             record.header.id, record.header.size, from: record.offset, length: record.length,
-            time: record.appendedAt, isDelete: isDelete)
+            time: record.appendedAt, isDelete: record.isDelete)
     }
 
     private mutating func append(
@@ -307,8 +306,8 @@ struct CompactionCopier {
         try builder.apply(
             ScannedRecord(
                 offset: place, header: header, length: length, appendedAt: time,
-                isMarkedEmpty: size == 0 && !isDelete),
-            isDelete: isDelete, summary: summaries(key))
+                isDelete: isDelete),
+            summary: summaries(key))
         if buffer.readableBytes >= CompactionCopier.piece { try flush() }
     }
 

@@ -205,7 +205,7 @@ struct Compactor: ~Copyable, Sendable {
     ) throws(NeedleError) {
         var cursor = RecordCursor(progress.source.data, from: progress.copied, to: end)
         while let step = try cursor.next() {
-            if case .damage(let damage) = step, case .sealed(let frame) = damage.kind,
+            if case .damage(let damage) = step, let frame = damage.record?.sealedFrame,
                 try progress.copier.copyLost(frame, at: damage.range.lowerBound)
             {
                 continue

@@ -110,7 +110,7 @@ public enum OfflineCompaction {
                 let offset = damage.range.lowerBound
                 risk = "the damage at offset \(offset) could bring back older versions"
             case .record(let record):
-                guard record.header.size == 0, record.seal != .own else { continue }
+                guard record.isDelete, record.seal != .own else { continue }
                 risk = "empty files written by SeaweedFS would be dropped"
             }
             throw .invalid(

@@ -118,18 +118,18 @@ private struct FingerprintPass {
         guard data.version == 3,
             let end = volume.state.withLock({ $0.generation === generation ? $0.end : nil })
         else { return }
-        var scanner = RecordScanner(data, from: data.firstLocalRecord, to: end)
+        var cursor = RecordCursor(data, from: data.firstLocalRecord, to: end)
         var found: [NeedleKey: IndexEntry] = [:]
-        while scanner.position < end {
-            let start = scanner.position
-            if let record = try scanner.nextWithoutData(), found[record.header.id] == nil,
+        while !cursor.isAtEnd {
+            let start = cursor.position
+            if let record = try cursor.nextIfDelete(), found[record.header.id] == nil,
                 var entry = try volume.summarizedEntry(record.header.id), entry.isDeleted,
                 entry.summary == nil, entry.offset < record.offset
             {
                 entry.summary = .tombstone(at: record.appendedAt)
                 found[record.header.id] = entry
             }
-            try volume.pace(&pacer, min(scanner.position - start, UInt64(PositionedBuffer.window)))
+            try volume.pace(&pacer, min(cursor.position - start, UInt64(PositionedBuffer.window)))
             guard found.count == Self.pageSize else { continue }
             try store(found.ascending, in: generation)
             found = [:]
@@ -178,40 +178,5 @@ private struct FingerprintPass {
             }
         }
         try index.keepSummaries(indexed)
-    }
-}
-
-extension RecordScanner {
-    /// Moves past one record or damaged region, and returns the record if it has no data.
-    ///
-    /// The data of other records is not verified.
-    fileprivate mutating func nextWithoutData() throws(NeedleError) -> ScannedRecord? {
-        if let header = try header(at: position), header.isPlausible, header.size > 0,
-            let (start, length) = try dataRange(position, header),
-            data.length(size: header.size) <= end - position,
-            try fieldsFit(start + length, header)
-        {
-            skip(to: position + data.length(size: header.size))
-            return nil
-        }
-        switch try next() {
-        case .record(let record): return record.header.size == 0 ? record : nil
-        case .damage: try skipDamage()
-        case .end: break
-        }
-        return nil
-    }
-
-    /// Returns whether the metadata at offset `fields` ends exactly where the header's size says.
-    ///
-    /// If so, the size can be trusted to skip the record without verifying its data.
-    private mutating func fieldsFit(
-        _ fields: UInt64, _ header: RecordHeader
-    ) throws(NeedleError) -> Bool {
-        let count = Int(position + UInt64(RecordHeader.length) + UInt64(header.size) - fields)
-        guard let index = try load(fields, count),
-            let bytes = buffer.getSlice(at: index, length: count)
-        else { return false }
-        return RecordFields(bytes)?.length == count
     }
 }

@@ -144,8 +144,7 @@ extension DataFile {
             try file.write(tail.readableBytesSpan, at: start + dataLength)
         }
         return ScannedRecord(
-            offset: offset, header: header, length: length(size: header.size), appendedAt: time,
-            isMarkedEmpty: false)
+            offset: offset, header: header, length: length(size: header.size), appendedAt: time)
     }
 
     /// Writes a delete record at `offset`, and returns it.
@@ -157,38 +156,6 @@ extension DataFile {
         try disk { () throws(DiskError) in try file.write(buffer.readableBytesSpan, at: offset) }
         return ScannedRecord(
             offset: offset, header: RecordHeader(buffer: key, size: 0), length: length(size: 0),
-            appendedAt: time, isMarkedEmpty: false)
-    }
-}
-
-extension Record {
-    /// Returns a key whose delete has no effect, searching upwards from `first`.
-    ///
-    /// The key is never 0, because SeaweedFS stops at such a delete when it rebuilds an index, and
-    /// loses all later changes.
-    static func terminatorKey(
-        from first: NeedleKey, entry: (NeedleKey) throws(NeedleError) -> IndexEntry?
-    ) throws(NeedleError) -> NeedleKey {
-        var key = max(1, first)
-        while try entry(key)?.isDeleted == false { key = max(1, key &+ 1) }
-        return key
-    }
-}
-
-extension IndexBuilder {
-    /// Writes and indexes a no-op delete at `offset`, so that a damaged record is not the last one.
-    ///
-    /// If the index were lost, recovery would mistake a damaged last record for a torn write and
-    /// truncate it. The search for a key without a file begins at `first`.
-    ///
-    /// - Returns: The end offset of the new record.
-    mutating func appendTerminator(at offset: UInt64, time: UInt64, from first: NeedleKey = 1)
-        throws(NeedleError) -> UInt64
-    {
-        let key = try Record.terminatorKey(from: first, entry: entry)
-        let record = try data.appendDelete(
-            of: key, cookie: Record.replayedCookie, at: offset, time: time)
-        try apply(record, isDelete: true)
-        return record.end
+            appendedAt: time, isDelete: true)
     }
 }

@@ -48,9 +48,9 @@ struct IndexBuilder {
     }
 
     mutating func apply(
-        _ record: ScannedRecord, isDelete: Bool, summary: RecordSummary? = nil
+        _ record: ScannedRecord, summary: RecordSummary? = nil
     ) throws(NeedleError) {
-        let key = record.header.id
+        let (key, isDelete) = (record.header.id, record.isDelete)
         let old = try entry(key)
         counts.count(
             key: key, old: old, oldLength: old.map { data.length(size: $0.size) } ?? 0,
@@ -69,16 +69,16 @@ struct IndexBuilder {
 
     /// Applies a record, and computes its summary (fingerprint and append time) unless `digest` is
     /// `nil`.
-    mutating func applySummarizing(_ record: ScannedRecord, isDelete: Bool) throws(NeedleError) {
+    mutating func applySummarizing(_ record: ScannedRecord) throws(NeedleError) {
         var summary: RecordSummary?
         if digest != nil {
             let entry = IndexEntry(offset: record.offset, size: record.header.size)
             summary =
-                isDelete
+                record.isDelete
                 ? .tombstone(at: record.appendedAt)
                 : try data.summarize(record.header.id, entry).summary
         }
-        try apply(record, isDelete: isDelete, summary: summary)
+        try apply(record, summary: summary)
     }
 
     /// Returns the newest entry of a key with its summary.

@@ -28,10 +28,7 @@ extension Volume {
         var recovery = Recovery(
             paths: paths, disk: environment.disk, logger: environment.logger)
         var builder = IndexBuilder(index: index, data: current.data, from: nil)
-        let hints = try recovery.legacyHints(current.data)
-        var walk = try recovery.walk(
-            current.data, .wholeFile, from: current.data.firstLocalRecord, to: end,
-            hints: hints, into: &builder)
+        var walk = try recovery.walkWholeFile(to: end, into: &builder)
         let tail = end - min(walk.end, end)
         _ = try recovery.salvage(current.index, &walk, into: &builder)
         // Gaps in the data file still count as lost, because the entries salvaged from the damaged

@@ -48,9 +48,7 @@ extension IndexInspector {
     }
 
     private func writeRows(to file: any DiskFile, _ width: OffsetWidth) throws(NeedleError) -> Int {
-        var scanner = LiveScanner(
-            RecordScanner(data, from: data.superBlock.firstRecord, to: length), checkpoint: mark)
-        var emptyFiles = LegacyEmptyFiles(paths: paths, data: data, from: mark.watermark)
+        var scanner = try LiveScanner(self, from: data.superBlock.firstRecord)
         var buffer = ByteBuffer()
         var rows = 0
         var written: UInt64 = 0
@@ -63,19 +61,17 @@ extension IndexInspector {
         while true {
             switch try scanner.next() {
             case .damage(let damage):
-                guard !damage.isTorn else { continue }
+                guard !scanner.isUnfinishedWrite(damage) else { continue }
                 // Skipping the damaged record could resurrect an older version or a deleted file.
                 throw .damaged(
-                    data.volume, offset: damage.offset, expected: "a needle",
+                    data.volume, offset: damage.range.lowerBound, expected: "a needle",
                     found: "\(damage.reason); nothing was exported; stop the server and export "
                         + "without -volumeId, which takes the rows from the index")
-            case .end:
+            case nil:
                 try flush()
                 return rows
             case .record(let record):
-                let isDelete =
-                    try record.offset < mark.watermark
-                    ? isIndexedDelete(record) : emptyFiles.isDelete(record)
+                let isDelete = record.isDelete ? try !isIndexedFile(record) : false
                 let row = LegacyIndex.Row(
                     key: record.header.id, offset: record.offset,
                     size: isDelete ? -1 : Int32(bitPattern: record.header.size))
@@ -86,9 +82,10 @@ extension IndexInspector {
         }
     }
 
-    private func isIndexedDelete(_ record: ScannedRecord) throws(NeedleError) -> Bool {
-        guard record.header.size == 0, !record.isMarkedEmpty else { return false }
+    /// Returns whether the index has `record` as a live file, which is so for an empty one.
+    private func isIndexedFile(_ record: ScannedRecord) throws(NeedleError) -> Bool {
+        guard record.offset < mark.watermark else { return false }
         let entry = try readIndex { () throws(NeedleError) in try index.lookup(record.header.id) }
-        return entry?.offset != record.offset || entry?.isDeleted == true
+        return entry?.offset == record.offset && entry?.isDeleted == false
     }
 }

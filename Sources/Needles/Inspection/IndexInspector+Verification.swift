@@ -16,26 +16,24 @@ extension IndexInspector {
             result.records += 1
             compare(row.record, &result)
         }
-        var scanner = LiveScanner(
-            RecordScanner(data, from: data.firstLocalRecord, to: length), checkpoint: mark,
-            waitsForWriter: true)
+        var scanner = try LiveScanner(self, from: data.firstLocalRecord, waitsForWriter: true)
         while true {
             switch try scanner.next() {
-            case .end: return result
+            case nil: return result
             case .record(let record):
                 result.records += 1
                 if record.offset < mark.watermark { compare(record, &result) }
             case .damage(let damage):
                 // Avoid duplicates: the call to `list` has already reported damage above the
                 // watermark.
-                if !result.problems.contains(damage.text) { result.add(damage.text) }
+                let text = scanner.describe(damage)
+                if !result.problems.contains(text) { result.add(text) }
             }
         }
     }
 
     private func compare(_ record: ScannedRecord, _ result: inout Verification) {
-        let key = record.header.id
-        let isDelete = record.header.size == 0 && !record.isMarkedEmpty
+        let (key, isDelete) = (record.header.id, record.isDelete)
         let found = try? readIndex { () throws(NeedleError) in try index.lookup(key) }
         guard let entry = found else {
             if !isDelete {

@@ -1,5 +1,4 @@
 internal import Model
-internal import Platform
 
 /// Merges the index with the records above its watermark, in key order and bounded memory.
 ///
@@ -21,7 +20,7 @@ extension IndexInspector {
         var unindexedRecords = 0
         var findings = Verification()
         /// The last damage above the watermark that may hide a record in the walked key range.
-        var lastDamage: LiveScanner.Damage?
+        var lastDamage: DamagedRange?
     }
 
     /// The net effect on one key of the records above the watermark.
@@ -127,23 +126,21 @@ extension IndexInspector {
     ) throws(NeedleError) -> Tail {
         var keys = keys
         var changes: [NeedleKey: Change] = [:]
-        let isOwn = !paths.derived.contains { PosixDisk().exists($0) }
-        var scanner = LiveScanner(
-            RecordScanner(data, from: mark.watermark, to: length, rejectsBrokenSeals: isOwn),
-            checkpoint: mark)
-        var emptyFiles = LegacyEmptyFiles(paths: paths, data: data, from: mark.watermark)
+        var scanner = try LiveScanner(self, from: mark.watermark)
         while true {
             switch try scanner.next() {
-            case .end: return Tail(changes: changes.sorted { $0.key < $1.key }[...], keys: keys)
+            case nil: return Tail(changes: changes.sorted { $0.key < $1.key }[...], keys: keys)
             case .damage(let damage):
-                guard !damage.isTorn else { continue }
-                walk.findings.add(damage.text)
-                if damage.key.map({ keys.contains($0) }) ?? true { walk.lastDamage = damage }
+                guard !scanner.isUnfinishedWrite(damage) else { continue }
+                walk.findings.add(scanner.describe(damage))
+                if damage.confirmedRecord.map({ keys.contains($0.header.id) }) ?? true {
+                    walk.lastDamage = damage
+                }
             case .record(let record):
                 walk.unindexedRecords += 1
                 let key = record.header.id
                 guard keys.contains(key) else { continue }
-                let isDelete = try emptyFiles.isDelete(record)
+                let isDelete = record.isDelete
                 if isDelete, changes[key]?.isDeleteOnly == false {
                     changes[key]?.entry.isDeleted = true
                 } else {
@@ -158,31 +155,5 @@ extension IndexInspector {
                 for key in sorted[(kept + 1)...] { changes[key] = nil }
             }
         }
-    }
-}
-
-/// Distinguishes SeaweedFS's empty files from its deletes, using a lazily loaded `.idx`.
-struct LegacyEmptyFiles {
-    let paths: VolumePaths
-    let data: DataFile
-    /// The lowest record offset that will be queried.
-    let from: UInt64
-    var offsets: Set<UInt64>?
-
-    mutating func isDelete(_ record: ScannedRecord) throws(NeedleError) -> Bool {
-        guard record.header.size == 0, !record.isMarkedEmpty else { return false }
-        guard record.seal != .own else { return true }
-        if offsets == nil {
-            let disk = PosixDisk()
-            let legacy = try LegacyIndex(
-                opening: paths.foundLegacyIndex(disk), on: disk, data: data,
-                declared: VolumeInfoFile(reading: paths.info, on: disk)?.bytesOffset)
-            var found: Set<UInt64> = []
-            try legacy?.forEachRow { row throws(NeedleError) in
-                if row.size == 0, row.offset >= from { found.insert(row.offset) }
-            }
-            offsets = found
-        }
-        return offsets?.contains(record.offset) != true
     }
 }

@@ -186,9 +186,9 @@ public struct IndexInspector {
             found = batch.first
             return true
         }
-        if let damage = walk.lastDamage, damage.offset >= found?.entry?.offset ?? 0 {
+        if let damage = walk.lastDamage, damage.range.lowerBound >= found?.entry?.offset ?? 0 {
             throw .damaged(
-                data.volume, offset: damage.offset,
+                data.volume, offset: damage.range.lowerBound,
                 expected: "a record that may be the newest of needle \(hex(key))",
                 found: damage.reason)
         }

@@ -204,9 +204,9 @@ package struct ReadOnlyVolume {
         }
     }
 
-    private func describe(_ damage: RecordCursor.Damage) -> String {
+    private func describe(_ damage: DamagedRange) -> String {
         let text = "\(damage.error(in: id)); \(damage.range.count) bytes were skipped"
-        if case .sealed = damage.kind { return text }
+        if damage.confirmedRecord != nil { return text }
         return state.counts.damagedBytes > 0 ? "\(text); \(ReadOnlyVolume.unknownContent)" : text
     }
 

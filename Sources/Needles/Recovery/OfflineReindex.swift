@@ -93,9 +93,7 @@ package struct OfflineReindex {
             for stale in report.isRebuilt ? generations : [number] { paths.removeIndex(stale) }
         }
         var builder = IndexBuilder(index: index, data: data, from: nil)
-        var walk = try recovery.walk(
-            data, .wholeFile, from: data.superBlock.firstRecord, to: length,
-            hints: try hints(old?.index), into: &builder)
+        var walk = try recovery.walkWholeFile(to: length, old: old?.index, into: &builder)
         let unknown = try recover(from: old, &walk, &builder)
         report.damages = walk.damages
         report.hasUnknownDamage = unknown > 0
@@ -131,17 +129,6 @@ package struct OfflineReindex {
             }
         }
         return nil
-    }
-
-    /// Collects the offsets of the empty files in the old index and the `.idx`.
-    ///
-    /// In a data file that SeaweedFS wrote, an empty file cannot be told from a tombstone.
-    private func hints(_ old: NeedleIndex?) throws(NeedleError) -> LegacyHints {
-        var hints = try recovery.legacyHints(data)
-        try old?.forEach { (_, entry) throws(NeedleError) in
-            if let entry, entry.size == 0 { hints.emptyFiles.insert(entry.offset) }
-        }
-        return hints
     }
 
     /// Recovers lost entries from the old index and the `.idx`.

@@ -2,12 +2,6 @@ internal import Bytes
 internal import Model
 internal import Platform
 
-/// Information from SeaweedFS's `.idx` that cannot be derived from the data file.
-struct LegacyHints {
-    /// Offsets of records without data that are empty files, not deletes.
-    var emptyFiles: Set<UInt64> = []
-}
-
 extension Recovery {
     /// The result of a walk: a sequential scan of a data file.
     struct Walk {
@@ -106,16 +100,6 @@ extension Recovery {
         var isIntactInCache = false
     }
 
-    /// Which part of a data file is walked.
-    enum ScanExtent {
-        /// The whole file, in which a damaged record is assumed to have been acknowledged.
-        case wholeFile
-        /// The part that no index covers, where a power failure may have torn records.
-        ///
-        /// `isOwn` is true if weed wrote all of those records.
-        case tail(isOwn: Bool)
-    }
-
     /// The last record of a data file, if it has its full length but fails verification.
     struct DamagedLast: Sendable {
         let file: FileID
@@ -137,104 +121,75 @@ extension Recovery {
             offset: walk.end, found: walk.tailReason)
     }
 
-    /// Adds every record from the offset `start` to the offset `length` to `builder`.
+    /// Adds the whole data file to `builder`; its damaged records count as acknowledged.
     ///
-    /// A damaged record whose key is known is indexed too, so that reading the file is an error. If
-    /// `stretch` is `tail`, a record that may be torn is left out instead. The walk continues after
-    /// damage if a valid record follows, and ends otherwise.
-    mutating func walk(
-        _ data: DataFile, _ stretch: ScanExtent, from start: UInt64, to length: UInt64,
-        hints: LegacyHints, into builder: inout IndexBuilder
+    /// `old` is an earlier index, which may know more empty files than the `.idx`.
+    func walkWholeFile(
+        to length: UInt64, old: NeedleIndex? = nil, into builder: inout IndexBuilder
     ) throws(NeedleError) -> Walk {
-        if case .wholeFile = stretch { try builder.applyBase() }
-        let isOwn = if case .tail(true) = stretch { true } else { false }
-        var scanner = RecordScanner(data, from: start, to: length, rejectsBrokenSeals: isOwn)
-        // If the last record lacks only padding, `walk.end` exceeds the file length, which keeps
-        // the next record aligned.
-        var walk = Walk(start: start)
-        var expectsSeal = isOwn
-        while true {
-            switch try scanner.next() {
-            case .end:
-                return walk
-            case .record(let record):
-                try apply(record, &walk, hints, &builder)
-                walk.end = record.end
-                if expectsSeal, record.fault?.isInSeal == false {
-                    // The data is intact but the metadata checksum is wrong, so the key may be
-                    // corrupt.
-                    walk.unreadable.append(record.offset..<record.end)
-                    noteGap(record.offset..<record.end, SealFault.text, &walk)
-                }
-                expectsSeal = isOwn || record.seal == .own
-            case .damage(let reason):
-                guard try pass(reason, stretch, expectsSeal, &scanner, &walk, hints, &builder)
-                else {
-                    return walk
-                }
-            }
-        }
+        let data = builder.data
+        let cursor = RecordCursor(
+            data, from: data.firstLocalRecord, to: length,
+            emptyFiles: try EmptyFiles(of: data, paths, on: disk, index: old))
+        try builder.applyBase()
+        return try walk(cursor, into: &builder)
     }
 
-    /// Moves the scanner past the damage at its position; returns `false` if no record follows.
-    private func pass(
-        _ reason: String, _ stretch: ScanExtent, _ expectsSeal: Bool,
-        _ scanner: inout RecordScanner,
-        _ walk: inout Walk,
-        _ hints: LegacyHints, _ builder: inout IndexBuilder
-    ) throws(NeedleError) -> Bool {
-        let (data, place) = (scanner.data, scanner.position)
-        if try data.isZero(from: place, to: scanner.end) {
-            walk.zeros = scanner.end - place
-            return false
-        }
-        var damaged = try scanner.identify()
-        if let record = damaged {
-            let mayBeTorn = try scanner.mayBeTorn(record)
-            if case .tail(let isOwn) = stretch, mayBeTorn {
-                // A torn record was never synced, so the previous version is the acknowledged one.
-                if isOwn { walk.tornData.append(place) }
-                damaged = nil
-            } else if record.evidence == .seal || record.evidence == .length && !mayBeTorn {
-                try apply(record, reason, &walk, hints, &builder)
-                // No earlier record shows whether the first one had a seal, so it may have had one.
-                if expectsSeal || place == data.firstLocalRecord, record.hasBrokenSeal {
-                    noteGap(record.offset..<record.end, SealFault.text, &walk)
-                }
-                scanner.skip(to: record.end)
-                _ = scanner.takeTorn(before: place)
-                return true
+    /// Adds the records of a cursor to `builder`.
+    ///
+    /// A damaged record whose key is known is indexed too, so that reading the file is an error.
+    func walk(_ start: RecordCursor, into builder: inout IndexBuilder) throws(NeedleError) -> Walk {
+        var cursor = start
+        var walk = Walk(start: start.position)
+        while let step = try cursor.next() {
+            if let record = step.indexed {
+                if record.isDelete { try walk.noteTombstone(record, builder) }
+                try builder.applySummarizing(record)
+                // If the last record lacks only padding, this exceeds the file length, which keeps
+                // the next record aligned.
+                walk.end = record.end
+            }
+            switch step {
+            case .record(let record):
+                guard record.doubt == .key else { continue }
+                walk.unreadable.append(record.offset..<record.end)
+                noteGap(record.offset..<record.end, SealFault.text, &walk)
+            case .damage(let damage):
+                note(damage, isLast: cursor.isAtEnd, isOwn: start.unsynced?.isOwn == true, &walk)
             }
         }
-        // Records above the watermark are in append order, so the search for the next record can
-        // reject candidates that are older than the last record. Below the watermark, append times
-        // do not help, because compaction orders records by key.
-        var since = RecordScanner.earliestTime
-        if case .tail = stretch, walk.start > data.superBlock.firstRecord {
-            since = builder.counts.lastAppend
+        return walk
+    }
+
+    /// Records damage in `walk`; `isOwn` says that weed wrote it after the last checkpoint.
+    private func note(_ damage: DamagedRange, isLast: Bool, isOwn: Bool, _ walk: inout Walk) {
+        let (range, reason) = (damage.range, damage.reason)
+        let (offset, bytes) = (range.lowerBound, UInt64(range.count))
+        let found =
+            "volume \(paths.name.id): at offset \(offset) expected a needle, found \(reason)"
+        walk.torn += damage.tornWithIntactData
+        if isOwn, damage.beginsWithTornRecord { walk.tornData.append(offset) }
+        switch damage.kind {
+        case .record(let record):
+            let file = record.file(in: paths.name.id)
+            walk.unreadable.append(range)
+            walk.note(file.key, DamagedFile(cookie: file.cookie, offset: offset, found: reason))
+            walk.damages.append("\(found); it is a record of file \(file)")
+            if record.isKeyInDoubt { noteGap(range, SealFault.text, &walk) }
+        case .gap where !isLast:
+            walk.unreadable.append(range)
+            noteGap(range, reason, &walk)
+        case .gap:
+            (walk.tailReason, walk.unexplainedTail) = (reason, bytes)
+            guard isOwn else { return }
+            walk.lostTail = bytes
+            walk.damages.append(
+                "\(found); no needle follows, and an interrupted write does not explain it")
+        case .torn(let isCutShort):
+            (walk.tailReason, walk.unexplainedTail) = (reason, isCutShort ? 0 : bytes)
+        case .zeros:
+            walk.zeros = bytes
         }
-        guard let next = try scanner.resynchronise(since: since) else {
-            walk.tailReason = reason
-            if try !scanner.isCutShort() { walk.unexplainedTail = scanner.end - place }
-            if case .tail(isOwn: true) = stretch, try !scanner.mayBeTorn() {
-                walk.lostTail = scanner.end - place
-                walk.damages.append(
-                    "volume \(paths.name.id): at offset \(place) expected a needle, found \(reason); "
-                        + "no needle follows, and an interrupted write does not explain it")
-            }
-            walk.torn += scanner.takeTorn(before: scanner.end)
-            return false
-        }
-        walk.torn += scanner.takeTorn(before: next.offset)
-        var gap = place..<next.offset
-        if let damaged, damaged.end <= next.offset {
-            try apply(damaged, reason, &walk, hints, &builder)
-            gap = damaged.end..<next.offset
-        }
-        guard !gap.isEmpty else { return true }
-        walk.unreadable.append(gap)
-        noteGap(gap, gap.lowerBound == place ? reason : "more damage", &walk)
-        return true
     }
 
     private func noteGap(_ gap: Range<UInt64>, _ reason: String, _ walk: inout Walk) {
@@ -242,49 +197,6 @@ extension Recovery {
         walk.damages.append(
             "volume \(paths.name.id): at offset \(gap.lowerBound) expected a needle, found \(reason); "
                 + "the next one was found at offset \(gap.upperBound)")
-    }
-
-    private func apply(
-        _ damaged: DamagedRecord, _ reason: String, _ walk: inout Walk, _ hints: LegacyHints,
-        _ builder: inout IndexBuilder
-    ) throws(NeedleError) {
-        let (header, offset) = (damaged.header, damaged.offset)
-        try apply(
-            ScannedRecord(
-                offset: offset, header: header, length: damaged.length, appendedAt: 0,
-                isMarkedEmpty: damaged.isMarkedEmpty), &walk, hints, &builder)
-        walk.end = damaged.end
-        walk.unreadable.append(offset..<damaged.end)
-        walk.note(header.id, DamagedFile(cookie: header.cookie, offset: offset, found: reason))
-        let file = FileID(volume: paths.name.id, key: header.id, cookie: header.cookie)
-        walk.damages.append(
-            "volume \(paths.name.id): at offset \(offset) expected a needle, found \(reason); "
-                + "it is a record of file \(file)")
-    }
-
-    private func apply(
-        _ record: ScannedRecord, _ walk: inout Walk, _ hints: LegacyHints,
-        _ builder: inout IndexBuilder
-    ) throws(NeedleError) {
-        let isDelete =
-            record.header.size == 0 && !record.isMarkedEmpty
-            && !hints.emptyFiles.contains(record.offset)
-        if isDelete { try walk.noteTombstone(record, builder) }
-        try builder.applySummarizing(record, isDelete: isDelete)
-    }
-
-    /// Reads the offsets of empty files from the `.idx`, if there is one.
-    func legacyHints(_ data: DataFile) throws(NeedleError) -> LegacyHints {
-        var hints = LegacyHints()
-        guard
-            let legacy = try LegacyIndex(
-                opening: paths.foundLegacyIndex(disk), on: disk, data: data,
-                declared: VolumeInfoFile(reading: paths.info, on: disk)?.bytesOffset)
-        else { return hints }
-        try legacy.forEachRow { (row) throws(NeedleError) in
-            if row.offset > 0, row.size == 0 { hints.emptyFiles.insert(row.offset) }
-        }
-        return hints
     }
 
     /// Builds the index from the `.idx`, checking each entry against its record's header.
@@ -312,8 +224,8 @@ extension Recovery {
             }
             let record = ScannedRecord(
                 offset: row.offset, header: header, length: data.length(size: header.size),
-                appendedAt: time, isMarkedEmpty: false)
-            try builder.apply(record, isDelete: row.isDelete)
+                appendedAt: time, isDelete: row.isDelete)
+            try builder.apply(record)
             if record.end >= end {
                 end = record.end
                 last = record.offset

@@ -168,12 +168,8 @@ struct Recovery {
     ) throws(NeedleError) -> Volume.State {
         var builder = IndexBuilder(index: generation.index, data: generation.data, from: mark)
         builder.digest = try? generation.index.volumeDigest()
-        let hints = mark.watermark < length ? try legacyHints(generation.data) : LegacyHints()
-        // If SeaweedFS index files exist, another program may have appended since the checkpoint.
-        let isOwn = !paths.derived.contains { disk.exists($0) }
-        let walk = try walk(
-            generation.data, .tail(isOwn: isOwn), from: mark.watermark, to: length, hints: hints,
-            into: &builder)
+        let cursor = try RecordCursor(generation.data, to: length, indexedTo: mark, paths, on: disk)
+        let walk = try walk(cursor, into: &builder)
         // Set the damage count instead of adding to it. Every startup finds the same unreadable
         // bytes at the end of the file, until a write truncates them.
         if walk.lostTail > mark.counts.damagedBytes {
@@ -271,9 +267,10 @@ struct Recovery {
         var isWholeFile = false
         if let legacy, let end = try adopt(legacy, data, length, into: &builder) {
             report.notes.append("index built from \(legacy.rows) rows of .idx")
+            let unsynced = RecordCursor.Unsynced(
+                start: end, isOwn: false, lastAppend: builder.counts.lastAppend)
             walk = try self.walk(
-                data, .tail(isOwn: false), from: end, to: length, hints: LegacyHints(),
-                into: &builder)
+                RecordCursor(data, from: end, to: length, unsynced: unsynced), into: &builder)
         } else {
             if builder.hasFlushed {
                 // The scan would count the entries from the rejected `.idx` as overwritten files.
@@ -282,9 +279,7 @@ struct Recovery {
                 index = try NeedleIndex(volume: volume, path: paths.index(number))
             }
             builder = IndexBuilder(index: index, data: data, from: nil)
-            walk = try self.walk(
-                data, .wholeFile, from: data.firstLocalRecord, to: length,
-                hints: try legacyHints(data), into: &builder)
+            walk = try walkWholeFile(to: length, into: &builder)
             if walk.end == data.baseSize {
                 // A rebase always writes a tail. Without it, deleted files would come back.
                 walk.gaps.append(walk.end..<walk.end + data.length(size: 0))

@@ -1,13 +1,26 @@
 internal import Model
+internal import Platform
 internal import Synchronization
 
 /// Reads a part of a data file in order, as verified records and the damage between them.
+///
+/// This type alone decides what the bytes of a data file mean, so that every reader agrees with an
+/// index rebuild. Callers supply what they know from elsewhere, and decide what to do with each
+/// step. See `docs/design/storage.md`, reading a data file.
 ///
 /// A reader can resume at a saved ``position`` until the volume is compacted.
 struct RecordCursor: Sendable {
     enum Step {
         case record(ScannedRecord)
-        case damage(Damage)
+        case damage(DamagedRange)
+
+        /// The write or delete, intact or damaged, that an index rebuild takes from this step.
+        var indexed: ScannedRecord? {
+            switch self {
+            case .record(let record): record
+            case .damage(let damage): damage.record?.indexed
+            }
+        }
 
         /// Returns the record, or throws if it is damaged or its seal (metadata checksum) is
         /// broken.
@@ -25,67 +38,121 @@ struct RecordCursor: Sendable {
         }
     }
 
-    /// A range of bytes that is not a valid record.
-    struct Damage {
-        enum Kind {
-            /// One record with corrupt data, whose header and fields match their seal.
-            case sealed(RecordFrame)
-            /// Damage that may cover any number of records.
-            ///
-            /// It ends at the intact record `next`, or at the end of the scanned range if `next` is
-            /// `nil`.
-            case unknown(next: ScannedRecord?)
-            /// Preallocated zeros up to the end.
-            case zeros
-        }
+    /// The end of a data file that no index covers, where a power failure may have torn records.
+    struct Unsynced {
+        let start: UInt64
+        /// Whether weed wrote all of those records, so that each must have a seal.
+        let isOwn: Bool
+        /// The latest append time of the records before `start`.
+        let lastAppend: UInt64
+    }
 
-        let range: Range<UInt64>
-        /// A description of the invalid bytes.
-        let reason: String
-        let kind: Kind
-
-        /// Returns the error to throw if the caller cannot skip this damage.
-        func error(in volume: VolumeID, advice: String? = nil) -> NeedleError {
-            .damaged(
-                volume, offset: range.lowerBound, expected: "a needle",
-                found: advice.map { "\(reason); \($0)" } ?? reason)
-        }
+    /// What an index or an encoding knows about the records at a damaged offset.
+    struct Boundaries {
+        /// The end of the record that begins at the offset, if one is known.
+        var recordEnd: UInt64?
+        /// A later offset at which a record begins, so that the damage is no torn write.
+        let next: UInt64
     }
 
     /// The maximum number of records in a batch.
     static let recordsPerBatch = 1024
     /// The number of scanned bytes after which a batch ends.
     static let bytesPerBatch: UInt64 = 64 << 20
+    /// The number of records after a sealed one in which a broken seal suggests damage.
+    ///
+    /// One damaged range can break the seals of two neighbours and leave the data of both intact.
+    /// A longer run is the padding of another program.
+    private static let longestBrokenRun = 2
 
     private var scanner: RecordScanner
     private let volume: Volume?
+    let unsynced: Unsynced?
+    private let emptyFiles: EmptyFiles
+    /// The gap after the damaged record that was returned last.
+    private var pendingGap: DamagedRange?
+    /// Whether the last intact record had a valid seal.
+    private var followsSeal = false
+    /// The number of intact records since the last valid seal, or since the start.
+    private var unsealedRun = 0
+    private var lastAppend: UInt64
 
     /// Creates a cursor at the offset `start`, or at the first record if `start` is `nil`.
     ///
     /// If `volume` is given, reads fail once the volume is closed, so that a scan cannot delay
     /// shutdown.
-    init(_ data: DataFile, from start: UInt64? = nil, to end: UInt64, of volume: Volume? = nil) {
+    init(
+        _ data: DataFile, from start: UInt64? = nil, to end: UInt64, of volume: Volume? = nil,
+        unsynced: Unsynced? = nil, emptyFiles: EmptyFiles = EmptyFiles()
+    ) {
         scanner = RecordScanner(data, from: start ?? data.superBlock.firstRecord, to: end)
-        self.volume = volume
+        (self.volume, self.unsynced, self.emptyFiles) = (volume, unsynced, emptyFiles)
+        lastAppend = unsynced?.lastAppend ?? 0
     }
 
+    /// Creates a cursor for a volume whose index ends at `mark`; by default it starts there.
+    init(
+        _ data: DataFile, from start: UInt64? = nil, to end: UInt64, indexedTo mark: Checkpoint,
+        _ paths: VolumePaths, on disk: any Disk
+    ) throws(NeedleError) {
+        let watermark = mark.watermark
+        let emptyFiles =
+            watermark < end ? try EmptyFiles(of: data, paths, on: disk, from: watermark) : .init()
+        // If SeaweedFS index files exist, another program may have appended since the checkpoint.
+        let isOwn = !paths.derived.contains { disk.exists($0) }
+        self.init(
+            data, from: start ?? watermark, to: end,
+            unsynced: Unsynced(start: watermark, isOwn: isOwn, lastAppend: mark.counts.lastAppend),
+            emptyFiles: emptyFiles)
+    }
+
+    var data: DataFile { scanner.data }
+    var end: UInt64 { scanner.end }
     /// The offset of the next record or damaged range.
     var position: UInt64 { scanner.position }
-    var isAtEnd: Bool { scanner.position >= scanner.end }
+    var isAtEnd: Bool { position >= end }
+
+    private var isUnsynced: Bool { position >= unsynced?.start ?? .max }
+    private var expectsSeal: Bool { followsSeal || scanner.rejectsBrokenSeals }
 
     /// Returns the next record or damaged range and advances past it, or returns `nil` at the end.
     ///
-    /// Blocks.
-    mutating func next() throws(NeedleError) -> Step? {
+    /// Blocks. `boundaries` is called with the offset of damage.
+    mutating func next(
+        boundaries: (UInt64) throws(NeedleError) -> Boundaries? = { _ in nil }
+    ) throws(NeedleError) -> Step? {
         if let volume, volume.state.withLock({ $0.isClosed }) { throw .closed(volume.id) }
+        if let gap = pendingGap.take() { return pass(gap) }
+        scanner.rejectsBrokenSeals = isUnsynced && unsynced?.isOwn == true
         switch try scanner.next() {
         case .end: return nil
-        case .record(let record): return .record(record)
-        case .damage(let reason):
-            let start = position
-            let kind = try skipDamage()
-            return .damage(Damage(range: start..<position, reason: reason, kind: kind))
+        case .record(let record): return .record(interpret(record))
+        case .damage(let reason): return pass(try classify(reason, within: boundaries(position)))
         }
+    }
+
+    /// Returns the next step in the base of a thin replica, which more records always follow.
+    mutating func nextInBase() throws(NeedleError) -> Step? {
+        try next { [end] _ in Boundaries(next: end) }
+    }
+
+    /// Advances by one step without verifying the data of files; returns it if it is a delete.
+    mutating func nextIfDelete() throws(NeedleError) -> ScannedRecord? {
+        if pendingGap == nil, try scanner.skipFile() { return nil }
+        guard case .record(let record) = try next(), record.isDelete else { return nil }
+        return record
+    }
+
+    /// Reads the last damage again, and continues after its record if a writer has completed it.
+    mutating func retry(_ damage: DamagedRange) throws(NeedleError) -> ScannedRecord? {
+        let length = try disk { () throws(DiskError) in try data.file.length() }
+        let isStrict = scanner.rejectsBrokenSeals
+        var fresh = RecordScanner(
+            data, from: damage.range.lowerBound, to: length, rejectsBrokenSeals: isStrict)
+        guard case .record(let record) = try fresh.next() else { return nil }
+        scanner = RecordScanner(data, from: record.end, to: end, rejectsBrokenSeals: isStrict)
+        pendingGap = nil
+        return interpret(record)
     }
 
     /// Passes the next records and damaged ranges to `keep`, and returns its non-`nil` results.
@@ -104,16 +171,95 @@ struct RecordCursor: Sendable {
         return kept
     }
 
-    private mutating func skipDamage() throws(NeedleError) -> Damage.Kind {
-        let (data, start, end) = (scanner.data, position, scanner.end)
-        if let frame = try data.frame(at: start), frame.isSealed {
-            scanner.skip(to: start + data.length(size: frame.header.size))
-            return .sealed(frame)
+    private mutating func pass(_ damage: DamagedRange) -> Step {
+        scanner.skip(to: damage.range.upperBound)
+        return .damage(damage)
+    }
+
+    /// Adds what an intact record does not show by itself.
+    private mutating func interpret(_ scanned: ScannedRecord) -> ScannedRecord {
+        var record = scanned
+        // The last record may lack its padding, and then it has no seal to say what it is.
+        if record.isDelete, record.seal != .own || record.end > end {
+            record.isDelete = !emptyFiles.contains(record.offset)
         }
-        guard try data.isZero(from: start, to: end) else {
-            return .unknown(next: try scanner.skipDamage())
+        if expectsSeal, record.fault?.isInSeal == false {
+            record.doubt = .key
+        } else if record.seal == .broken, !record.hasZeroPadding,
+            unsealedRun < Self.longestBrokenRun
+        {
+            record.doubt = .metadata
         }
-        scanner.skip(to: end)
-        return .zeros
+        followsSeal = record.seal == .own
+        unsealedRun = followsSeal ? 0 : unsealedRun + 1
+        if record.appendedAt <= Counts.latestTime {
+            lastAppend = max(lastAppend, record.appendedAt)
+        }
+        return record
+    }
+
+    /// Decides what the invalid bytes at the position are, and where they end.
+    private mutating func classify(
+        _ reason: String, within known: Boundaries?
+    ) throws(NeedleError) -> DamagedRange {
+        let start = position
+        var damage = DamagedRange(range: start..<end, reason: reason, kind: .gap)
+        if known == nil, try data.isZero(from: start, to: end) {
+            damage.kind = .zeros
+            return damage
+        }
+        var record = try identify(within: known)
+        var mayBeTorn: Bool?
+        if let found = record {
+            let isTorn =
+                isUnsynced || found.evidence != .seal ? try scanner.mayBeTorn(found) : false
+            if !isTorn, found.evidence != .header {
+                _ = scanner.takeTorn(before: start)
+                (damage.range, damage.kind) = (start..<found.end, .record(found))
+                return damage
+            }
+            // A torn record was never synced, so the previous version is the acknowledged one.
+            if isTorn, isUnsynced { (record, damage.beginsWithTornRecord) = (nil, true) }
+            mayBeTorn = isTorn
+        }
+        let next = try nextRecordOffset(within: known)
+        damage.tornWithIntactData = scanner.takeTorn(before: next ?? end)
+        guard let next else {
+            if mayBeTorn == nil { mayBeTorn = try scanner.mayBeTornFragment() }
+            if mayBeTorn == true { damage.kind = .torn(isCutShort: try scanner.isCutShort()) }
+            return damage
+        }
+        damage.range = start..<next
+        // Weak evidence is enough for a record that ends before the next one begins.
+        guard let record, record.end <= next else { return damage }
+        (damage.range, damage.kind) = (start..<record.end, .record(record))
+        if record.end < next {
+            pendingGap = DamagedRange(range: record.end..<next, reason: "more damage", kind: .gap)
+        }
+        return damage
+    }
+
+    /// Reconstructs the damaged record at the position, unless the result contradicts `known`.
+    private mutating func identify(within known: Boundaries?) throws(NeedleError) -> DamagedRecord?
+    {
+        guard var record = try scanner.identify(), record.end <= known?.next ?? .max,
+            record.isKeyConfirmed || record.end == known?.recordEnd ?? record.end
+        else { return nil }
+        if !record.isKeyConfirmed, emptyFiles.contains(position) { record.isDelete = false }
+        // No earlier record shows whether the first one had a seal, so it may have had one.
+        if !expectsSeal, position != data.firstLocalRecord { record.isKeyInDoubt = false }
+        return record
+    }
+
+    /// Returns where reading continues after damage of unknown length, or `nil` if nothing follows.
+    private mutating func nextRecordOffset(within known: Boundaries?) throws(NeedleError) -> UInt64?
+    {
+        if let known, let recordEnd = known.recordEnd { return min(recordEnd, known.next) }
+        // Unsynced records are in append order, so an older one must be the content of a stored
+        // file. Elsewhere times do not help, because compaction orders records by key.
+        let isOrdered = isUnsynced && unsynced?.start ?? 0 > data.superBlock.firstRecord
+        let since = isOrdered ? lastAppend : RecordScanner.earliestTime
+        let distance = (known?.next ?? end) - position
+        return try scanner.resynchronise(since: since, distance: distance)?.offset ?? known?.next
     }
 }

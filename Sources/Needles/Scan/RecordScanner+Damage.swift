@@ -10,10 +10,14 @@ struct DamagedRecord {
     let length: UInt64
     /// How the key and length were established.
     let evidence: Evidence
-    /// Whether the seal (the metadata checksum in the padding) marks an empty file, not a delete.
-    var isMarkedEmpty = false
-    /// Whether the seal is wrong even with the corrected size, so that the key may be corrupt too.
-    var hasBrokenSeal = false
+    /// Whether the record deletes its key.
+    var isDelete: Bool
+    /// Whether the seal (the metadata checksum in the padding) matches the reconstructed header.
+    var isKeyConfirmed: Bool
+    /// Whether the seal is wrong even with the corrected size, so this may be any file's record.
+    var isKeyInDoubt = false
+    /// The header and fields, if they match the seal as they are stored, and only the data is wrong.
+    var sealedFrame: RecordFrame?
 
     enum Evidence {
         /// The seal confirms the header.
@@ -25,14 +29,29 @@ struct DamagedRecord {
     }
 
     var end: UInt64 { offset + length }
+
+    /// The form in which an index takes the record, so that reading its file is an error.
+    var indexed: ScannedRecord {
+        ScannedRecord(
+            offset: offset, header: header, length: length, appendedAt: 0, isDelete: isDelete)
+    }
+
+    func file(in volume: VolumeID) -> FileID {
+        FileID(volume: volume, key: header.id, cookie: header.cookie)
+    }
 }
 
 extension RecordScanner {
     /// Identifies the damaged record at `position`; `nil` if it is unrecognizable or truncated.
     mutating func identify() throws(NeedleError) -> DamagedRecord? {
-        guard data.version >= 2, let stored = try header(at: position),
-            stored.id != 0 || stored.cookie != 0
-        else { return nil }
+        guard let stored = try header(at: position), stored.id != 0 || stored.cookie != 0 else {
+            return nil
+        }
+        guard data.version >= 2 else {
+            // Version 1 has no second length to compare, so only a full seal is evidence.
+            let hasRoom = Record.padding(size: stored.size, version: data.version) >= 4
+            return hasRoom && fits(stored) ? try sealedWithData() : nil
+        }
         if let record = try sealedWithoutData(stored) { return record }
         var header = stored
         if let size = try sizeByChecksum(at: position) { header.size = size }
@@ -41,10 +60,11 @@ extension RecordScanner {
         {
             if header.size != stored.size {
                 var record = damaged(header, .length)
-                record.hasBrokenSeal = footer.fault != nil
+                record.isKeyConfirmed = footer.seal == .own
+                record.isKeyInDoubt = footer.fault != nil
                 return record
             }
-            if footer.seal == .own { return damaged(header, .seal) }
+            if footer.seal == .own { return try sealedWithData() ?? damaged(header, .seal) }
             if let fault = footer.fault, fault.changedByte != nil {
                 return damaged(fault.corrected(header), .seal)
             }
@@ -74,7 +94,15 @@ extension RecordScanner {
     {
         DamagedRecord(
             offset: position, header: header, length: data.length(size: header.size),
-            evidence: evidence)
+            evidence: evidence, isDelete: header.size == 0, isKeyConfirmed: evidence == .seal)
+    }
+
+    /// Recognizes a record of which only the data is corrupt.
+    private func sealedWithData() throws(NeedleError) -> DamagedRecord? {
+        guard let frame = try data.frame(at: position), frame.isSealed else { return nil }
+        var record = damaged(frame.header, .seal)
+        record.sealedFrame = frame
+        return record
     }
 
     func isPossible(_ time: UInt64) -> Bool {
@@ -105,7 +133,7 @@ extension RecordScanner {
                 header = fault.corrected(header)
             }
             var record = damaged(header, .seal)
-            record.isMarkedEmpty = !isDelete
+            record.isDelete = isDelete
             return record
         }
         return nil
@@ -245,12 +273,10 @@ extension RecordScanner {
         return try data.isZero(from: record.end, to: end)
     }
 
-    /// Returns whether the bytes at `position` may be a torn record, even if no record can be
-    /// identified there.
+    /// Returns whether the bytes at `position` may be a torn record that is beyond recognition.
     ///
     /// A torn write leaves zeros or a truncated file, but never wrong nonzero bytes.
-    mutating func mayBeTorn() throws(NeedleError) -> Bool {
-        if let record = try identify() { return try mayBeTorn(record) }
+    mutating func mayBeTornFragment() throws(NeedleError) -> Bool {
         if try isCutShort() { return true }
         if case .record = try examine(position) { return true }
         for word in stride(from: position, to: position + data.length(size: 0), by: 8) {

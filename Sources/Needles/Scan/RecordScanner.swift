@@ -11,16 +11,27 @@ struct ScannedRecord {
     /// The stored checksum of the data.
     var checksum: UInt32 = 0
     /// The append time in Unix nanoseconds; 0 in formats before version 3, which do not store it.
-    let appendedAt: UInt64
-    /// Whether the record has size 0 and its ``RecordSeal`` marks an empty file rather than a
-    /// delete.
-    let isMarkedEmpty: Bool
+    var appendedAt: UInt64
+    /// Whether the record deletes its key; any other record of size 0 is an empty file.
+    var isDelete = false
     /// Whether the record shows signs of a torn write; they are conclusive only if weed wrote it.
     var isTorn = false
     var seal = RecordSeal.foreign
     /// How a broken seal differs from the expected value; known only if all four of its bytes are
     /// stored.
     var fault: SealFault?
+    /// Whether the padding has only zeros, as SeaweedFS's Rust server writes it.
+    var hasZeroPadding = false
+    /// What a broken seal calls into question; ``RecordCursor`` sets it.
+    var doubt: Doubt?
+
+    /// The meaning of a broken seal in a place where a valid one was expected.
+    enum Doubt {
+        /// The header or a field may have changed, or only the padding.
+        case metadata
+        /// A full seal shows that several bytes have changed, so this may be any file's record.
+        case key
+    }
 
     var end: UInt64 { offset + length }
 }
@@ -37,7 +48,9 @@ enum RecordSeal: Equatable {
     case broken
 }
 
-/// Walks a data file record by record and verifies each.
+/// Verifies the records of a data file, and collects evidence about those that fail.
+///
+/// Only ``RecordCursor`` draws conclusions from that evidence, and continues after damage.
 struct RecordScanner {
     enum Step {
         case record(ScannedRecord)
@@ -66,7 +79,7 @@ struct RecordScanner {
     ///
     /// This is safe only if weed or SeaweedFS wrote every record, because another program's padding
     /// would look like a broken seal.
-    let rejectsBrokenSeals: Bool
+    var rejectsBrokenSeals: Bool
     /// The offsets of the records rejected as torn.
     private var torn: [UInt64] = []
     /// Where the next record is expected.
@@ -78,8 +91,7 @@ struct RecordScanner {
         _ data: DataFile, from position: UInt64, to end: UInt64, rejectsBrokenSeals: Bool = false
     ) {
         self.data = data
-        // Before version 3, a seal cannot be distinguished from SeaweedFS's padding.
-        self.rejectsBrokenSeals = rejectsBrokenSeals && data.version == 3
+        self.rejectsBrokenSeals = rejectsBrokenSeals
         self.position = position
         self.end = end
     }
@@ -104,12 +116,20 @@ struct RecordScanner {
     /// Sets the position without verifying the skipped bytes.
     mutating func skip(to offset: UInt64) { position = offset }
 
-    /// Moves past damage to the next record and returns it, or moves to the end if there is none.
-    @discardableResult
-    mutating func skipDamage() throws(NeedleError) -> ScannedRecord? {
-        let next = try resynchronise(since: RecordScanner.earliestTime)
-        if next == nil { skip(to: end) }
-        return next
+    /// Moves past a file without verifying its data, if its size agrees with its other lengths.
+    mutating func skipFile() throws(NeedleError) -> Bool {
+        guard let header = try header(at: position), header.isPlausible, header.size > 0,
+            let (start, length) = try dataRange(position, header),
+            data.length(size: header.size) <= end - position
+        else { return false }
+        let fields = start + length
+        let count = Int(position + UInt64(RecordHeader.length) + UInt64(header.size) - fields)
+        guard let index = try load(fields, count),
+            let bytes = buffer.getSlice(at: index, length: count),
+            RecordFields(bytes)?.length == count
+        else { return false }
+        position += data.length(size: header.size)
+        return true
     }
 
     /// Clears the list of torn records, and returns those whose headers end at or before `offset`.
@@ -239,9 +259,9 @@ struct RecordScanner {
             ScannedRecord(
                 offset: offset, header: header, length: length, checksum: footer.checksum,
                 appendedAt: footer.time,
-                isMarkedEmpty: header.size == 0 && footer.seal == .own && !footer.isDelete,
+                isDelete: header.size == 0 && (footer.seal != .own || footer.isDelete),
                 isTorn: footer.isTorn(header, at: offset, endsWithinFile: offset + length <= end),
-                seal: footer.seal, fault: footer.fault))
+                seal: footer.seal, fault: footer.fault, hasZeroPadding: footer.hasZeroPadding))
     }
 
     /// Returns whether a record must be skipped as a torn write, and remembers its offset if so.
@@ -252,7 +272,8 @@ struct RecordScanner {
     private mutating func rejects(
         _ record: ScannedRecord, since: UInt64 = 0
     ) throws(NeedleError) -> Bool {
-        guard rejectsBrokenSeals else { return false }
+        // Before version 3, a seal cannot be distinguished from SeaweedFS's padding.
+        guard rejectsBrokenSeals, data.version == 3 else { return false }
         let time = record.appendedAt
         // Zeros followed by the end of another record can look like a SeaweedFS delete.
         let isImpossible =
@@ -279,6 +300,7 @@ struct RecordScanner {
         var seal: RecordSeal
         var isDelete: Bool
         var fault: SealFault?
+        var hasZeroPadding: Bool
 
         /// Returns whether the record shows signs of a torn write; they are conclusive only if weed
         /// wrote it.
@@ -353,7 +375,7 @@ struct RecordScanner {
         }
         return Footer(
             checksum: checksum, time: time, seal: isOwn ? .own : isForeign ? .foreign : .broken,
-            isDelete: isDelete, fault: fault)
+            isDelete: isDelete, fault: fault, hasZeroPadding: hasPadding(0, at: rest, padding))
     }
 
     /// Returns whether the `count` padding bytes at `index` match `word` followed by zeros.

@@ -63,7 +63,7 @@ extension Volume {
             guard case .damage(let damage) = step else { continue }
             // The other replica builds its index from these bytes. Damage is therefore acceptable
             // only in a record whose seal (metadata checksum) still confirms its key.
-            if case .sealed = damage.kind { continue }
+            if damage.record?.sealedFrame != nil { continue }
             throw damage.error(in: id, advice: "use another replica, or compact the volume first")
         }
         return (snapshot, range)

@@ -25,8 +25,6 @@ public struct VolumeContents {
     /// The number of damaged ranges skipped so far.
     public private(set) var damages = 0
     private var cursor: RecordCursor
-    /// The offsets of records without data that an index lists as empty files, not deletes.
-    private let empty: Set<UInt64>
 
     /// Returns the volumes that have a data file in `directory`.
     public static func volumes(in directory: String) throws(NeedleError) -> [VolumeName] {
@@ -48,8 +46,9 @@ public struct VolumeContents {
         let file = try disk { () throws(DiskError) in try real.open(paths.data, .read) }
         let data = try DataFile(volume: name.id, opening: file)
         length = try disk { () throws(DiskError) in try file.length() }
-        cursor = RecordCursor(data, to: length)
-        empty = try VolumeContents.emptyFiles(paths, data, real)
+        let index = try VolumeContents.index(of: data, paths)
+        cursor = RecordCursor(
+            data, to: length, emptyFiles: try EmptyFiles(of: data, paths, on: real, index: index))
     }
 
     /// The current offset in the data file.
@@ -57,16 +56,26 @@ public struct VolumeContents {
 
     /// Returns the next change, or `nil` at the end.
     public mutating func next() throws(NeedleError) -> Change? {
+        while let (change, isDamaged) = try nextIncludingDamaged() {
+            if !isDamaged { return change }
+        }
+        return nil
+    }
+
+    /// Like ``next()``, but also returns damaged records whose key is known, without a checksum.
+    package mutating func nextIncludingDamaged() throws(NeedleError) -> (Change, isDamaged: Bool)? {
+        func change(_ record: ScannedRecord) -> Change {
+            Change(
+                key: record.header.id, cookie: record.header.cookie, checksum: record.checksum,
+                size: record.header.size, isDelete: record.isDelete)
+        }
         while let step = try cursor.next() {
             switch step {
-            case .record(let record):
-                let isEmpty = record.isMarkedEmpty || empty.contains(record.offset)
-                return Change(
-                    key: record.header.id, cookie: record.header.cookie, checksum: record.checksum,
-                    size: record.header.size, isDelete: record.header.size == 0 && !isEmpty)
+            case .record(let record): return (change(record), false)
             case .damage(let damage):
                 if case .zeros = damage.kind { break }
                 damages += 1
+                if let record = damage.record { return (change(record.indexed), true) }
             }
         }
         return nil
@@ -82,31 +91,15 @@ public struct VolumeContents {
         Record.isRight(stored: one, for: other) || Record.isRight(stored: other, for: one)
     }
 
-    /// Returns the offsets of the records that the indexes list as empty files.
-    ///
-    /// SeaweedFS writes the same record for an empty file as for a delete, so only an index can
-    /// tell them apart.
-    private static func emptyFiles(
-        _ paths: VolumePaths, _ data: DataFile, _ disk: PosixDisk
-    ) throws(NeedleError) -> Set<UInt64> {
-        var found: Set<UInt64> = []
-        let info = VolumeInfoFile(reading: paths.info, on: disk)
-        let path = paths.foundLegacyIndex(disk)
-        let declared = info?.bytesOffset
-        if let rows = try LegacyIndex(opening: path, on: disk, data: data, declared: declared) {
-            try rows.forEachRow { (row) throws(NeedleError) in
-                if row.size == 0, row.offset > 0 { found.insert(row.offset) }
-            }
-        }
+    /// Opens the newest index that belongs to this revision of the data file.
+    private static func index(of data: DataFile, _ paths: VolumePaths) throws(NeedleError)
+        -> NeedleIndex?
+    {
         for number in paths.indexGenerations() {
             let index = try NeedleIndex(
                 volume: paths.name.id, path: paths.index(number), readOnly: true)
-            guard try index.checkpoint()?.revision == data.superBlock.revision else { continue }
-            try index.forEach { (_, entry) throws(NeedleError) in
-                if let entry, entry.size == 0, !entry.isDeleted { found.insert(entry.offset) }
-            }
-            break
+            if try index.checkpoint()?.revision == data.superBlock.revision { return index }
         }
-        return found
+        return nil
     }
 }

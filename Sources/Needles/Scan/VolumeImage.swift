@@ -28,8 +28,10 @@ package final class VolumeImage: Sendable {
     package let fileCount: UInt64
     /// The files whose newest record is damaged, sorted by key.
     package let damaged: [FileID]
-    /// The damaged ranges that cannot be attributed to a file, in ascending order.
+    /// The damaged ranges that no seal attributes to a file, in ascending order.
     package let gaps: [Range<UInt64>]
+    /// The offset below which a record may have been superseded by a damaged one, or 0.
+    package let doubtfulEnd: UInt64
 
     /// Reads the first `length` bytes of a data file.
     package init(
@@ -46,7 +48,7 @@ package final class VolumeImage: Sendable {
         let index = try NeedleIndex(volume: volume, path: scratch.path + "/index")
         var builder = IndexBuilder(index: index, data: data, from: nil)
         let found = try VolumeImage.scan(to: end, into: &builder, progress)
-        (damaged, gaps) = (found.damaged, found.gaps)
+        (damaged, gaps, doubtfulEnd) = (found.damaged, found.gaps, found.doubtfulEnd)
         fileCount = builder.counts.files - builder.counts.deletes
         (self.data, self.index, self.length) = (data, index, end)
     }
@@ -55,33 +57,34 @@ package final class VolumeImage: Sendable {
 
     private static func scan(
         to end: UInt64, into builder: inout IndexBuilder, _ progress: (UInt64) -> Void
-    ) throws(NeedleError) -> (damaged: [FileID], gaps: [Range<UInt64>]) {
+    ) throws(NeedleError) -> (damaged: [FileID], gaps: [Range<UInt64>], doubtfulEnd: UInt64) {
         var cursor = RecordCursor(builder.data, to: end)
         var damaged: [NeedleKey: FileID] = [:]
         var gaps: [Range<UInt64>] = []
+        var doubtfulEnd: UInt64 = 0
         while let step = try cursor.next() {
             switch step {
             case .record(let record):
-                try builder.apply(
-                    record, isDelete: record.header.size == 0 && !record.isMarkedEmpty)
+                try builder.apply(record)
                 if !damaged.isEmpty { damaged[record.header.id] = nil }
+                if record.doubt == .key { doubtfulEnd = record.end }
                 progress(record.length)
             case .damage(let damage):
-                guard case .sealed(let frame) = damage.kind else {
+                if let record = damage.record, !record.isDelete {
+                    damaged[record.header.id] = record.file(in: builder.data.volume)
+                }
+                // A restore overwrites files, so it relies on a key only if the seal confirms it.
+                guard let record = damage.confirmedRecord else {
                     if gaps.count < gapLimit { gaps.append(damage.range) }
+                    doubtfulEnd = damage.range.upperBound
                     continue
                 }
-                let record = ScannedRecord(
-                    offset: damage.range.lowerBound, header: frame.header,
-                    length: UInt64(damage.range.count), appendedAt: frame.appendedAt,
-                    isMarkedEmpty: false)
-                try builder.apply(record, isDelete: false)
-                damaged[frame.header.id] = FileID(
-                    volume: builder.data.volume, key: frame.header.id, cookie: frame.header.cookie)
+                try builder.apply(record.indexed)
+                if record.isDelete { damaged[record.header.id] = nil }
             }
         }
         try builder.flush(nil)
-        return (damaged.values.sorted { $0.key < $1.key }, gaps)
+        return (damaged.values.sorted { $0.key < $1.key }, gaps, doubtfulEnd)
     }
 
     package var version: UInt8 { data.version }

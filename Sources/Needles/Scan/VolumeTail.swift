@@ -52,6 +52,7 @@ public struct VolumeTail: Sendable {
         }
         var cursor = RecordCursor(
             data, from: known ?? data.firstRecord(after: since), to: end, of: volume)
+        var following: ScannedRecord?
         let records = try cursor.batch { (step) throws(NeedleError) -> Range<UInt64>? in
             switch step {
             case .record(let record):
@@ -61,7 +62,14 @@ public struct VolumeTail: Sendable {
                 newest = max(newest, record.appendedAt)
                 return record.offset..<record.end
             case .damage(let damage):
-                guard try mayHideChange(damage, in: generation) else { return nil }
+                if damage.record?.sealedFrame == nil,
+                    following?.offset ?? 0 < damage.range.upperBound
+                {
+                    following = try firstRecord(of: data, in: damage.range.upperBound..<end)
+                }
+                guard try mayHideChange(damage, before: following, in: generation) else {
+                    return nil
+                }
                 throw damage.error(
                     in: volume.id,
                     advice:
@@ -85,16 +93,29 @@ public struct VolumeTail: Sendable {
         return generation.data === data && !data.isInBase(entry)
     }
 
-    /// Returns whether `damage` may hide a change after `since`, which the caller would then miss.
-    private func mayHideChange(
-        _ damage: RecordCursor.Damage, in generation: Volume.Generation
-    ) throws(NeedleError) -> Bool {
-        if case .sealed(let frame) = damage.kind {
-            guard let entry = try volume.locateRepairing(frame.header.id)?.1 else { return false }
-            return !entry.isDeleted && entry.offset == damage.range.lowerBound
-                && frame.appendedAt > since
+    private func firstRecord(of data: DataFile, in range: Range<UInt64>) throws(NeedleError)
+        -> ScannedRecord?
+    {
+        var cursor = RecordCursor(data, from: range.lowerBound, to: range.upperBound, of: volume)
+        while let step = try cursor.next() {
+            if case .record(let record) = step { return record }
         }
-        guard case .unknown(let next?) = damage.kind, next.appendedAt <= since else { return true }
+        return nil
+    }
+
+    /// Returns whether `damage` may hide a change after `since`, which the caller would then miss.
+    ///
+    /// `next` is the first intact record after damage that has no reliable time of its own.
+    private func mayHideChange(
+        _ damage: DamagedRange, before next: ScannedRecord?, in generation: Volume.Generation
+    ) throws(NeedleError) -> Bool {
+        if let record = damage.confirmedRecord, !record.isDelete {
+            guard let entry = try volume.locateRepairing(record.header.id)?.1, !entry.isDeleted,
+                entry.offset == record.offset
+            else { return false }
+            if let frame = record.sealedFrame { return frame.appendedAt > since }
+        }
+        guard let next, next.appendedAt <= since else { return true }
         // The next record is not newer than `since`, so neither is the damaged one, unless a
         // compaction has reordered the records. After a compaction, any live file in the damaged
         // range may be newer than `since`.

@@ -161,7 +161,7 @@ struct DiskVerifier {
         var cursor = RecordCursor(whole.view, from: max(first, data.baseSize), to: end, of: volume)
         var missing = deleted
         while !missing.isEmpty, let step = try cursor.next() {
-            guard case .record(let record) = step, record.header.size == 0, !record.isMarkedEmpty,
+            guard case .record(let record) = step, record.isDelete,
                 missing[record.header.id] ?? .max <= record.offset
             else { continue }
             missing[record.header.id] = nil

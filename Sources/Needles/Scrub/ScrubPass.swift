@@ -97,7 +97,7 @@ struct ScrubPass {
             case .record(let record):
                 if try !accountsFor(record) { suspect(record.offset..<record.end, isGap: true) }
             case .damage(let damage):
-                let isOneFile = if case .sealed = damage.kind { true } else { false }
+                let isOneFile = damage.confirmedRecord?.isDelete == false
                 suspect(damage.range, isGap: !isOneFile)
             }
         }

@@ -67,8 +67,7 @@ struct BaseRow: Equatable {
 
     var record: ScannedRecord {
         ScannedRecord(
-            offset: offset, header: header, length: recordLength, appendedAt: summary.stamp,
-            isMarkedEmpty: header.size == 0)
+            offset: offset, header: header, length: recordLength, appendedAt: summary.stamp)
     }
 
     func isExpired(at second: UInt64) -> Bool { expiry > 0 && second > expiry }

@@ -72,7 +72,7 @@ extension IndexBuilder {
     /// Adds the files of a thin replica's base, which precede all other records.
     mutating func applyBase() throws(NeedleError) {
         try data.thin?.table.forEach { (row) throws(NeedleError) in
-            try apply(row.record, isDelete: false, summary: row.summary)
+            try apply(row.record, summary: row.summary)
         }
         counts.lastAppend = max(counts.lastAppend, data.thin?.table.header.lastAppend ?? 0)
         noteLastRecord(0)

@@ -9,12 +9,24 @@ internal import Synchronization
 /// No index takes part, so a row can only describe what the base really holds. A temporary
 /// database sorts the rows, which keeps the memory bounded.
 struct TableScan {
+    /// The rules that choose the rows.
+    ///
+    /// A repair must reproduce a table exactly, so the rules of every release stay available.
+    enum Rules: CaseIterable {
+        case current
+        /// Release 0.3 takes unknown padding for damage, and has no rows for damaged records that
+        /// follow damage without a valid seal.
+        case original
+    }
+
     /// Numbers the temporary directories, because a scrub and a rebase may scan at the same time.
     private static let scans = Atomic(0)
 
     private var header: ThinHeader
     private let data: DataFile
     private let sorter: NeedleIndex
+    private let rules: Rules
+    private var isAfterUnsealedDamage = false
     /// The changes that `sorter` lacks, in file order; a delete has no row.
     private var pending: [(key: NeedleKey, row: BaseRow?)] = []
 
@@ -23,7 +35,7 @@ struct TableScan {
     /// Blocks. `pace` gets the length of each record, and throws to cancel the scan.
     static func run(
         _ base: BaseReader, _ superBlock: SuperBlock, paths: VolumePaths, on target: any Disk,
-        pace: (UInt64) throws(NeedleError) -> Void
+        rules: Rules = .current, pace: (UInt64) throws(NeedleError) -> Void
     ) throws(NeedleError) -> BaseTable {
         let number = scans.add(1, ordering: .relaxed).newValue
         let folder =
@@ -37,10 +49,10 @@ struct TableScan {
         let header = ThinHeader(superBlock, volume: base.volume, encoding: base.encoding)
         var scan = TableScan(
             header, DataFile(header, local: file, base: base.strict(readsAhead: true)),
-            try NeedleIndex(volume: base.volume, path: folder + "/rows"))
+            try NeedleIndex(volume: base.volume, path: folder + "/rows"), rules)
         defer { scan.sorter.close() }
         var cursor = RecordCursor(scan.data, to: base.encoding.baseSize)
-        while case let start = cursor.position, let step = try cursor.next() {
+        while case let start = cursor.position, let step = try cursor.nextInBase() {
             try scan.add(step)
             try pace(cursor.position - start)
         }
@@ -48,16 +60,18 @@ struct TableScan {
         return BaseTable(scan.header, in: file)
     }
 
-    private init(_ header: ThinHeader, _ data: DataFile, _ sorter: NeedleIndex) {
-        (self.header, self.data, self.sorter) = (header, data, sorter)
+    private init(_ header: ThinHeader, _ data: DataFile, _ sorter: NeedleIndex, _ rules: Rules) {
+        (self.header, self.data, self.sorter, self.rules) = (header, data, sorter, rules)
     }
 
     private mutating func add(_ step: RecordCursor.Step) throws(NeedleError) {
         switch step {
         case .record(let record):
-            let isSound = record.seal != .broken && record.appendedAt < Counts.latestTime
+            isAfterUnsealedDamage = false
+            let isInDoubt = rules == .original ? record.seal == .broken : record.doubt != nil
+            let isSound = !isInDoubt && record.appendedAt < Counts.latestTime
             if isSound { header.lastAppend = max(header.lastAppend, record.appendedAt) }
-            if record.header.size > 0 || record.isMarkedEmpty {
+            if !record.isDelete {
                 let row = isSound ? try row(of: record) : nil
                 pending.append(
                     (record.header.id, row ?? BaseRow(damaged: record.header, at: record.offset)))
@@ -65,7 +79,10 @@ struct TableScan {
                 pending.append((record.header.id, nil))
             }
         case .damage(let damage):
-            guard let found = try damage.header(in: data), found.size > 0 else { return }
+            if rules == .original, isAfterUnsealedDamage { return }
+            isAfterUnsealedDamage = damage.record?.sealedFrame == nil
+            // A damaged delete leaves its file in the table, so that a rebase writes an intact one.
+            guard let found = damage.record?.header, found.size > 0 else { return }
             pending.append((found.id, BaseRow(damaged: found, at: damage.range.lowerBound)))
         }
         if pending.count >= NeedleIndex.buildBatch { try flush() }
@@ -144,15 +161,6 @@ struct TableScan {
     }
 }
 
-extension RecordCursor.Damage {
-    /// Returns the header of the record at which the damage begins, if it can be reconstructed.
-    func header(in data: DataFile) throws(NeedleError) -> RecordHeader? {
-        var scanner = RecordScanner(
-            data, from: range.lowerBound, to: min(range.upperBound, data.baseSize))
-        return try scanner.identify()?.header
-    }
-}
-
 extension ThinFile {
     /// Verifies the table, through `view` if given, and rewrites a damaged one from the base.
     ///
@@ -168,11 +176,15 @@ extension ThinFile {
             return false
         } catch {
             try pace(0)
-            let fresh = try TableScan.run(
-                base, table.header.superBlock, paths: paths, on: target, pace: pace)
-            guard fresh.header == table.header else { throw error }
-            try fresh.copy(to: local)
-            return true
+            for rules in TableScan.Rules.allCases {
+                let fresh = try TableScan.run(
+                    base, table.header.superBlock, paths: paths, on: target, rules: rules,
+                    pace: pace)
+                guard fresh.header == table.header else { continue }
+                try fresh.copy(to: local)
+                return true
+            }
+            throw error
         }
     }
 }

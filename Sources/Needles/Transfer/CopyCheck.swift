@@ -146,8 +146,7 @@ struct CopyCheck {
                 if let entry = try builder.entry(key), let header = try data.header(key, entry) {
                     cookie = header.cookie
                 }
-                try appended(
-                    data.appendDelete(of: key, cookie: cookie, at: end, time: time), isDelete: true)
+                try appended(data.appendDelete(of: key, cookie: cookie, at: end, time: time))
             }
         }
         for (key, offset) in scan.sealed where differing[key] == nil {
@@ -173,12 +172,12 @@ struct CopyCheck {
         let known = try builder.entry(key)
         var record = ScannedRecord(
             offset: entry.offset, header: RecordHeader(buffer: key, size: entry.size),
-            length: data.length(size: entry.size), appendedAt: 0, isMarkedEmpty: false)
+            length: data.length(size: entry.size), appendedAt: 0)
         if entry.size > 0, known.map({ !$0.isDeleted && $0.offset < entry.offset }) ?? true {
             // The data is intact. The scan skipped the record only because its padding does not
             // hold a valid metadata checksum (seal).
             let last = max(builder.lastRecord, entry.offset)
-            try builder.apply(record, isDelete: false)
+            try builder.apply(record)
             return builder.noteLastRecord(last)
         }
         let (place, file, length) = (end, data.file, record.length)
@@ -198,14 +197,12 @@ struct CopyCheck {
         }
         record = ScannedRecord(
             offset: place, header: RecordHeader(buffer: key, size: size),
-            length: data.length(size: size), appendedAt: time, isMarkedEmpty: false)
+            length: data.length(size: size), appendedAt: time)
         try appended(record)
     }
 
-    private mutating func appended(
-        _ record: ScannedRecord, isDelete: Bool = false
-    ) throws(NeedleError) {
-        try builder.apply(record, isDelete: isDelete)
+    private mutating func appended(_ record: ScannedRecord) throws(NeedleError) {
+        try builder.apply(record)
         end = record.end
         endsDamaged = false
     }
@@ -217,15 +214,14 @@ struct CopyCheck {
         let (place, file) = (end, data.file)
         // A rejected record is later overwritten, or truncated by `complete()`.
         try disk { () throws(DiskError) in try unsafe file.write(bytes.span.bytes, at: place) }
-        var scanner = RecordScanner(data, from: place, to: place + UInt64(bytes.count))
-        guard case .record(let record) = try scanner.next(), record.header.id == key,
-            record.header.size > 0, record.seal != .broken, record.length == bytes.count,
+        var cursor = RecordCursor(data, from: place, to: place + UInt64(bytes.count))
+        guard case .record(let record) = try cursor.next(), record.header.id == key,
+            record.header.size > 0, record.doubt == nil, record.length == bytes.count,
             try data.remains(of: entry).fit(length: record.length, checksum: record.checksum)
         else { return false }
         try appended(
             ScannedRecord(
-                offset: place, header: record.header, length: record.length, appendedAt: time,
-                isMarkedEmpty: false))
+                offset: place, header: record.header, length: record.length, appendedAt: time))
         damaged[key] = nil
         return true
     }

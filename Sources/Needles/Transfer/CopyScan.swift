@@ -36,12 +36,12 @@ struct CopyScan {
     private(set) var damageEnd: UInt64 = 0
     /// Keys with records that are newer than the source's index.
     private(set) var newer: Set<NeedleKey> = []
-    /// For each key, the offset of its last record with corrupt data but a valid seal.
+    /// For each key, the offset of its last damaged record whose seal confirms the key.
     ///
     /// The seal is a checksum of the metadata, so the record's key and size can be trusted, and the
-    /// record is indexed despite its corrupt data.
+    /// record is indexed despite the damage.
     private(set) var sealed: [NeedleKey: UInt64] = [:]
-    /// Keys whose last file record was skipped for its broken seal; an index rebuild accepts it.
+    /// Keys whose last file record was left out, although an index rebuild may accept it.
     private(set) var unsealed: Set<NeedleKey> = []
 
     init(_ data: DataFile, length: UInt64, rows: LegacyIndex, indexed: UInt64?) throws(NeedleError)
@@ -71,84 +71,67 @@ struct CopyScan {
     /// Scans the whole file and adds its records to `builder`.
     mutating func run(into builder: inout IndexBuilder) throws(NeedleError) {
         try builder.applyBase()
-        var scanner = RecordScanner(data, from: end, to: length)
+        var cursor = RecordCursor(data, from: end, to: length)
         while true {
-            let start = scanner.position
-            let step = try scanner.next()
+            let step = try cursor.next { (offset) throws(NeedleError) in try boundaries(at: offset)
+            }
             switch step {
-            case .end: return
-            case .record(let record) where record.seal != .broken || start >= indexed && !isExact:
+            case nil: return
+            case .record(let record) where record.doubt == nil || end >= indexed && !isExact:
                 isAfterUnknownDamage = false
                 unsealed.remove(record.header.id)
-                if start >= indexed { newer.insert(record.header.id) }
-                try builder.apply(
-                    record, isDelete: record.header.size == 0 && !record.isMarkedEmpty)
-            case .record, .damage:
-                if case .record(let record) = step, record.header.size > 0 {
-                    unsealed.insert(record.header.id)
-                }
-                scanner.skip(to: start)
-                guard try skipDamage(&scanner, &builder) else { return }
-                skipped.all += scanner.position - start
-                damageEnd = scanner.position
+                if end >= indexed { newer.insert(record.header.id) }
+                try builder.apply(record)
+            case .record(let record):
+                try leaveOut(record.offset..<record.end, record)
+            case .damage(let damage):
+                // SeaweedFS may be in the middle of a write that its index does not have yet.
+                if end >= indexed, !isExact, cursor.isAtEnd { return }
+                try add(damage, to: &builder)
             }
-            end = scanner.position
+            end = cursor.position
         }
     }
 
-    /// Advances past damage, or returns `false` if it is an unfinished write at the end of the
-    /// file.
-    private mutating func skipDamage(
-        _ scanner: inout RecordScanner, _ builder: inout IndexBuilder
-    ) throws(NeedleError) -> Bool {
-        let start = scanner.position
-        guard start < indexed else {
-            guard !isExact else {
-                throw .invalid(
-                    "volume \(data.volume): the record at offset \(start), written while the volume "
-                        + "was copied, is damaged: copy the volume again")
-            }
-            guard try scanner.resynchronise(since: RecordScanner.earliestTime) != nil else {
-                return false
-            }
-            skipped.unexplained += scanner.position - start
-            return true
-        }
-        let (named, next) = try bounds(at: start)
-        // Index a corrupt record with a valid seal, unless it follows damage of uncertain length. A
-        // future index rebuild would skip from that damage to the next intact record, and miss this
-        // record. Leaving it unindexed makes `CopyCheck` append it again, where a rebuild finds it.
-        if !isAfterUnknownDamage, let frame = try data.frame(at: start), frame.isSealed,
-            start + data.length(size: frame.header.size) <= next
-        {
-            let record = ScannedRecord(
-                offset: start, header: frame.header, length: data.length(size: frame.header.size),
-                appendedAt: frame.appendedAt, isMarkedEmpty: false)
-            try builder.apply(record, isDelete: false)
-            sealed[frame.header.id] = start
-            scanner.skip(to: record.end)
-            return true
-        }
-        isAfterUnknownDamage = true
-        if let named {
-            scanner.skip(to: min(named, next))
-        } else {
-            let since = RecordScanner.earliestTime
-            if try scanner.resynchronise(since: since, distance: next - start) == nil {
-                scanner.skip(to: next)
-            }
-            skipped.unexplained += scanner.position - start
-        }
-        return true
+    /// Indexes a damaged file whose seal confirms its key, and leaves out all other damage.
+    private mutating func add(_ damage: DamagedRange, to builder: inout IndexBuilder)
+        throws(NeedleError)
+    {
+        // After damage of uncertain length, an index rebuild skips to the next intact record, and
+        // misses this one. Leaving it out makes `CopyCheck` append it where a rebuild finds it.
+        guard let record = damage.confirmedRecord, record.header.size > 0, record.offset < indexed,
+            !isAfterUnknownDamage
+        else { return try leaveOut(damage.range, damage.record?.indexed) }
+        var file = record.indexed
+        file.appendedAt = record.sealedFrame?.appendedAt ?? 0
+        try builder.apply(file)
+        sealed[record.header.id] = record.offset
+        skipped.all += record.length
+        damageEnd = record.end
     }
 
-    /// Looks up the record at `offset` in the source's index.
-    ///
-    /// Returns where the record ends (`nil` if the index has no record there), and where the next
-    /// record starts.
-    private mutating func bounds(
+    /// Leaves it to the source's index to say what a range held; a rebuild finds `record` there.
+    private mutating func leaveOut(_ range: Range<UInt64>, _ record: ScannedRecord?)
+        throws(NeedleError)
+    {
+        guard range.lowerBound < indexed || !isExact else {
+            throw .invalid(
+                "volume \(data.volume): the record at offset \(range.lowerBound), written while the "
+                    + "volume was copied, is damaged: copy the volume again")
+        }
+        if let record, !record.isDelete { unsealed.insert(record.header.id) }
+        if try boundaries(at: range.lowerBound)?.recordEnd == nil {
+            skipped.unexplained += UInt64(range.count)
+        }
+        skipped.all += UInt64(range.count)
+        (damageEnd, isAfterUnknownDamage) = (range.upperBound, true)
+    }
+
+    /// Looks up the records around `offset`; returns `nil` if the source's index ends before it.
+    private mutating func boundaries(
         at offset: UInt64
-    ) throws(NeedleError) -> (end: UInt64?, next: UInt64) {
+    ) throws(NeedleError) -> RecordCursor.Boundaries? {
+        guard offset < indexed else { return nil }
         if !window.contains(offset) {
             let wanted = offset..<offset + CopyScan.windowBytes
             var ends: [UInt64: UInt64] = [:]
@@ -172,6 +155,6 @@ struct CopyScan {
         }
         let here = low > 0 && places[low - 1].lowerBound == offset ? places[low - 1] : nil
         let next = low < places.count ? min(places[low].lowerBound, indexed) : indexed
-        return (here?.upperBound, next)
+        return RecordCursor.Boundaries(recordEnd: here?.upperBound, next: next)
     }
 }

@@ -21,14 +21,7 @@ package struct DataFileWriter {
     ) throws {
         var writer = DataFileWriter(file, volume: volume, now: now)
         try fill(&writer)
-        if writer.endsDamaged {
-            // Recovery would take a damaged last record for a torn write. If no larger key exists,
-            // the time in nanoseconds serves as a key that no file has.
-            let key = writer.largestKey == .max ? now : writer.largestKey + 1
-            writer.end = try writer.data.appendDelete(
-                of: key, cookie: Record.replayedCookie, at: writer.end, time: now
-            ).end
-        }
+        if writer.endsDamaged { try writer.terminate() }
         try writer.write(ByteBuffer(bytes: writer.data.superBlock.bytes), at: 0)
         try file.truncate(to: writer.end)
     }
@@ -107,7 +100,7 @@ package struct DataFileWriter {
         let header = ThinHeader(data.superBlock, volume: id, encoding: encoding)
         let base = DataFile(header, local: data.file, base: reader)
         var cursor = RecordCursor(base, to: encoding.baseSize)
-        while let step = try cursor.next() {
+        while let step = try cursor.nextInBase() {
             if isCancelled() { throw .invalid("volume \(id): the extraction was stopped") }
             switch step {
             case .record(let record):
@@ -115,17 +108,33 @@ package struct DataFileWriter {
                     try data.file.copy(
                         from: base, at: record.offset, to: end, length: record.length)
                 }
-                let isFile = record.header.size > 0 || record.isMarkedEmpty
-                appended(isFile ? record.header.id : nil, length: record.length, isDamaged: false)
+                let key = record.isDelete ? nil : record.header.id
+                appended(key, length: record.length, isDamaged: false)
             case .damage(let damage):
                 guard acceptsLoss else { throw damage.error(in: id) }
-                guard let header = try damage.header(in: base) else {
+                guard let header = damage.record?.header else {
                     lostFiles += 1
                     continue
                 }
                 try appendLost(header.id)
             }
         }
+    }
+
+    private mutating func terminate() throws(NeedleError) {
+        // There is no index yet, so a key below the largest takes a scan to check. If no larger key
+        // exists, the time in nanoseconds is unlikely to be one.
+        let terminator = try Terminator(
+            from: largestKey == .max ? now : largestKey + 1, isFile: hasRecord)
+        end = try terminator.write(to: data, at: end, time: now).end
+    }
+
+    private func hasRecord(of key: NeedleKey) throws(NeedleError) -> Bool {
+        var cursor = RecordCursor(data, to: end)
+        while key <= largestKey, let step = try cursor.next() {
+            if step.indexed?.header.id == key { return true }
+        }
+        return false
     }
 
     private mutating func appended(_ key: NeedleKey?, length: UInt64, isDamaged: Bool) {

@@ -37,13 +37,11 @@ extension CommitBatch {
             }
         }
         guard lostEnd == position else { return }
-        // The envelope that stands in for a lost file has a wrong checksum on purpose. An index
-        // rebuild would take it for a torn write if it were the last record, so append a no-op
-        // tombstone after it.
-        let unused = try Record.terminatorKey(from: counts.maxKey) { (key) throws(NeedleError) in
-            try existing(key)?.entry
+        // The envelope that stands in for a lost file has a wrong checksum on purpose.
+        let terminator = try Terminator(from: counts.maxKey) { (key) throws(NeedleError) in
+            try existing(key)?.entry.isDeleted == false
         }
-        try appendDelete(unused, cookie: Record.replayedCookie, of: nil)
+        try appendDelete(terminator.key, cookie: terminator.cookie, of: nil)
     }
 
     /// Returns the append time for a file copied from another replica, or `nil` to use the current

@@ -71,10 +71,10 @@ extension Volume {
     }
 
     /// Returns whether a zero-size record is marked as an empty file rather than a tombstone.
-    private func isMarkedEmpty(_ data: DataFile, at offset: UInt64) throws(NeedleError) -> Bool {
+    private func isSealedAsFile(_ data: DataFile, at offset: UInt64) throws(NeedleError) -> Bool {
         var scanner = RecordScanner(data, from: offset, to: offset + data.length(size: 0))
         guard case .record(let record) = try scanner.next() else { return false }
-        return record.isMarkedEmpty
+        return !record.isDelete
     }
 
     /// Returns the sorted keys whose latest state may be known only from the `.idx`.
@@ -113,7 +113,7 @@ extension Volume {
             guard entry.isDeleted || entry.size == 0, let old = try data.header(at: entry.offset),
                 old.id == key
             else { continue }
-            if !entry.isDeleted, try isMarkedEmpty(data, at: entry.offset) { continue }
+            if !entry.isDeleted, try isSealedAsFile(data, at: entry.offset) { continue }
             let offset = end + UInt64(buffer.readableBytes)
             let now = max(environment.now(), counts.lastAppend + 1)
             counts.lastAppend = now

@@ -1,0 +1,64 @@
+import Model
+import Platform
+import Synchronization
+import Testing
+
+@testable import DiskSupport
+@testable import Needles
+
+/// What a program writes into the padding of its records.
+enum Padding: CaseIterable {
+    case seal, size, zeros, leftovers
+
+    func apply(to bytes: inout [UInt8], _ records: [ScannedRecord]) {
+        for record in records where self != .seal {
+            let count = Record.padding(size: record.header.size, version: 3)
+            let word = self == .size ? UInt64(record.header.size) << 32 : self == .zeros ? 0 : .max
+            for place in 0..<count {
+                bytes[Int(record.end) - count + place] = UInt8(word >> (56 - 8 * place) & 255)
+            }
+        }
+    }
+}
+
+/// The padding that another program gives an intact record does not make it a damaged one.
+@Suite struct PaddingTests {
+    private let bases = MemoryBases()
+    private let bench = Bench(clock: { 1_700_000_000_123_456_789 })
+
+    /// Opens a volume with 40 files, of which the last 10 have been overwritten.
+    private func open(_ padding: Padding) throws -> Volume {
+        (bench.sync, bench.bases) = (.none, bases.provider)
+        let volume = try bench.create()
+        for (number, key) in (Array(1...40) + Array(31...40) as [NeedleKey]).enumerated() {
+            try volume.put(key, pattern(key, 2000 + number))
+        }
+        volume.close()
+        let all = try records(bench)
+        try bench.scratch.edit("1.dat") { padding.apply(to: &$0, all) }
+        bench.removeIndexes()
+        return try bench.open().volume
+    }
+
+    @Test(arguments: Padding.allCases) func filesMoveIntoTheBase(_ padding: Padding) throws {
+        let volume = try open(padding)
+        defer { volume.close() }
+        let (files, size) = (try volume.liveSet(), volume.info.size)
+        try volume.rebase(to: bases.encode(volume))
+        #expect(try volume.liveSet() == files)
+        #expect(volume.localSize < size / 10)
+    }
+
+    @Test(arguments: Padding.allCases) func aCopyHasNoGap(_ padding: Padding) throws {
+        let (volume, scratch) = (try open(padding), Scratch())
+        let store = try IncomingTests.store([scratch])
+        defer { withExtendedLifetime(scratch) { _ = (volume.close(), store.close()) } }
+        let incoming = try IncomingTests.copy(volume, to: store)
+        var (index, rows) = (try volume.legacyIndex(), [UInt8]())
+        while let piece = try index.next() { rows += piece }
+        try incoming.writeIndex(rows, at: 0)
+        let copy = try incoming.finish(info: nil)
+        #expect(copy.lostBytes == 0 && !copy.isReadOnly)
+        #expect(try copy.liveSet() == volume.liveSet())
+    }
+}
