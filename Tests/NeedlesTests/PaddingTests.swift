@@ -1,3 +1,4 @@
+import Bytes
 import Model
 import Platform
 import Synchronization
@@ -60,5 +61,38 @@ enum Padding: CaseIterable {
         let copy = try incoming.finish(info: nil)
         #expect(copy.lostBytes == 0 && !copy.isReadOnly)
         #expect(try copy.liveSet() == volume.liveSet())
+    }
+
+    @Test func aTableOfTheOriginalRulesIsRepairedAndThenVacuumed() throws {
+        var volume = try open(.zeros)
+        defer { volume.close() }
+        try volume.compactAndCommit()
+        let (files, size) = (try volume.liveSet(), volume.info.size)
+        let encoding = try bases.encode(volume)
+        let table = try TableScan.run(
+            BaseReader(encoding, of: 1, source: bases.provider(bench.name, encoding)),
+            SuperBlock(replication: .single, ttl: .none), paths: bench.paths, on: PosixDisk(),
+            rules: .original
+        ) { _ in }
+        let spool = try volume.makeSpool()
+        let head = table.header.bytes
+        try spool.file.write(head.readableBytesSpan, at: 0)
+        try table.copy(to: spool.file)
+        var request = RebaseRequest(to: encoding)
+        request.table = try ReceivedTable(spool, for: volume)
+        try volume.prepareRebase(request).commit()
+        #expect(volume.localSize > size / 2 && volume.info.deletedByteCount == 0)
+
+        let intact = try bench.scratch.bytes("1.dat")
+        try bench.scratch.edit("1.dat") { $0[Int(table.header.pages.lowerBound)] ^= 1 }
+        try volume.verifyRecords()
+        #expect(try bench.scratch.bytes("1.dat") == intact)
+
+        volume.close()
+        volume = try bench.open().volume
+        #expect(volume.info.garbageRatio > 0.3)
+        try volume.rebase(to: nil)
+        try volume.rebase(to: bases.encode(volume))
+        #expect(try volume.liveSet() == files && volume.localSize < size / 10)
     }
 }

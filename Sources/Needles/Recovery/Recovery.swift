@@ -63,6 +63,7 @@ struct Recovery {
             state = try rebuilt(data, length, info)
         }
         apply(info, isWritable: isWritable, to: &state)
+        state.countDuplicatedBase()
         report.needles = state.counts.files
         return state
     }

@@ -78,3 +78,24 @@ extension IndexBuilder {
         noteLastRecord(0)
     }
 }
+
+extension Volume.State {
+    /// The tail must exceed the known garbage by this fraction of the base before the table is read.
+    private static let notableTailFraction: UInt64 = 100
+
+    /// Counts as garbage the records that a base holds as damaged although their files are not.
+    ///
+    /// Release 0.3 encoded records with unknown padding so, and kept them in every tail too. The
+    /// garbage makes a vacuum encode them again. A damaged table is left to the scrub.
+    mutating func countDuplicatedBase() {
+        let data = generation.data
+        guard let table = data.thin?.table,
+            end > data.baseSize + counts.deletedBytes + data.baseSize / Self.notableTailFraction
+        else { return }
+        var bytes: UInt64 = 0
+        try? table.forEach { row in
+            if row.isDamaged, damagedFiles[row.key] == nil { bytes += row.recordLength }
+        }
+        counts.deletedBytes = max(counts.deletedBytes, bytes)
+    }
+}
