@@ -375,6 +375,27 @@ import Testing
         #expect(try built.get(1) == nil && built.get(5) == pattern(5, 300))
     }
 
+    @Test(arguments: [false, true])
+    func anExtractionRecordsAGapWhereItCannotNameTheFiles(reachesEnd: Bool) throws {
+        let (all, encoding, target) = (try records(bench), try bases.encode(volume), Bench())
+        let lost = all[1].offset + 150..<(reachesEnd ? all[4].end : all[3].offset + 150)
+        bases.state.withLock { $0.lost = lost }
+        var built = try Volume.build(
+            paths: target.paths, environment: target.environment, diskID: 0, diskType: ""
+        ) {
+            try $0.extract(bases.provider(bench.name, encoding), encoding, acceptsLoss: true)
+            #expect($0.lostFiles == 0)
+        }
+        built.close()
+        target.removeIndexes()
+        built = try target.open().volume
+        defer { withExtendedLifetime(target) { built.close() } }
+        #expect(built.lostBytes == all[reachesEnd ? 4 : 3].end - all[2].offset)
+        #expect(built.readsAsDamaged(2) && built.mayBeOutdated(3) && built.mayBeOutdated(4))
+        #expect(built.mayBeOutdated(5) == reachesEnd)
+        #expect(try built.get(1) == pattern(1, 300))
+    }
+
     @Test func aTerminatorDeletesNeitherKeyZeroNorAFile() throws {
         func lastKey(in scratch: Scratch) throws -> NeedleKey {
             try scratch.bytes("7.dat").suffix(28).prefix(8).reduce(0) { $0 << 8 | NeedleKey($1) }

@@ -2673,7 +2673,7 @@ components:
         replication: {$ref: "#/components/schemas/Replication"}
         shards: {type: array, items: {$ref: "#/components/schemas/ShardLocation"}, description: The shards that it writes.}
         damagedShards: {type: array, items: {$ref: "#/components/schemas/ShardLocation"}}
-        lostFiles: {type: integer, format: int64, description: The files that `force` gave up.}
+        lostFiles: {type: integer, format: int64, description: The files that `force` gave up. Absent if their number is unknown.}
         source: {type: string, description: The server that it copies from.}
         target: {type: string, description: The server that it copies to.}
         bytes: {type: integer, format: int64, description: The size of the volume.}

@@ -85,9 +85,14 @@ struct Extraction {
             }
             throw error
         }
-        _ = try await job.environment.wait(within: JobRun.reportTimeout) { _, map, _ in
+        let status = try await job.environment.wait(within: JobRun.reportTimeout) { _, map, _ in
             map.replicas(of: id).first { $0.server.key == target.key }?.status
         }
+        guard status?.isIncomplete == true else { return }
+        let loss =
+            "an unknown number of files is lost; restore the volume, or accept the loss with "
+            + "`weed volume mark -writable \(id)` to serve all that are left"
+        job.updateJob { $0.remark += $0.remark.isEmpty ? loss : "; \(loss)" }
     }
 
     private func commitConversion(on target: ConnectedServer) async throws(StepError) {

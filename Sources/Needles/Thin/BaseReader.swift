@@ -38,6 +38,12 @@ final class BaseReader: Sendable {
             encoding, of: volume, fillsDamage: false, readsAhead: readsAhead, source: origin)
     }
 
+    /// Returns whether a header begins in a page that was beyond repair, so that its key is lost.
+    static func isFiller(_ header: RecordHeader) -> Bool {
+        let word = UInt32(filler) * 0x0101_0101
+        return header.cookie == word && header.id >> 32 == word
+    }
+
     /// Whether the last failure came from a place that did not answer, and so may pass.
     var isInOutage: Bool { wasOutage.load(ordering: .relaxed) }
 

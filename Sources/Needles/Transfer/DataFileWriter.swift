@@ -11,8 +11,14 @@ package struct DataFileWriter {
     private var end = UInt64(SuperBlock.length)
     private var largestKey: NeedleKey = 0
     private var endsDamaged = false
-    /// The number of files that were recorded as lost; an unreadable range counts as one.
-    package private(set) var lostFiles: UInt64 = 0
+    private var recordedLosses: UInt64 = 0
+    /// The end offset of the last gap, if there is one.
+    private var gapEnd: UInt64?
+
+    /// The number of files that were given up, or 0 if a gap makes that number unknown.
+    ///
+    /// The new replica reports the size of its gaps as ``Volume/lostBytes``.
+    package var lostFiles: UInt64 { gapEnd == nil ? recordedLosses : 0 }
 
     /// Lets `fill` write into the empty `file`.
     static func write(
@@ -69,14 +75,15 @@ package struct DataFileWriter {
     }
 
     /// Records a file as lost, so that reading it is an error.
-    package mutating func appendLost(_ key: NeedleKey) throws(NeedleError) {
+    package mutating func appendLost(_ key: NeedleKey, cookie: UInt32? = nil) throws(NeedleError) {
         var record = ByteBuffer()
         _ = Record.encodeLost(
-            key: key, cookie: Record.replayedCookie, fingerprint: KeyState.unknownFingerprint,
+            key: key, cookie: cookie ?? Record.replayedCookie,
+            fingerprint: KeyState.unknownFingerprint,
             version: data.version, now: now, into: &record)
         try write(record, at: end)
         appended(key, length: UInt64(record.readableBytes), isDamaged: true)
-        lostFiles += 1
+        recordedLosses += 1
     }
 
     /// Writes the settings and all records of a base.
@@ -103,6 +110,9 @@ package struct DataFileWriter {
         while let step = try cursor.nextInBase() {
             if isCancelled() { throw .invalid("volume \(id): the extraction was stopped") }
             switch step {
+            case .record(let record)
+            where acceptsLoss && BaseReader.isFiller(record.header):
+                appendGap(length: record.length)
             case .record(let record):
                 try disk { [data, end] () throws(DiskError) in
                     try data.file.copy(
@@ -112,13 +122,32 @@ package struct DataFileWriter {
                 appended(key, length: record.length, isDamaged: false)
             case .damage(let damage):
                 guard acceptsLoss else { throw damage.error(in: id) }
-                guard let header = damage.record?.header else {
-                    lostFiles += 1
-                    continue
-                }
-                try appendLost(header.id)
+                try giveUp(damage)
             }
         }
+    }
+
+    /// Appends what a rebuild of the index would make of damage in a base.
+    private mutating func giveUp(_ damage: DamagedRange) throws(NeedleError) {
+        guard let record = damage.record, !BaseReader.isFiller(record.header) else {
+            return appendGap(length: UInt64(damage.range.count))
+        }
+        // A scan resumes after a gap only at an intact record.
+        if gapEnd == end { try terminate() }
+        let (key, cookie) = (record.header.id, record.header.cookie)
+        if record.isDelete {
+            let delete = try data.appendDelete(of: key, cookie: cookie, at: end, time: now)
+            appended(nil, length: delete.length, isDamaged: false)
+        } else {
+            try appendLost(key, cookie: cookie)
+        }
+        if record.isKeyInDoubt { appendGap(length: record.length) }
+    }
+
+    /// Leaves a hole for records that cannot be named, so that every index rebuild finds the loss.
+    private mutating func appendGap(length: UInt64) {
+        appended(nil, length: (length + 7) & ~7, isDamaged: true)
+        gapEnd = end
     }
 
     private mutating func terminate() throws(NeedleError) {
