@@ -119,10 +119,7 @@ struct Compactor: ~Copyable, Sendable {
         var copier = Self.makeCopier(from: source.data, to: target, index: index, for: volume)
         let now = volume.environment.now() / 1_000_000_000
         do throws(NeedleError) {
-            let entries = try source.index.statistics().entries
-            var seen = 0
             try source.index.forEach { (key, entry) throws(NeedleError) in
-                seen += 1
                 guard let entry else {
                     throw .index(volume.id, "the entry of needle \(hex(key)) has a wrong checksum")
                 }
@@ -130,10 +127,6 @@ struct Compactor: ~Copyable, Sendable {
                 if !entry.isDeleted, entry.offset < from, unindexed[key] == nil {
                     try copier.copyLive(key, entry, now: now)
                 }
-            }
-            // LMDB pages have no checksums, so a damaged branch page could hide entries.
-            guard seen >= entries else {
-                throw .index(volume.id, "expected \(entries) entries, found \(seen)")
             }
             for (key, entry) in unindexed.ascending where !entry.isDeleted {
                 try copier.copyLive(key, entry, now: now)

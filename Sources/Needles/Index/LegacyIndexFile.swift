@@ -68,14 +68,12 @@ extension Volume {
         func isEmptyFile(_ entry: IndexEntry?) -> Bool {
             entry?.size == 0 && entry?.isDeleted == false
         }
-        var next: NeedleKey? = 0
-        while let key = next {
+        var pages = try IndexPages(generation.index)
+        while let page = try pages.next() {
             guard ContinuousClock.now < deadline else { return true }
-            let page = try generation.index.page(from: key, limit: 4096)
             guard !page.contains(where: { recent[$0.0] == nil && isEmptyFile($0.1) }) else {
                 return true
             }
-            next = page.last.flatMap { $0.0 < .max ? $0.0 + 1 : nil }
         }
         return recent.entries.contains { isEmptyFile($0.entry) }
     }

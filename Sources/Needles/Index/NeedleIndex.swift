@@ -238,12 +238,9 @@ final class NeedleIndex: Sendable {
     func forEach(
         _ body: (NeedleKey, IndexEntry?) throws(NeedleError) -> Void
     ) throws(NeedleError) {
-        var from: NeedleKey = 0
-        while true {
-            let found = try page(from: from, limit: 4096)
-            for (key, entry) in found { try body(key, entry) }
-            guard found.count == 4096, let last = found.last, last.key < .max else { return }
-            from = last.key + 1
+        var pages = try IndexPages(self)
+        while let page = try pages.next() {
+            for (key, entry) in page { try body(key, entry) }
         }
     }
 

@@ -176,14 +176,11 @@ package struct ReadOnlyVolume {
     }
 
     private func forEachLiveEntry(_ body: (NeedleKey, IndexEntry) throws -> Bool) throws {
-        let limit = IndexInspector.batchSize
-        var next: NeedleKey? = 0
-        while let first = next {
-            let page = try state.generation.index.page(from: first, limit: limit)
+        var pages = try IndexPages(state.generation.index)
+        while let page = try pages.next() {
             for case (let key, let entry?) in page where !entry.isDeleted {
                 if state.recent[key] == nil, try !body(key, entry) { return }
             }
-            next = page.last.flatMap { page.count == limit && $0.key < .max ? $0.key + 1 : nil }
         }
         for (key, entry) in state.recent.ascending where !entry.isDeleted {
             guard try body(key, entry) else { return }
