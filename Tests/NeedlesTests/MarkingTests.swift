@@ -124,4 +124,14 @@ import Testing
         }
         volume.close()
     }
+
+    @Test func aRememberedMarkDoesNotFreezeTheVolume() throws {
+        let bench = Bench()
+        var volume = try bench.create()
+        try volume.rememberReadOnly(true, canDelete: false)
+        volume.close()
+        volume = try bench.open().volume
+        defer { volume.close() }
+        #expect(volume.isReadOnly && !volume.isFrozen)
+    }
 }

@@ -50,8 +50,10 @@ struct WriteRestrictions: Sendable {
         first(of: [.fault, .removal, .unwritable, .unavailable])
     }
 
-    /// Whether something other than an operator's mark refuses deletes.
-    var isFrozen: Bool { causes.contains { $0.key != .mark && !$0.value.canDelete } }
+    /// Whether something other than an operator's mark, new or remembered, refuses deletes.
+    var isFrozen: Bool {
+        causes.contains { $0.key != .mark && $0.key != .remembered && !$0.value.canDelete }
+    }
 
     /// Lifts every restriction that an operator may override.
     mutating func makeWritable() {
