@@ -20,6 +20,7 @@ extension Recovery {
             }
         }
         guard 2 * disagreeing <= agreeing else { return false }
+        var lost = LostEntries()
         try Recovery.forEachReadable(old) { (key, entry) throws(NeedleError) in
             let known = try builder.entry(key)
             if let known, known.offset >= entry.offset {
@@ -28,19 +29,10 @@ extension Recovery {
                 }
                 return
             }
-            try Recovery.addLost(key, entry, &walk, into: &builder)
+            try lost.add(key, entry, &walk, into: &builder)
         }
+        try lost.flush(&walk, into: &builder)
         return true
-    }
-
-    /// Adds the entry of a lost record, which may have been deleted since its index was written.
-    private static func addLost(
-        _ key: NeedleKey, _ entry: IndexEntry, _ walk: inout Walk, into builder: inout IndexBuilder
-    ) throws(NeedleError) {
-        var entry = entry
-        if walk.deletes(key, lostAt: entry.offset) { entry.isDeleted = true }
-        try builder.set(key, entry)
-        if !entry.isDeleted { walk.noteLost(key, at: entry.offset) }
     }
 
     /// Calls `body` for each entry with a valid checksum, and stops at the first unreadable page.
@@ -82,6 +74,7 @@ extension Recovery {
             // Collect only the `.idx` entries that disagree with the data file.
             if agrees { lastRows[row.key] = nil } else { lastRows[row.key] = row }
         }
+        var lost = LostEntries()
         for (key, row) in lastRows.sorted(by: { $0.key < $1.key }) {
             let known = try builder.entry(key)
             if row.isDelete {
@@ -93,10 +86,11 @@ extension Recovery {
             } else {
                 if known != nil, try !isLost(row, walk, builder.data) { continue }
                 let entry = IndexEntry(offset: row.offset, size: UInt32(row.size))
-                try Recovery.addLost(key, entry, &walk, into: &builder)
+                try lost.add(key, entry, &walk, into: &builder)
                 note("needle \(hex(key)) is in .idx but has no complete record in the data file")
             }
         }
+        try lost.flush(&walk, into: &builder)
     }
 
     /// Returns whether an `.idx` entry that the scan did not find refers to a damaged record.

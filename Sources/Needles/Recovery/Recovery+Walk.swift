@@ -5,7 +5,8 @@ internal import Platform
 extension Recovery {
     /// The result of a walk: a sequential scan of a data file.
     struct Walk {
-        let start: UInt64
+        /// The cursor before its first step, with which the walk can be repeated.
+        let origin: RecordCursor
         /// The end offset of the last record.
         var end: UInt64
         /// Why the walk ended before the file did.
@@ -31,29 +32,12 @@ extension Recovery {
         var gaps: [Range<UInt64>] = []
         /// Files whose newest record may be damaged.
         var damagedFiles: [NeedleKey: DamagedFile] = [:]
-        /// The offsets of the tombstones that may have deleted a lost record.
-        ///
-        /// The index cannot tell, because a deleted entry keeps the offset of the file's record.
-        private var tombstones: [NeedleKey: UInt64] = [:]
+        /// The offset of the last delete, or 0 if there is none.
+        var lastDelete: UInt64 = 0
 
-        init(start: UInt64) { (self.start, end) = (start, start) }
+        init(_ origin: RecordCursor) { (self.origin, end) = (origin, origin.position) }
 
-        /// Returns whether a tombstone follows the lost record of a key at `offset`.
-        func deletes(_ key: NeedleKey, lostAt offset: UInt64) -> Bool {
-            tombstones[key] ?? 0 > offset
-        }
-
-        /// Remembers a tombstone, unless it follows a live record of its key with no damage between.
-        mutating func noteTombstone(_ record: ScannedRecord, _ builder: IndexBuilder)
-            throws(NeedleError)
-        {
-            if let known = try builder.entry(record.header.id), !known.isDeleted,
-                known.offset >= unreadable.last?.upperBound ?? 0
-            {
-                return
-            }
-            tombstones[record.header.id] = record.offset
-        }
+        var start: UInt64 { origin.position }
 
         /// The first damage message and the total count.
         var damageSummary: String {
@@ -140,10 +124,10 @@ extension Recovery {
     /// A damaged record whose key is known is indexed too, so that reading the file is an error.
     func walk(_ start: RecordCursor, into builder: inout IndexBuilder) throws(NeedleError) -> Walk {
         var cursor = start
-        var walk = Walk(start: start.position)
+        var walk = Walk(start)
         while let step = try cursor.next() {
             if let record = step.indexed {
-                if record.isDelete { try walk.noteTombstone(record, builder) }
+                if record.isDelete { walk.lastDelete = record.offset }
                 try builder.applySummarizing(record)
                 // If the last record lacks only padding, this exceeds the file length, which keeps
                 // the next record aligned.
