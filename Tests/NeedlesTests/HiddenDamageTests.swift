@@ -138,4 +138,41 @@ import Testing
         if isDeleted { try volume.drop(1) } else { try volume.put(1, [7]) }
         #expect(try volume.get(1) == (isDeleted ? nil : [7]))
     }
+
+    enum Loss: CaseIterable { case nothing, unnoticed, noticed, accepted, index }
+
+    @Test(arguments: Loss.allCases)
+    func compactionConsultsTheIndexInAnotherDirectory(_ loss: Loss) throws {
+        let (data, indexes) = (Scratch(), Scratch())
+        var directory = StoreConfiguration.Directory(path: data.path, maxVolumes: 1)
+        directory.indexPath = indexes.path
+        var configuration = StoreConfiguration(directories: [directory])
+        (configuration.keepsInventory, configuration.openWaitSeconds) = (true, 60)
+        func serve(_ body: (VolumeStore) throws -> Void) throws {
+            let store = try VolumeStore(configuration, logger: quiet)
+            defer { store.close() }
+            try body(store)
+        }
+        try serve { store in
+            let volume = try store.create(
+                1, collection: "", replication: .single, ttl: .none, diskType: "")
+            try volume.put(1, [1])
+            try volume.drop(1)
+        }
+        if loss != .nothing { try data.edit("1.dat") { $0.removeLast(32) } }
+        if loss == .noticed { try serve { _ in } }
+        if loss == .accepted { try serve { $0.volume(1)?.setReadOnly(nil) } }
+        if loss == .index { Scratch.remove(indexes.path) }
+        let names = indexes.names
+        do throws(NeedleError) {
+            let name = VolumeName(collection: "", id: 1)
+            _ = try OfflineCompaction.run(directory: data.path, name: name, logger: quiet)
+            #expect(loss == .nothing)
+        } catch {
+            let problem = loss == .index ? "cannot be read" : "shows that data was lost"
+            #expect(loss != .nothing)
+            #expect(error.description.contains("\(problem); pass the server's -dir.idx"))
+        }
+        #expect(indexes.names == names)
+    }
 }

@@ -87,37 +87,55 @@ public enum OfflineCompaction {
         }
     }
 
-    /// Throws if the data directory has no index for the volume, and compacting without one is
-    /// unsafe.
-    ///
-    /// The server may keep the index in another directory (`-dir.idx`). Only the index can tell an
-    /// empty file written by SeaweedFS from a delete, or say which file a damaged record belongs
-    /// to.
+    /// Throws if the server may keep the index in another directory (`-dir.idx`), and compacting
+    /// without that index is unsafe.
     private static func checkIndexIsNotElsewhere(_ paths: VolumePaths) throws(NeedleError) {
         let real = PosixDisk()
-        guard paths.indexGenerations().isEmpty, !real.exists(paths.legacyIndex),
-            real.exists(paths.directory + "/vol_dir.uuid")
-        else { return }
+        let hasIndex = !paths.indexGenerations().isEmpty || real.exists(paths.legacyIndex)
+        let advice =
+            "pass the server's -dir.idx, or set -dir.idx to the data directory if the index is lost"
+        if !hasIndex, real.exists(paths.directory + "/vol_dir.uuid"),
+            let risk = try riskWithoutIndex(paths)
+        {
+            throw .invalid(
+                "volume \(paths.name.id) has no index in \(paths.directory), and without it \(risk); "
+                    + advice)
+        }
+        let recorded = try disk { () throws(DiskError) in
+            try IndexLocation.read(in: paths.directory)
+        }
+        guard let recorded else { return }
+        let other = try? IndexInspector(
+            directory: paths.directory, indexDirectory: recorded, name: paths.name)
+        // A data file that was cut between two records looks intact to everything but its index.
+        let isSafe = other.map { (try? $0.showsLoss()) == false } ?? hasIndex
+        guard !isSafe else { return }
+        let problem = other == nil ? "cannot be read" : "shows that data was lost"
+        throw .invalid("the index of volume \(paths.name.id) in \(recorded) \(problem); \(advice)")
+    }
+
+    /// Returns what could go wrong if the data file were compacted without its index.
+    ///
+    /// Only the index can tell an empty file written by SeaweedFS from a delete, or say which file
+    /// a damaged record belongs to.
+    private static func riskWithoutIndex(_ paths: VolumePaths) throws(NeedleError) -> String? {
+        let real = PosixDisk()
         let file = try disk { () throws(DiskError) in try real.open(paths.data, .read) }
         let data = try DataFile(volume: paths.name.id, opening: file)
         let length = try disk { () throws(DiskError) in try file.length() }
         var cursor = RecordCursor(data, to: length)
         while let step = try cursor.next() {
-            let risk: String
             switch step {
             case .damage(let damage):
-                if case .zeros = damage.kind { return }
+                if case .zeros = damage.kind { continue }
                 let offset = damage.range.lowerBound
-                risk = "the damage at offset \(offset) could bring back older versions"
+                return "the damage at offset \(offset) could bring back older versions"
             case .record(let record):
                 guard record.isDelete, record.seal != .own else { continue }
-                risk = "empty files written by SeaweedFS would be dropped"
+                return "empty files written by SeaweedFS would be dropped"
             }
-            throw .invalid(
-                "volume \(paths.name.id) has no index in \(paths.directory), and without it \(risk); "
-                    + "pass the server's -dir.idx, or set -dir.idx to the data directory if the "
-                    + "index is lost")
         }
+        return nil
     }
 }
 

@@ -151,6 +151,15 @@ public struct IndexInspector {
                     + "when it opens the volume")
     }
 
+    /// Returns whether the index knows of records that are missing from the data file.
+    func showsLoss() throws(NeedleError) -> Bool {
+        guard mismatch == nil, mark.counts.damagedBytes == 0 else { return true }
+        // Recovery fills a lost end with zeros, which remain after the loss has been accepted.
+        let shortest = data.length(size: 0)
+        guard mark.watermark >= data.firstLocalRecord + shortest else { return false }
+        return try data.isZero(from: mark.watermark - shortest, to: mark.watermark)
+    }
+
     /// Computes statistics from the whole index and the records above the watermark.
     public func statistics() throws(NeedleError) -> Statistics {
         let tree = try index.statistics()

@@ -22,6 +22,10 @@ struct UsableDirectory {
             try isReadOnly
             ? UsableDirectory.lock(readOnly: directory.path) : DirectoryLock.engine(directory.path)
         id = try UsableDirectory.identity(in: directory.path, isReadOnly: isReadOnly)
+        // Only a server keeps an inventory. It must start on a full disk too.
+        if inventory != nil, !isReadOnly, let indexPath = directory.indexPath {
+            try? IndexLocation.write(indexPath, in: directory.path)
+        }
         files = try Needles.disk { () throws(DiskError) in try disk.list(directory.path) }
         guard !isReadOnly || files.contains(where: UsableDirectory.holdsData) else {
             throw .invalid("\(directory.path) is on a read-only file system and holds no volumes")
