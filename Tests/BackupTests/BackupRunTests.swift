@@ -306,4 +306,17 @@ import Testing
             await failure { try await world.restore(1, into: world.cluster) }.contains(
                 "is no member"))
     }
+
+    @Test func `a file is restored with cookie 0, but not with a wrong one`() async throws {
+        let world = try await makeWorld("a")
+        _ = try await world.backUp()
+        let target = try ModelCluster(id: "other")
+        func restore(cookie: UInt32) async throws {
+            let id = FileID(volume: 1, key: 1, cookie: cookie)
+            try await world.restore(1, files: [id], into: target)
+        }
+        #expect(await failure { try await restore(cookie: 8) }.contains("does not have it"))
+        try await restore(cookie: 0)
+        #expect(try target.volume(1).read(1, cookie: 7) != nil)
+    }
 }

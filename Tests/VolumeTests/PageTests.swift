@@ -69,6 +69,14 @@ struct PageTests {
                 problems == [
                     "volumes in \(server.directory)": "volume 3 has 1 damaged file (3,01637037d6)"
                 ])
+            for (cookie, name) in [(UInt32(0), "3,01637037d6"), (5, "3,0100000000")] {
+                server.service.reads.failures.report(
+                    FileID(volume: 3, key: 1, cookie: cookie),
+                    NeedleError.damaged(3, offset: 8, expected: "a needle", found: "noise"))
+                #expect(
+                    Array(server.service.makeReport().directoryProblems.values)
+                        == ["volume 3 has 1 damaged file (\(name))"])
+            }
             try await VolumePeer(service: server.service).deleteVolume(3)
             #expect(server.service.makeReport().directoryProblems.isEmpty)
             #expect(try await !page(server).contains("damaged on this server"))

@@ -10,11 +10,21 @@ import WireMessages
 
 extension VolumeService {
     /// Returns the files that reads or `volumes` know to be damaged, each with a description.
+    ///
+    /// A damaged record may have lost its cookie, and a client may ask with a wrong one. Each key
+    /// appears once, with cookie 0 unless exactly one other is known; a restore accepts both.
     private func knownDamage(in volumes: [Volume]) -> [FileID: String] {
         var damaged = reads.failures.damaged(in: store)
         for last in volumes.compactMap(\.damagedLastFile) { damaged[last.id] = last.reason }
         for volume in volumes { damaged.merge(volume.damagedFiles) { read, _ in read } }
-        return damaged
+        let byKey = Dictionary(grouping: damaged.sorted { $0.key.cookie > $1.key.cookie }) {
+            FileID(volume: $0.key.volume, key: $0.key.key, cookie: 0)
+        }
+        return Dictionary(
+            uniqueKeysWithValues: byKey.map { unknown, reports in
+                let isCertain = reports.count { $0.key.cookie != 0 } == 1
+                return (isCertain ? reports[0].key : unknown, reports[0].value)
+            })
     }
 
     /// Returns the volumes with gaps (unreadable parts) in their data file, each with a message.
