@@ -3,19 +3,35 @@ import Glibc
 
 /// Learns from inotify which files are removed from a directory, or renamed.
 final class RemovalWatch: Sendable {
+    /// The reason why a directory cannot be watched.
+    struct Failure: Error, CustomStringConvertible {
+        let directory: String
+        let code: CInt
+
+        var description: String {
+            let cause =
+                switch code {
+                case EMFILE: "raise the sysctl fs.inotify.max_user_instances, or ulimit -n"
+                case ENOSPC: "raise the sysctl fs.inotify.max_user_watches"
+                default: unsafe String(cString: strerror(code))
+                }
+            return "cannot watch \(directory), so a removed data file is noticed later: \(cause)"
+        }
+    }
+
     private let descriptor: CInt
     private let directory: String
     private let identity: [UInt]
 
-    /// Starts watching, which may block; returns `nil` if the system allows no further watch.
-    init?(_ directory: String) {
+    /// Starts watching, which may block.
+    init(_ directory: String) throws(Failure) {
         let identity = RemovalWatch.identity(of: directory)
         let opened = inotify_init1(O_NONBLOCK | O_CLOEXEC)
-        guard opened >= 0 else { return nil }
+        guard opened >= 0 else { throw Failure(directory: directory, code: errno) }
         guard unsafe inotify_add_watch(opened, directory, UInt32(IN_DELETE | IN_MOVED_FROM)) >= 0
         else {
-            close(opened)
-            return nil
+            defer { close(opened) }
+            throw Failure(directory: directory, code: errno)
         }
         descriptor = opened
         self.directory = directory

@@ -1,3 +1,4 @@
+import Log
 import Model
 import Needles
 import Platform
@@ -17,6 +18,7 @@ final class RemovedDataFiles: Sendable {
     private let service: VolumeService
     private let feed: ChangeFeed
     private let watch = Mutex<RemovalWatch?>(nil)
+    private let hasWarned = Atomic(false)
 
     init(in directory: Int, of service: VolumeService) {
         number = directory
@@ -43,11 +45,21 @@ final class RemovedDataFiles: Sendable {
         }
     }
 
+    /// Starts a watch, and logs only the first failure, because every check tries again.
+    private func startWatch() -> RemovalWatch? {
+        do {
+            return try RemovalWatch(service.configuration.store.directories[number].path)
+        } catch {
+            if !hasWarned.exchange(true, ordering: .relaxed) { service.logger.warning("\(error)") }
+            return nil
+        }
+    }
+
     /// Returns the volumes whose data file may have been removed since the last call.
     private func suspects() -> Set<VolumeID> {
         let known = watch.withLock { $0 }
         guard let names = known?.takeNames() else {
-            let started = RemovalWatch(service.configuration.store.directories[number].path)
+            let started = startWatch()
             watch.withLock { $0 = started }
             if known == nil, started == nil { return [] }
             return Set(service.store.volumes(inDirectory: number).map(\.id))
