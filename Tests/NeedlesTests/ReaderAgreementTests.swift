@@ -13,6 +13,10 @@ import Testing
 ///
 /// `WEED_TEST_SEED` repeats a run, and `WEED_DAMAGE_CASES` sets the number of cases.
 @Suite struct ReaderAgreementTests {
+    @Test func aCopyKeepsAFileWhoseKeyADamagedRecordHasTaken() throws {
+        try DamagedVolume(seed: 1490).checkCopy()
+    }
+
     @Test func everyReaderAgreesWithARebuild() throws {
         let first = Seed("reader agreement").value
         let given = unsafe getenv("WEED_DAMAGE_CASES").flatMap {

@@ -135,7 +135,7 @@ struct CopyCheck {
             let wasSkipped =
                 !isAuthoritative && live == scan.sealed[row.key] && live ?? 0 > row.offset
             let agrees =
-                row.isDelete ? live == nil && !scan.unsealed.contains(row.key) : live == row.offset
+                live == (row.isDelete ? nil : row.offset) && !scan.disputed.contains(row.key)
             differing[row.key] = agrees || wasSkipped || scan.newer.contains(row.key) ? nil : row
         }
         for (key, row) in differing.sorted(by: { $0.key < $1.key }) {

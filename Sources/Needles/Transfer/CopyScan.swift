@@ -41,8 +41,8 @@ struct CopyScan {
     /// The seal is a checksum of the metadata, so the record's key and size can be trusted, and the
     /// record is indexed despite the damage.
     private(set) var sealed: [NeedleKey: UInt64] = [:]
-    /// Keys whose last file record was left out, although an index rebuild may accept it.
-    private(set) var unsealed: Set<NeedleKey> = []
+    /// Keys whose last record was left out, although an index rebuild may accept it.
+    private(set) var disputed: Set<NeedleKey> = []
 
     init(_ data: DataFile, length: UInt64, rows: LegacyIndex, indexed: UInt64?) throws(NeedleError)
     {
@@ -79,7 +79,7 @@ struct CopyScan {
             case nil: return
             case .record(let record) where record.doubt == nil || end >= indexed && !isExact:
                 isAfterUnknownDamage = false
-                unsealed.remove(record.header.id)
+                disputed.remove(record.header.id)
                 if end >= indexed { newer.insert(record.header.id) }
                 try builder.apply(record)
             case .record(let record):
@@ -106,6 +106,7 @@ struct CopyScan {
         file.appendedAt = record.sealedFrame?.appendedAt ?? 0
         try builder.apply(file)
         sealed[record.header.id] = record.offset
+        disputed.remove(record.header.id)
         skipped.all += record.length
         damageEnd = record.end
     }
@@ -119,7 +120,7 @@ struct CopyScan {
                 "volume \(data.volume): the record at offset \(range.lowerBound), written while the "
                     + "volume was copied, is damaged: copy the volume again")
         }
-        if let record, !record.isDelete { unsealed.insert(record.header.id) }
+        if let record { disputed.insert(record.header.id) }
         if try boundaries(at: range.lowerBound)?.recordEnd == nil {
             skipped.unexplained += UInt64(range.count)
         }
