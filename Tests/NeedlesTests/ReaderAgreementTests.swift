@@ -17,6 +17,10 @@ import Testing
         try DamagedVolume(seed: 1490).checkCopy()
     }
 
+    @Test func aCopyRepeatsADeleteThatARebuildWouldSkip() throws {
+        try DamagedVolume(seed: 20432).checkCopy()
+    }
+
     @Test func everyReaderAgreesWithARebuild() throws {
         let first = Seed("reader agreement").value
         let given = unsafe getenv("WEED_DAMAGE_CASES").flatMap {

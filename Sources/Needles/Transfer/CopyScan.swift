@@ -41,7 +41,7 @@ struct CopyScan {
     /// The seal is a checksum of the metadata, so the record's key and size can be trusted, and the
     /// record is indexed despite the damage.
     private(set) var sealed: [NeedleKey: UInt64] = [:]
-    /// Keys whose last record was left out, although an index rebuild may accept it.
+    /// Keys whose last record only one of this scan and a later index rebuild may accept.
     private(set) var disputed: Set<NeedleKey> = []
 
     init(_ data: DataFile, length: UInt64, rows: LegacyIndex, indexed: UInt64?) throws(NeedleError)
@@ -78,8 +78,13 @@ struct CopyScan {
             switch step {
             case nil: return
             case .record(let record) where record.doubt == nil || end >= indexed && !isExact:
-                isAfterUnknownDamage = false
-                disputed.remove(record.header.id)
+                if isAfterUnknownDamage, record.isDelete, record.seal != .own {
+                    // A rebuild has no boundaries, and may take an unsealed delete for more damage.
+                    disputed.insert(record.header.id)
+                } else {
+                    isAfterUnknownDamage = false
+                    disputed.remove(record.header.id)
+                }
                 if end >= indexed { newer.insert(record.header.id) }
                 try builder.apply(record)
             case .record(let record):
