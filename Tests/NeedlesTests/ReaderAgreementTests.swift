@@ -13,28 +13,24 @@ import Testing
 ///
 /// `WEED_TEST_SEED` repeats a run, and `WEED_DAMAGE_CASES` sets the number of cases.
 @Suite struct ReaderAgreementTests {
-    @Test func aCopyKeepsAFileWhoseKeyADamagedRecordHasTaken() throws {
-        try DamagedVolume(seed: 1490).checkCopy()
-    }
-
-    @Test func aCopyRepeatsADeleteThatARebuildWouldSkip() throws {
-        try DamagedVolume(seed: 20432).checkCopy()
-    }
+    @Test(arguments: [
+        // In a copy, a damaged record had taken the key of an intact file.
+        1490, 24459,
+        // A rebuild of a copy skipped an unsealed delete, or found a deleted file in damage.
+        20432, 24269,
+        // An extraction trusted the changed key of the first record.
+        22362,
+        // A changed size made a rebuild skip intact records, which it must report as a gap.
+        24601,
+    ])
+    func seedsThatFailedOnceHold(seed: UInt64) throws { try DamagedVolume(seed: seed).check() }
 
     @Test func everyReaderAgreesWithARebuild() throws {
         let first = Seed("reader agreement").value
         let given = unsafe getenv("WEED_DAMAGE_CASES").flatMap {
             unsafe UInt64(String(cString: $0))
         }
-        for seed in first..<first + (given ?? 25) {
-            let sample = try DamagedVolume(seed: seed)
-            try sample.checkBackup()
-            try sample.checkComparison()
-            try sample.checkInspection()
-            try sample.checkEncoding()
-            try sample.checkExtraction()
-            try sample.checkCopy()
-        }
+        for seed in first..<first + (given ?? 25) { try DamagedVolume(seed: seed).check() }
     }
 }
 
@@ -141,8 +137,17 @@ private struct DamagedVolume {
         try DataFile(volume: 1, opening: PosixDisk().open(bench.paths.data, .read))
     }
 
+    func check() throws {
+        try checkBackup()
+        try checkComparison()
+        try checkInspection()
+        try checkEncoding()
+        try checkExtraction()
+        try checkCopy()
+    }
+
     /// A backup names the same files, and differs only in files that it calls possibly outdated.
-    func checkBackup() throws {
+    private func checkBackup() throws {
         let image = try VolumeImage(bench.paths.data, volume: 1, length: .max)
         #expect(image.doubtfulEnd > 0 || !hasGap, note)
         for key in Self.keys {
@@ -156,7 +161,7 @@ private struct DamagedVolume {
         }
     }
 
-    func checkComparison() throws {
+    private func checkComparison() throws {
         var contents = try VolumeContents(directory: bench.scratch.path, name: bench.name)
         var compared: [NeedleKey: File] = [:]
         while let (change, isDamaged) = try contents.nextIncludingDamaged() {
@@ -167,13 +172,13 @@ private struct DamagedVolume {
         #expect(compared == rebuilt, note)
     }
 
-    func checkInspection() throws {
+    private func checkInspection() throws {
         let found = try IndexInspector(directory: bench.scratch.path, name: bench.name).verify()
         #expect(Self.names(in: found.problems) == named, note)
     }
 
     /// The table has the same record for every file; a rebase deletes the files that it has besides.
-    func checkEncoding() throws {
+    private func checkEncoding() throws {
         let bases = MemoryBases()
         let encoding = bases.add(bytes, startedAt: 1)
         let data = try open()
@@ -190,7 +195,7 @@ private struct DamagedVolume {
         }
     }
 
-    func checkExtraction() throws {
+    private func checkExtraction() throws {
         let (bases, target) = (MemoryBases(), Bench())
         let encoding = bases.add(bytes, startedAt: 1)
         let extracted = try Volume.build(
@@ -202,7 +207,7 @@ private struct DamagedVolume {
     }
 
     /// A copy has the source's index too, so it knows every file, even after it has lost its own.
-    func checkCopy() throws {
+    private func checkCopy() throws {
         let target = Bench()
         let copy = try DetachedCopy(
             in: target.scratch.path, bench.name, start: 0, keeping: 0, on: PosixDisk())
@@ -223,6 +228,9 @@ private struct DamagedVolume {
             if entry.isDeleted || damaged.contains(key) {
                 #expect(copied[key] == (entry.isDeleted ? nil : .damaged), note)
             } else if copied[key] != written[key] {
+                // A gap can cover intact records, which only the lost index could find.
+                let isInGap = copied[key] == rebuilt[key] && volume.mayBeOutdated(key)
+                if isInGap, copied[key] != .damaged { continue }
                 // A copy keeps a readable file whose append time is damaged. A rebuild rejects that
                 // record, and must then refuse the file.
                 let time = try open().frame(at: entry.offset)?.appendedAt

@@ -59,7 +59,7 @@ struct RecordCursor: Sendable {
     static let recordsPerBatch = 1024
     /// The number of scanned bytes after which a batch ends.
     static let bytesPerBatch: UInt64 = 64 << 20
-    /// The number of records after a sealed one in which a broken seal suggests damage.
+    /// The number of records in a row whose unknown padding suggests damage.
     ///
     /// One damaged range can break the seals of two neighbours and leave the data of both intact.
     /// A longer run is the padding of another program.
@@ -73,8 +73,8 @@ struct RecordCursor: Sendable {
     private var pendingGap: DamagedRange?
     /// Whether the last intact record had a valid seal.
     private var followsSeal = false
-    /// The number of intact records since the last valid seal, or since the start.
-    private var unsealedRun = 0
+    /// The number of intact records with unknown padding since the last known one.
+    private var brokenRun = 0
     private var lastAppend: UInt64
 
     /// Creates a cursor at the offset `start`, or at the first record if `start` is `nil`.
@@ -183,15 +183,16 @@ struct RecordCursor: Sendable {
         if record.isDelete, record.seal != .own || record.end > end {
             record.isDelete = !emptyFiles.contains(record.offset)
         }
+        let isKnown = record.seal != .broken || record.hasZeroPadding
         if expectsSeal, record.fault?.isInSeal == false {
             record.doubt = .key
-        } else if record.seal == .broken, !record.hasZeroPadding,
-            unsealedRun < Self.longestBrokenRun
-        {
+        } else if !isKnown, brokenRun < Self.longestBrokenRun {
             record.doubt = .metadata
         }
         followsSeal = record.seal == .own
-        unsealedRun = followsSeal ? 0 : unsealedRun + 1
+        // A few bytes of other padding often look like SeaweedFS's by chance.
+        let isLong = Record.padding(size: record.header.size, version: data.version) >= 4
+        if !isKnown { brokenRun += 1 } else if followsSeal || isLong { brokenRun = 0 }
         if record.appendedAt <= Counts.latestTime {
             lastAppend = max(lastAppend, record.appendedAt)
         }
@@ -247,7 +248,8 @@ struct RecordCursor: Sendable {
         else { return nil }
         if !record.isKeyConfirmed, emptyFiles.contains(position) { record.isDelete = false }
         // No earlier record shows whether the first one had a seal, so it may have had one.
-        if !expectsSeal, position != data.firstLocalRecord { record.isKeyInDoubt = false }
+        let isFirst = position == data.firstLocalRecord || position == data.superBlock.firstRecord
+        if !expectsSeal, !isFirst { record.isKeyInDoubt = false }
         return record
     }
 

@@ -25,7 +25,7 @@ struct ScannedRecord {
     /// What a broken seal calls into question; ``RecordCursor`` sets it.
     var doubt: Doubt?
 
-    /// The meaning of a broken seal in a place where a valid one was expected.
+    /// The meaning of a broken seal among records whose padding is known.
     enum Doubt {
         /// The header or a field may have changed, or only the padding.
         case metadata

@@ -128,19 +128,23 @@ struct CopyCheck {
         // collected.
         var differing: [NeedleKey: LegacyIndex.Row] = [:]
         try rows.forEachRow { [builder] (row) throws(NeedleError) in
-            let live = try builder.entry(row.key).flatMap { $0.isDeleted ? nil : $0.offset }
+            let found = try builder.entry(row.key)
+            let live = found.flatMap { $0.isDeleted ? nil : $0.offset }
             // The scan may have found a damaged record that is newer than the `.idx` entry. Earlier
             // releases omitted damaged records when they rebuilt an index, so trust the scan if the
             // source may run one of those releases.
             let wasSkipped =
                 !isAuthoritative && live == scan.sealed[row.key] && live ?? 0 > row.offset
-            let agrees =
-                live == (row.isDelete ? nil : row.offset) && !scan.disputed.contains(row.key)
+            // A rebuild may find a deleted file in damage where the scan has found nothing.
+            let isDisputed =
+                scan.disputed[row.key] != nil || found == nil && row.offset < scan.damageEnd
+            let agrees = live == (row.isDelete ? nil : row.offset) && !isDisputed
             differing[row.key] = agrees || wasSkipped || scan.newer.contains(row.key) ? nil : row
         }
         for (key, row) in differing.sorted(by: { $0.key < $1.key }) {
             if !row.isDelete {
-                try restore(key, IndexEntry(offset: row.offset, size: UInt32(row.size)))
+                let entry = IndexEntry(offset: row.offset, size: UInt32(row.size))
+                try restore(key, entry, isOverridden: scan.disputed[key] ?? 0 > row.offset)
             } else {
                 var cookie = Record.replayedCookie
                 if let entry = try builder.entry(key), let header = try data.header(key, entry) {
@@ -157,7 +161,11 @@ struct CopyCheck {
     }
 
     /// Makes `entry`, taken from the source's index, the current record of `key`.
-    private mutating func restore(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
+    ///
+    /// `isOverridden` says that an index rebuild may prefer a later, damaged record.
+    private mutating func restore(_ key: NeedleKey, _ entry: IndexEntry, isOverridden: Bool)
+        throws(NeedleError)
+    {
         let needle: StoredNeedle
         do throws(NeedleError) {
             needle = try data.read(key, entry)
@@ -173,7 +181,9 @@ struct CopyCheck {
         var record = ScannedRecord(
             offset: entry.offset, header: RecordHeader(buffer: key, size: entry.size),
             length: data.length(size: entry.size), appendedAt: 0)
-        if entry.size > 0, known.map({ !$0.isDeleted && $0.offset < entry.offset }) ?? true {
+        if entry.size > 0, !isOverridden,
+            known.map({ !$0.isDeleted && $0.offset < entry.offset }) ?? true
+        {
             // The data is intact. The scan skipped the record only because its padding does not
             // hold a valid metadata checksum (seal).
             let last = max(builder.lastRecord, entry.offset)

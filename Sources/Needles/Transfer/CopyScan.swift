@@ -42,7 +42,9 @@ struct CopyScan {
     /// record is indexed despite the damage.
     private(set) var sealed: [NeedleKey: UInt64] = [:]
     /// Keys whose last record only one of this scan and a later index rebuild may accept.
-    private(set) var disputed: Set<NeedleKey> = []
+    ///
+    /// Each value is the offset of that record.
+    private(set) var disputed: [NeedleKey: UInt64] = [:]
 
     init(_ data: DataFile, length: UInt64, rows: LegacyIndex, indexed: UInt64?) throws(NeedleError)
     {
@@ -80,10 +82,10 @@ struct CopyScan {
             case .record(let record) where record.doubt == nil || end >= indexed && !isExact:
                 if isAfterUnknownDamage, record.isDelete, record.seal != .own {
                     // A rebuild has no boundaries, and may take an unsealed delete for more damage.
-                    disputed.insert(record.header.id)
+                    disputed[record.header.id] = record.offset
                 } else {
                     isAfterUnknownDamage = false
-                    disputed.remove(record.header.id)
+                    disputed[record.header.id] = nil
                 }
                 if end >= indexed { newer.insert(record.header.id) }
                 try builder.apply(record)
@@ -111,7 +113,7 @@ struct CopyScan {
         file.appendedAt = record.sealedFrame?.appendedAt ?? 0
         try builder.apply(file)
         sealed[record.header.id] = record.offset
-        disputed.remove(record.header.id)
+        disputed[record.header.id] = nil
         skipped.all += record.length
         damageEnd = record.end
     }
@@ -125,7 +127,7 @@ struct CopyScan {
                 "volume \(data.volume): the record at offset \(range.lowerBound), written while the "
                     + "volume was copied, is damaged: copy the volume again")
         }
-        if let record { disputed.insert(record.header.id) }
+        if let record { disputed[record.header.id] = record.offset }
         if try boundaries(at: range.lowerBound)?.recordEnd == nil {
             skipped.unexplained += UInt64(range.count)
         }
