@@ -22,6 +22,8 @@ import Testing
         22362,
         // A changed size made a rebuild skip intact records, which it must report as a gap.
         24601,
+        // A copy appended a record without a time, which hid the envelopes after it.
+        50278,
     ])
     func seedsThatFailedOnceHold(seed: UInt64) throws { try DamagedVolume(seed: seed).check() }
 

@@ -209,6 +209,8 @@ struct CopyCheck {
             offset: place, header: RecordHeader(buffer: key, size: size),
             length: data.length(size: size), appendedAt: time)
         try appended(record)
+        // A read accepts a record whose append time was zeroed, but a scan takes it for damage.
+        endsDamaged = data.version == 3 && needle.appendedAtNanoseconds == 0
     }
 
     private mutating func appended(_ record: ScannedRecord) throws(NeedleError) {
