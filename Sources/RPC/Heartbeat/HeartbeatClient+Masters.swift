@@ -32,6 +32,7 @@ extension HeartbeatClient {
         var (redirections, shortStreams) = (0, 0)
         var next: FoundLeader?
         var last: PeerAddress?
+        var lastJoined: PeerAddress?
         while !isOver {
             let leader: FoundLeader
             if let known = next {
@@ -49,12 +50,15 @@ extension HeartbeatClient {
             let began = ContinuousClock.now
             let end = await report(to: leader)
             last = leader.address
+            // Leaders that fail in turn are a series of elections, and no reason to back off.
+            let isElection = end.wasMember && end.redirection == nil && last != lastJoined
             if end.wasMember {
+                lastJoined = last
                 shortStreams = .now - began < HeartbeatClient.steadyStream ? shortStreams + 1 : 0
                 if shortStreams == 0 { retryLogger.flushRepeats() }
             }
             let wasSteady = end.wasMember && shortStreams <= HeartbeatClient.shortStreamLimit
-            if wasSteady { pauses = SearchBackoff() }
+            if wasSteady || isElection { pauses = SearchBackoff() }
             if let other = end.redirection {
                 redirections = wasSteady ? 1 : redirections + 1
                 if redirections <= HeartbeatClient.quickRedirections {
@@ -70,7 +74,7 @@ extension HeartbeatClient {
                 retryLogger.error("\(end.problem)")
                 try? await Task.sleep(for: HeartbeatClient.duplicatePause)
             }
-            await pauses.take(isShort: end.isUnreachable && !end.wasMember)
+            await pauses.take(isShort: isElection || end.isUnreachable && !end.wasMember)
         }
         left("this server is stopping")
     }
