@@ -70,8 +70,8 @@ let package = Package(
         library(
             "ClusterClient",
             [
-                "Access", "Bytes", "Cluster", "HTTPClient", "HTTPServer", "Log", "Model", "Needles",
-                "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
+                "Access", "Bytes", "Cluster", "Erasure", "HTTPClient", "HTTPServer", "Log", "Model",
+                "Needles", "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
 
         // MARK: Coordination

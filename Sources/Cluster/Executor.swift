@@ -93,7 +93,7 @@ package struct Executor: Sendable {
         return try result.get()
     }
 
-    private static let lostLeadership = Obstacle(.busy, "this master lost leadership: try again")
+    static let lostLeadership = Obstacle(.busy, "this master lost leadership: try again")
 
     /// Queues a request and waits for its job to end.
     ///
@@ -310,12 +310,13 @@ extension Scheduler {
     fileprivate func vacuumCandidates(
         from first: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
     ) -> (ids: [VolumeID], next: VolumeID?) {
-        guard !isVacuumDisabled else { return ([], nil) }
+        guard conditions.periodicVacuum != .off else { return ([], nil) }
         let rows = map.catalog.rows(from: first, limit: Scheduler.pageLimit)
         let ids = rows.map(\.id).filter { id in
             notes[id]?.backOffs[.vacuum]?.retryAt ?? .zero <= conditions.now
                 && map.replicas(of: id).contains {
-                    $0.info.garbageRatio > settings.garbageThreshold
+                    (conditions.periodicVacuum == .all || $0.base != nil)
+                        && $0.reclaimableShare > settings.garbageThreshold
                 }
         }
         return (ids, rows.count < Scheduler.pageLimit ? nil : rows.last.map { $0.id + 1 })

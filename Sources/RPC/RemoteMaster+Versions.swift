@@ -7,6 +7,17 @@ extension RemoteMaster {
     /// The maximum number of volume servers to query.
     private static let askedServers = 32
 
+    /// Returns the versions of the leader's clients of one type, or `nil` if it does not respond.
+    ///
+    /// A SeaweedFS master lists only the default filer group, and no shells.
+    package func versions(ofClients type: String) async -> [String]? {
+        guard let master = heartbeat.mastersToAsk.first else { return nil }
+        return try? await channels.call(
+            master, timeout: RemoteMaster.versionTime, MasterPb_Seaweed.listClusterNodes,
+            .with { ($0.clientType, $0.allGroups) = (type, true) }
+        ).clusterNodes.map(\.version)
+    }
+
     /// Calls `body` with the software version of each server, and returns the first result that is
     /// not `nil`.
     ///
@@ -17,13 +28,9 @@ extension RemoteMaster {
     ) async -> Found? {
         guard let master = heartbeat.mastersToAsk.first else { return nil }
         for type in ["filer", "s3"] {
-            guard
-                let nodes = try? await channels.call(
-                    master, timeout: RemoteMaster.versionTime, MasterPb_Seaweed.listClusterNodes,
-                    .with { $0.clientType = type })
-            else { return nil }
-            for node in nodes.clusterNodes {
-                if let found = body(node.version) { return found }
+            guard let versions = await versions(ofClients: type) else { return nil }
+            for version in versions {
+                if let found = body(version) { return found }
             }
         }
         let list = try? await channels.call(

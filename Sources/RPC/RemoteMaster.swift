@@ -59,6 +59,27 @@ public struct RemoteMaster: MasterPeer {
             MasterPb_Seaweed.requestReplicaChange, change.message)
     }
 
+    /// Implements ``ToolAdvisor/requestReplication(_:of:from:)``.
+    package func requestReplication(
+        _ replication: ReplicaPlacement, of volume: VolumeID, from url: String
+    ) async throws(PeerError) -> ReplicaPlacement? {
+        guard let master = await heartbeat.joined(within: RemoteMaster.joinTime)?.master else {
+            throw PeerError(.unreachable, heartbeat.problem)
+        }
+        let request = MasterPb_ReplicationRequest.with {
+            ($0.volumeID, $0.url, $0.replication) = (volume, url, replication.description)
+        }
+        return try await channels.call(master, timeout: RemoteMaster.replicaChangeTimeout) {
+            client -> ReplicaPlacement? in
+            do {
+                let response = try await client.unary(MasterPb_Seaweed.requestReplication, request)
+                return try ReplicaPlacement(parsing: response.replication)
+            } catch let error as RPCError where [.unimplemented, .notFound].contains(error.code) {
+                return nil
+            }
+        }
+    }
+
     /// Notifies the leader that this server is leaving, and stops heartbeats.
     public func disconnected(_ serverID: String) async {
         replicas.stop()

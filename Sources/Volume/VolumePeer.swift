@@ -27,9 +27,13 @@ struct VolumePeer: Sendable {
         }
     }
 
-    /// Returns the fraction of a volume that is garbage, from 0 to 1.
+    /// Returns the fraction of a volume that a vacuum would reclaim, from 0 to 1.
     func vacuumCheck(_ id: VolumeID) async throws(PeerError) -> Double {
-        try await run(for: id) { store in try volume(id, store).info.garbageRatio }
+        try await run(for: id) { store in
+            let volume = try volume(id, store)
+            return volume.info.reclaimableShare(
+                on: volume.base, hasDamage: volume.damagedFileCount > 0)
+        }
     }
 
     /// Writes a compacted copy of a volume, which keeps serving meanwhile.

@@ -69,6 +69,7 @@ struct CompareCommand: Runnable {
         let (left, right) = (side(left), side(right))
         let (one, other) = (try wanted(left.volumes()), try wanted(right.volumes()))
         let common = one.keys.filter { other[$0] != nil }.sorted { $0.id < $1.id }
+        try noteOmissions((left, one), (right, other))
         let total = common.reduce(0) { $0 + (one[$1] ?? 0) + (other[$1] ?? 0) }
         let progress = ComparisonProgress(total: total, format: format)
         defer { progress.end() }
@@ -97,6 +98,20 @@ struct CompareCommand: Runnable {
                 "\(what) are identical, but neither side has volume \(unseen.ranges)")
         }
         if format == .text { Terminal.out("\(what) are identical") }
+    }
+
+    private typealias Listed = (side: any ComparedSide, volumes: [VolumeName: UInt64])
+
+    /// Notes the selected volumes that a side has in a form that cannot be compared.
+    private func noteOmissions(_ left: Listed, _ right: Listed) throws {
+        let omitted = try [left, right].map { try $0.side.omittedVolumes() }
+        let names = try zip([left, right], omitted).map { listed, omitted in
+            let all = Dictionary(omitted.map { ($0.name, UInt64(0)) }) { first, _ in first }
+            return Set(try wanted(all).keys).union(listed.volumes.keys)
+        }
+        let selected = isCommonOnly ? names[0].intersection(names[1]) : names[0].union(names[1])
+        Omissions.note(
+            OmittedVolume.distinct(omitted.joined().filter { selected.contains($0.name) }).omission)
     }
 
     private func printJSON(_ progress: ComparisonProgress, volumes: Int, _ lacks: [Missing]) {

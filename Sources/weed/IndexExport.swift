@@ -63,7 +63,8 @@ struct IndexExport: Previewable {
     private var isAll: Bool { selection.ids.isEmpty && selection.collection.isEmpty }
 
     private func volumes() throws(CommandFailure) -> [VolumeOnDisk] {
-        let volumes = try selection.volumes()
+        // Tiered volumes and SeaweedFS's shards keep the indexes that SeaweedFS wrote.
+        let volumes = try selection.dataFiles()
         guard !isAll else { return volumes }
         guard !volumes.isEmpty else {
             throw CommandFailure(

@@ -108,7 +108,7 @@ struct ClusterVolumes: Sendable {
 
     /// Returns the selected ids, which are empty only if nothing is selected.
     ///
-    /// A collection's volumes in SeaweedFS's shards are skipped with a notice, unless they are
+    /// A collection's volumes in SeaweedFS's shards become ``Omissions``, unless they are
     /// named or `includingUnconverted` is set.
     func ids(_ masters: MasterList, includingUnconverted: Bool = false) throws -> [VolumeID] {
         let named = try numbers.ids()
@@ -116,13 +116,14 @@ struct ClusterVolumes: Sendable {
         let inventory = try AdminSession.with(masters) { cluster async throws(CommandFailure) in
             try await cluster.inventory(collection: collection, named, isExhaustive: true)
         }
-        if let gap = inventory.gap { throw CommandFailure(gap) }
-        let skipped: [VolumeID] =
-            includingUnconverted || !named.isEmpty ? [] : inventory.unconverted.map(\.id)
-        if !skipped.isEmpty {
-            Terminal.error("weed: skipping the volumes in SeaweedFS's shards: \(skipped.ranges)")
-        }
+        if let gap = inventory.undescribed { throw CommandFailure(gap) }
+        let skipped = includingUnconverted || !named.isEmpty ? [] : inventory.unconverted
+        Omissions.note(unconverted: skipped)
+        Omissions.note(inventory.gap)
         let found = (skipped.isEmpty ? inventory.all : inventory.volumes).map(\.id)
+        if found.isEmpty, !skipped.isEmpty || inventory.gap != nil {
+            throw CommandFailure("no other volume is selected")
+        }
         let missing = Array(Set(named).subtracting(found))
         guard missing.isEmpty, !found.isEmpty else {
             throw CommandFailure(

@@ -98,10 +98,28 @@ struct VolumeSelection {
         }
     }
 
-    /// Returns the selected volumes sorted by id, exactly one for each selected id.
+    /// Like ``dataFiles(missing:)``, and notes the other selected volumes as ``Omissions``.
+    func volumes(
+        missing: (String) -> CommandFailure = { CommandFailure($0) }
+    ) throws(CommandFailure) -> [VolumeOnDisk] {
+        // An unreadable directory is reported below, with the exit code that fits its cause.
+        Omissions.note((try? omittedVolumes())?.omission)
+        return try dataFiles(missing: missing)
+    }
+
+    /// Returns the selected volumes that are tiered, or have only shards in the directories.
+    func omittedVolumes() throws(CommandFailure) -> [OmittedVolume] {
+        let ids = Set(ids)
+        return try OmittedVolume.all(in: directories).filter {
+            (ids.isEmpty || ids.contains($0.name.id))
+                && (collection.isEmpty || collection.isExactly($0.name.collection))
+        }
+    }
+
+    /// Returns the selected data files sorted by id, exactly one for each selected id.
     ///
     /// `missing` builds the error for an id that is in none of the directories.
-    func volumes(
+    func dataFiles(
         missing: (String) -> CommandFailure = { CommandFailure($0) }
     ) throws(CommandFailure) -> [VolumeOnDisk] {
         var found: [VolumeOnDisk] = []

@@ -112,7 +112,7 @@ enum Weed {
                 }
                 for note in notes { Terminal.error("weed: \(note)", .warning) }
                 if let server = task as? any ServerRunnable { try TLSSetup.startServer(server) }
-                try task.run()
+                try Omissions.checking(task.run)
             }
             if Terminal.isPipeClosed { return 1 }
             if let failure = Terminal.outputFailure { throw failure }

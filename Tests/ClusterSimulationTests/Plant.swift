@@ -123,6 +123,8 @@ enum Plant: String, CaseIterable, Sendable {
     case departedHolder
     /// A conversion overlooks the deletes that only other holders know.
     case journals
+    /// A tool's full copy counts as a thin replica.
+    case toolCopy
 
     /// What brings the rule into play; empty if only a script does.
     var disturbances: [Disturbance] {
@@ -177,6 +179,8 @@ enum Plant: String, CaseIterable, Sendable {
         case .successor, .gate: [7]
         case .roles: [5, 7]
         case .probe: [8]
+        // A decoded volume breaks no invariant, so the script has to notice it.
+        case .toolCopy: [0]
         case .acceptedLoss: [7]
         case .shardVerification, .shardChecksum, .shardToken, .rebaseEpoch, .fenceReply,
             .retiredBase, .recoveredRetirement:
@@ -192,6 +196,9 @@ extension World {
     func planted(_ status: ReplicaStatus, of id: VolumeID, at server: Server) -> ReplicaStatus {
         var status = status
         status.base = plantedBase(status, of: id)
+        if plant == .toolCopy, leader?.lockHolder != nil {
+            status.base = register.catalog[id]?.encodings.listed.last?.encoding
+        }
         if plant == .witness { status.isWitness = true }
         if plant == .health { status.hasUnreplicatedChanges = false }
         if plant == .outdatedCatalog { (status.storedEpoch, status.wasActive) = (0, false) }

@@ -100,7 +100,11 @@ extension Server {
         case .resume(let id): try volume(id).resume()
         case .countUniqueFiles(let comparison):
             return CallResult(files: try countUniqueFiles(comparison.volume.id, comparison.others))
-        case .measureGarbage(let id): return CallResult(garbage: try volume(id).info.garbageRatio)
+        case .measureGarbage(let id):
+            let volume = try volume(id)
+            return CallResult(
+                garbage: volume.info.reclaimableShare(
+                    on: volume.base, hasDamage: volume.damagedFileCount > 0))
         case .compact(let id):
             try volume(id).discardCompaction()
             try volume(id).compact()

@@ -121,7 +121,7 @@ struct ManagedCluster: Sendable {
         let cluster = try await ManagedCluster("a", "a")
         cluster.core.shared.withLock { shared in
             _ = try? shared.leader?.adminLocks.lease(
-                "admin", token: 0, time: 0, client: "shell", message: "", now: AdminLocks.now)
+                "shell", token: 0, time: 0, client: "shell", message: "", now: AdminLocks.now)
         }
         _ = try #require(cluster.core.executor).submit(.move(from: nil, to: nil), for: 3)
         await settled {

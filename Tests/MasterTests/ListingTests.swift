@@ -15,12 +15,14 @@ extension Topology {
     /// Builds the whole `VolumeList` response in memory, as the reference for the streamed one.
     func listing(_ filter: VolumeFilter) -> MasterPb_VolumeListResponse {
         var response = outline(filter)
-        guard !filter.isTopologyOnly else { return response }
+        guard !filter.isTopologyOnly, let view = try? ToolView(self, filter) else {
+            return response
+        }
         func fill(_ node: inout MasterPb_DataNodeInfo, from server: ServerNode) {
-            for (type, ids) in server.volumesByDisk(filter, in: self) {
-                node.diskInfos[type]?.volumeInfos = messages(ids[...], on: server)
+            for (type, ids) in view.volumesByDisk(on: server) {
+                node.diskInfos[type]?.volumeInfos = view.messages(ids[...], on: server)
             }
-            for (type, shards) in server.shardsByDisk(filter) {
+            for (type, shards) in view.shardsByDisk(on: server) {
                 node.diskInfos[type]?.ecShardInfos = shards.map(\.message)
             }
         }

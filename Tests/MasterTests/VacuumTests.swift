@@ -144,7 +144,9 @@ extension MasterCore {
         #expect(await core.vacuum(threshold: 0.3, volume: 2) == nil)
         #expect(await core.vacuum(threshold: 0.3, collection: "x") == nil)
         #expect(servers.flatMap(\.calls).isEmpty)
-        core.setVacuumDisabled(true)
+        core.shared.withLock {
+            $0.toolPauses.setVacuum(isDisabled: true, forWorker: false, by: "", now: 0)
+        }
         #expect(await core.vacuum(threshold: 0.3, volume: 1) == nil)
         #expect(servers[0].calls == ["compact 1", "commit 1"])
     }

@@ -100,6 +100,13 @@ class Files:
         self.change(fid, data, name)
         return fid
 
+    def fill(self, volume: int, count: int, size: int = 10_000) -> None:
+        """Stores random files in one volume, without an assign, which could create more volumes."""
+        for _ in range(count):
+            fid = f"{volume},{len(self.contents) + 1:02x}637037d6"
+            self.expect(fid, {DELETED})
+            self.change(fid, self.random.randbytes(size))
+
     def expect(self, fid: str, contents: set[str]) -> None:
         self.contents[fid], self.history[fid], self.locks[fid] = set(contents), set(contents), threading.Lock()
 

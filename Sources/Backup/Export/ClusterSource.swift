@@ -15,6 +15,8 @@ package final class ClusterSource: ExportSource {
     package let unconverted: Set<VolumeID>
     package let volumes: [VolumeName]
     package let gap: String?
+    /// The volumes of which `node` has only shards, so that another server supplies their files.
+    private let onlyShards: Set<VolumeID>
 
     /// Selects the volumes in `scope`, limited to those on the server `node` if it is given.
     package init(
@@ -23,27 +25,39 @@ package final class ClusterSource: ExportSource {
         (self.masters, self.node, self.console) = (masters, node, console)
         // Include volumes without a connected replica, so that the export fails instead of silently
         // omitting them.
-        let found = try AdminSession.with(masters) { cluster async throws(ClientFailure) in
-            try await cluster.inventory(scope.ids, isExhaustive: true)
+        let (found, closed) = try AdminSession.with(masters) {
+            cluster async throws(ClientFailure) in
+            let found = try await cluster.inventory(scope.ids, isExhaustive: true)
+            guard let node else { return (found, found.unserved) }
+            let closed = try await cluster.closedReplicas(on: node, in: found)
+            return (found, closed)
         }
         let listed = found.all.filter { volume in
             scope.namesVolumes || node == nil || volume.replicas.contains { $0.node == node }
                 || volume.entry?.missing.contains { $0.node == node?.http } == true
-                || volume.unconverted != nil && volume.shardHolders.contains { $0 == node?.http }
+                || volume.shardHolders.contains { $0 == node?.http }
         }
         let names = listed.map(\.name)
         unconverted = Set(found.unconverted.map(\.id))
         volumes = names.filter(scope.contains)
-        gap = node == nil ? found.gap : nil
+        gap =
+            (node == nil ? found.undescribed : nil)
+            ?? closed.filter { scope.contains($0.name) }.omission
+        onlyShards = Set(
+            listed.filter { volume in
+                volume.shardHolders.contains { $0 == node?.http }
+                    && !volume.replicas.contains { $0.node == node }
+            }.map(\.id))
         guard let id = Set(scope.ids).subtracting(volumes.map(\.id)).min() else { return }
         throw ClientFailure(
             !names.contains { $0.id == id }
-                ? "volume \(id): not on any connected server; see `weed volume list`"
+                ? gap ?? "volume \(id): not on any connected server; see `weed volume list`"
                 : "volume \(id) is not in collection \(scope.collection ?? "")")
     }
 
     package func replicas(_ index: Int) throws -> [ExportReplica] {
-        let (name, node, masters, console) = (volumes[index], node, masters, console)
+        let (name, masters, console) = (volumes[index], masters, console)
+        let node = onlyShards.contains(name.id) ? nil : node
         guard !unconverted.contains(name.id) else { throw ClientFailure.unconverted(name.id) }
         let servers = try AdminSession.with(masters) { cluster async throws(ClientFailure) in
             try await cluster.readableReplicas(of: name.id, on: node)

@@ -33,12 +33,15 @@ package final class DirectorySource: ExportSource {
     private var opened: [ReadOnlyVolume] = []
 
     /// Creates a source; `locate` finds any volume that holds a chunk of an exported file.
-    package init(_ chosen: [VolumeOnDisk], locate: @escaping (VolumeID) throws -> VolumeOnDisk) {
-        (self.chosen, self.locate) = (chosen, locate)
+    package init(
+        _ chosen: [VolumeOnDisk], gap: String? = nil,
+        locate: @escaping (VolumeID) throws -> VolumeOnDisk
+    ) {
+        (self.chosen, self.gap, self.locate) = (chosen, gap, locate)
     }
 
     package var volumes: [VolumeName] { chosen.map(\.name) }
-    package var gap: String? { nil }
+    package let gap: String?
 
     package func replicas(_ index: Int) -> [ExportReplica] {
         [ExportReplica(open: chosen[index].openReadOnly)]

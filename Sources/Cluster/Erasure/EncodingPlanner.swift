@@ -220,11 +220,12 @@ struct EncodingPlanner<Map: ClusterMap> {
     }
 
     /// Plans to switch the remaining members to the newest encoding in use.
-    func rebasing() -> Job? {
+    func rebasing(without leaving: DirectoryID? = nil) -> Job? {
         guard let base = set.base else { return nil }
         let id = base.encoding.id
         let behind = set.members.filter {
             $0.base?.id != id && $0.server.storesShards && $0.status?.isIncomplete == false
+                && $0.directory != leaving
         }
         guard !behind.isEmpty, set.isWhole, base.isComplete,
             ShardPlacement(base, row.encodings.domain).keepsRule, (try? requireRebasable()) != nil

@@ -9,6 +9,11 @@ extension ObservedReplica {
     /// The bytes that the replica takes on its own disk.
     package var localSize: UInt64 { base == nil ? info.size : status?.localSize ?? 0 }
 
+    /// The share of the volume that a vacuum would drop, or move from the tail into shards.
+    var reclaimableShare: Double {
+        info.reclaimableShare(on: base, hasDamage: status?.damagedFiles != 0)
+    }
+
     /// The bytes that a compacted full replica would take.
     var liveSize: UInt64 { info.size - min(info.deletedByteCount, info.size) }
 }

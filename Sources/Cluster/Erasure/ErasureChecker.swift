@@ -73,7 +73,7 @@ struct ErasureChecker<Map: ClusterMap> {
     /// Returns the next job toward one base for all members, with one well placed copy per shard.
     func upkeep(_ note: inout Note) -> Job? {
         guard !set.row.encodings.isEmpty else { return nil }
-        if let job = cleanup(&note) ?? attempt(&note, encodings.rebasing) { return job }
+        if let job = cleanup(&note) ?? attempt(&note, { encodings.rebasing() }) { return job }
         if let job = attempt(&note, encodings.retirement) { return job }
         for base in set.bases.reversed() {
             if let job = attempt(&note, { shards.removalOfSurplus(base) }) { return job }

@@ -198,11 +198,8 @@ extension Checker {
         {
             setting = first
         }
-        if let setting, setting != row.replication {
-            row.isResizing = setting.copies > row.replication.copies
-            row.replication = setting
-            if row.mode == .single { row.mode = .compatibility }
-        }
+        // The next activation undoes a setting that is refused.
+        if let setting { try? ToolRules(set: set).configure(&row, as: setting) }
         if row.members.count >= row.replication.copies { row.isResizing = false }
     }
 

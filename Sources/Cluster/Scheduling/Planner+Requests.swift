@@ -229,6 +229,7 @@ extension Planner {
         guard set.row[replica.directory] != .member else {
             return Job(.join, set, set.isManaged ? [.reconfigure(MemberChange())] : [])
         }
+        try ToolRules(set: set).checkJoin(of: replica)
         var row = set.row
         row[replica.directory] = .joining
         let isFenced = set.takesDirectives && row.mode != .compatibility && replica.status != nil
@@ -267,6 +268,12 @@ extension Planner {
             steps =
                 [.verify(without: [id])] + (victim.role == .member ? [.reconfigure(change)] : [])
                 + steps
+        }
+        if isTool, victim.role == .member {
+            // A tool's copies are full replicas, and the checker's rebase waits for its lock.
+            let rebase = EncodingPlanner(planner: self, set: set).rebasing(without: id)
+            try ToolRules(set: set).checkRemoval(of: victim, rebases: rebase != nil)
+            steps = (rebase?.steps ?? []) + steps
         }
         var job = Job(.remove, set, steps, load: steps.count > 1 ? .scan : .light)
         job.source = victim.server

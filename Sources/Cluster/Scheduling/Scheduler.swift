@@ -37,7 +37,6 @@ package struct Scheduler: Sendable {
     private static let busyServers = Obstacle.queue("its servers are busy with other volumes")
 
     package let settings: SchedulerSettings
-    package var isVacuumDisabled = false
     package internal(set) var balance = Balance()
     /// The running jobs, excluding control jobs.
     package private(set) var running: [VolumeID: Job] = [:]

@@ -29,6 +29,8 @@ package struct SchedulerSettings: Sendable {
 
 /// The time and leader state passed into each scheduler call, since the scheduler has no clock.
 package struct Conditions: Sendable {
+    package enum VacuumScope: Sendable { case all, encoded, off }
+
     /// Monotonic time since this master became the leader.
     package var now: Duration
     /// The wall-clock time in Unix seconds.
@@ -41,6 +43,8 @@ package struct Conditions: Sendable {
     package var hasHeartbeatBacklog = false
     /// The tool that holds the admin lock, and may be moving volumes itself.
     package var lockHolder: String?
+    /// The volumes that the periodic vacuum covers, which tools can limit.
+    package var periodicVacuum = VacuumScope.all
     /// Grows with every heartbeat, commit and ``ClusterEnvironment/notifyStateChanged()``.
     package var stateVersion: UInt64 = 0
 

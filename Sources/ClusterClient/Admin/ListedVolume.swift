@@ -30,6 +30,8 @@ package struct ListedVolume: Sendable {
     package internal(set) var encoded: CatalogVolume?
     /// The volume's shards, set only if its files are in SeaweedFS's shards and in no replica.
     package internal(set) var unconverted: SeaweedFSShards?
+    /// Where the volume is, set only if nobody serves it and the catalog lacks it.
+    package internal(set) var unserved: OmittedVolume?
 
     package var name: VolumeName { VolumeName(collection: info.collection, id: id) }
     /// The servers that have shards of the volume, sorted.
@@ -41,7 +43,7 @@ package struct ListedVolume: Sendable {
     package var info: VolumeInfo {
         replicas.map(\.info).max { $0.size < $1.size } ?? entry?.info
             ?? VolumeInfo(
-                id: id, collection: unconverted?.collection ?? "",
+                id: id, collection: unconverted?.collection ?? unserved?.name.collection ?? "",
                 diskType: unconverted?.diskType ?? "")
     }
     /// The number of live files.
@@ -117,11 +119,13 @@ extension AdminSession {
         let limit = response.volumeSizeLimitMb << 20
         var found: [VolumeID: ListedVolume] = [:]
         var sharded: [VolumeID: ListedVolume.SeaweedFSShards] = [:]
+        var servers: [PeerAddress] = []
         for center in response.topologyInfo.dataCenterInfos {
             for (rack, node) in center.rackInfos.flatMap({ rack in
                 rack.dataNodeInfos.map { (rack.id, $0) }
             }) {
                 guard let server = node.peerAddress else { continue }
+                servers.append(server)
                 for shards in node.diskInfos.values.flatMap(\.ecShardInfos) {
                     sharded[
                         shards.id,
@@ -157,7 +161,8 @@ extension AdminSession {
         .map { ListedVolume.inShards($0.key, $0.value) }
         return VolumeInventory(
             volumes: volumes.sorted { $0.id < $1.id },
-            unconverted: unconverted.sorted { $0.id < $1.id })
+            unconverted: unconverted.sorted { $0.id < $1.id }, servers: servers,
+            unservedHolders: response.unservedVolumes)
     }
 
     /// Returns the volumes with these ids, or throws if any is not found.
@@ -179,6 +184,9 @@ extension AdminSession {
         let found = includingUnconverted ? listed.all : listed.volumes
         let missing = Set(ids).subtracting(found.map(\.id))
         guard missing.isEmpty else {
+            if let omission = try await inventory(Array(missing)).unserved.omission {
+                throw ClientFailure(omission)
+            }
             let isOne = missing.count == 1
             throw ClientFailure(
                 "volume\(isOne ? "" : "s") \(Array(missing).ranges): not on any "
@@ -210,7 +218,7 @@ extension AdminSession {
     }
 
     /// The maximum number of concurrent status requests.
-    private static let parallel = 32
+    static let parallel = 32
 
     package func status(
         of id: VolumeID, on node: PeerAddress

@@ -7,6 +7,8 @@ package protocol ComparedSide: Sendable {
     var name: String { get }
     /// Returns the volumes with their sizes in bytes.
     func volumes() throws(ClientFailure) -> [VolumeName: UInt64]
+    /// Returns the volumes that are here in a form that cannot be compared.
+    func omittedVolumes() throws(ClientFailure) -> [OmittedVolume]
     /// Appends a volume's writes and deletes to `listing`.
     func list(
         _ volume: VolumeName, in listing: FileListing, _ progress: ComparisonProgress
@@ -43,6 +45,10 @@ package struct DirectorySide: ComparedSide {
             throw ClientFailure(error)
         }
         return found
+    }
+
+    package func omittedVolumes() throws(ClientFailure) -> [OmittedVolume] {
+        try OmittedVolume.all(in: directories)
     }
 
     private func open(

@@ -45,6 +45,12 @@ package struct ServerSide: ComparedSide {
         return Dictionary(volumes) { first, _ in first }
     }
 
+    package func omittedVolumes() throws(ClientFailure) -> [OmittedVolume] {
+        try Work.run { [address, channels] () async throws(ClientFailure) in
+            try await ClientFailure.catching { try await OmittedVolume.all(on: address, channels) }
+        }
+    }
+
     // The property names match SeaweedFS's JSON.
     private struct Status: Decodable {
         var Volumes: [Volume]?

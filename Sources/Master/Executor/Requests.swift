@@ -41,14 +41,10 @@ extension MasterCore {
             + "servers are running another vacuum or job; try again when it ends"
     }
 
-    /// Disables or enables the periodic vacuum.
-    ///
-    /// The setting also applies if this master is elected leader again.
-    func setVacuumDisabled(_ isDisabled: Bool) {
-        shared.withLock { shared in
-            shared.isVacuumDisabled = isDisabled
-            shared.leader?.scheduler.isVacuumDisabled = isDisabled
-        }
+    /// Vacuums one volume, and throws if that is refused or fails.
+    func vacuum(_ id: VolumeID, threshold: Double) async throws(PeerError) {
+        let request = JobRequest.vacuum(threshold: threshold, isAutomatic: false)
+        if let failure = try await requireExecutor().failure(of: request, for: id) { throw failure }
     }
 
     // MARK: Collections
@@ -126,6 +122,18 @@ extension MasterCore {
 
     // MARK: Tools
 
+    /// Commits a tool's replication setting, and returns the one for the volume's replicas.
+    func configure(_ id: VolumeID, as setting: ReplicaPlacement) async throws(PeerError)
+        -> ReplicaPlacement
+    {
+        let executor = try await requireExecutor()
+        do {
+            return try await ReplicationRequest(setting, for: id).perform(with: executor)
+        } catch {
+            throw PeerError(error)
+        }
+    }
+
     /// Adds a replica to a volume's members, or removes one, on behalf of an admin tool.
     func changeReplica(_ change: ReplicaChange) async throws(PeerError) {
         let executor = try await requireExecutor()
@@ -160,9 +168,7 @@ extension Executor {
         do {
             job = try await perform(request, for: id)
         } catch {
-            let kind: PeerError.Kind =
-                error.kind == .notFound ? .notFound : error.kind == .refused ? .refused : .failed
-            return PeerError(kind, error.description)
+            return PeerError(error)
         }
         switch job.failure {
         case nil: return nil
@@ -171,5 +177,13 @@ extension Executor {
         case .cancelled: return PeerError(.failed, "the job of volume \(id) was stopped")
         case .failed, .unreachable, .stale: return PeerError(.failed, job.error)
         }
+    }
+}
+
+extension PeerError {
+    fileprivate init(_ obstacle: Obstacle) {
+        let kind: Kind =
+            obstacle.kind == .notFound ? .notFound : obstacle.kind == .refused ? .refused : .failed
+        self.init(kind, obstacle.description)
     }
 }

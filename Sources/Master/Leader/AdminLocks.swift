@@ -28,6 +28,8 @@ struct AdminLocks: Sendable {
     private struct Lock {
         var token: Int64
         var time: Int64
+        /// When the lock was acquired; renewals keep it.
+        var since: Int64
         var client: String
         var message: String
     }
@@ -50,7 +52,7 @@ struct AdminLocks: Sendable {
         }
         let renewed = Lock(
             token: Int64.random(in: 1 ... .max),
-            time: max(now, (locks[name]?.time ?? 0) + 1),
+            time: max(now, (locks[name]?.time ?? 0) + 1), since: locks[name]?.since ?? now,
             client: AdminLocks.cut(client), message: AdminLocks.cut(message))
         locks[name] = renewed
         return (renewed.token, renewed.time)
@@ -63,14 +65,9 @@ struct AdminLocks: Sendable {
         locks[name] = nil
     }
 
-    /// Returns the distinct clients that hold a lock.
-    func clients(now: Int64) -> [String] {
-        Set(locks.keys.compactMap { holder($0, now: now)?.client }).sorted()
-    }
-
-    /// Returns the client that holds a lock and its message; `nil` if the lock is free.
-    func status(_ name: String, now: Int64) -> (client: String, message: String)? {
-        holder(AdminLocks.cut(name), now: now).map { ($0.client, $0.message) }
+    /// Returns who holds a lock, why and since when; `nil` if the lock is free.
+    func status(_ name: String, now: Int64) -> (client: String, message: String, since: Int64)? {
+        holder(AdminLocks.cut(name), now: now).map { ($0.client, $0.message, $0.since) }
     }
 
     private func holder(_ name: String, now: Int64) -> Lock? {

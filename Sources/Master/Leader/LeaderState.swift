@@ -50,7 +50,9 @@ extension MasterShared {
             now: now - (leader?.start ?? now), wallSeconds: WallClock.seconds)
         conditions.untrustedSeconds = UInt64(clock.state.lag)
         conditions.isWarmingUp = leader?.warmUp.secondsLeft(now: now) != nil
-        conditions.lockHolder = leader?.adminLocks.clients(now: AdminLocks.now).first
+        let time = AdminLocks.now
+        conditions.lockHolder = leader?.adminLocks.status(ToolPauses.shellLock, now: time)?.client
+        conditions.periodicVacuum = toolPauses.periodicVacuum(now: time)
         conditions.stateVersion = stateVersion
         return conditions
     }

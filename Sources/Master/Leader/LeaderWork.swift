@@ -163,9 +163,7 @@ extension MasterShared {
         _ environment: LeaderEnvironment, _ state: MasterState,
         _ configuration: MasterConfiguration
     ) {
-        var scheduler = Scheduler(configuration.schedulerSettings)
-        scheduler.isVacuumDisabled = isVacuumDisabled
-        leader?.scheduler = scheduler
+        leader?.scheduler = Scheduler(configuration.schedulerSettings)
         leader?.environment = environment
         let marked = Set(topology.legacyMembership.members.keys).union(
             topology.legacyMembership.expected.keys)

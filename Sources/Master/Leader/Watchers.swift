@@ -173,13 +173,15 @@ struct Watchers: Sendable {
         for change in changes { notify(.locations(change)) }
     }
 
-    /// Returns the distinct clients of a type and group, oldest first.
-    func nodes(_ type: String, group: String) -> [NodeUpdate] {
+    /// Returns the distinct clients of a type in one group or in all, oldest first.
+    func nodes(_ type: String, group: String?) -> [NodeUpdate] {
         var seen: Set<String> = []
-        return watchers.values.filter { $0.client.type == type && $0.client.group == group }
-            .sorted { ($0.createdAt, $0.client.address) < ($1.createdAt, $1.client.address) }
-            .filter { seen.insert($0.client.address).inserted }
-            .map { NodeUpdate(client: $0.client, isAdded: true, createdAt: $0.createdAt) }
+        return watchers.values.filter {
+            $0.client.type == type && $0.client.group == group ?? $0.client.group
+        }
+        .sorted { ($0.createdAt, $0.client.address) < ($1.createdAt, $1.client.address) }
+        .filter { seen.insert($0.client.address).inserted }
+        .map { NodeUpdate(client: $0.client, isAdded: true, createdAt: $0.createdAt) }
     }
 
     /// Returns the addresses of the clients of a type, in all groups.

@@ -18,11 +18,13 @@ final class VolumeListEncoder {
     private let listing: Listing
     private let topology: Topology
     private let filter: VolumeFilter
+    private let view: ToolView
     /// How many more bytes the first pass may keep, so that a short response is encoded only once.
     private var cacheBytes: Int
 
     init(_ listing: Listing, _ filter: VolumeFilter) throws {
         topology = try listing.snapshot().topology
+        view = try ToolView(topology, filter)
         cacheBytes = 32 * listing.limits.pieceBytes
         self.listing = listing
         self.filter = filter
@@ -66,7 +68,12 @@ final class VolumeListEncoder {
         let limit = MasterPb_VolumeListResponse.with {
             $0.volumeSizeLimitMb = outline.volumeSizeLimitMb
         }
-        return try await field(1, content) + fields(limit) + unwritableReasons()
+        let unserved = MasterPb_VolumeListResponse.with {
+            $0.unservedVolumes = topology.unservedVolumes(filter).compactMapValues {
+                topology.servers[$0]?.url
+            }
+        }
+        return try await field(1, content) + fields(limit) + unwritableReasons() + fields(unserved)
     }
 
     private func rack(_ outline: MasterPb_RackInfo, _ servers: [ServerNode]) async throws -> [Part]
@@ -96,15 +103,15 @@ final class VolumeListEncoder {
         swap(&head.maxVolumeCountByDisk, &tail.maxVolumeCountByDisk)
         swap(&head.diskTotalBytes, &tail.diskTotalBytes)
         swap(&head.diskFreeBytes, &tail.diskFreeBytes)
-        let lists = measured { [topology, filter] in
+        let lists = measured { [view] in
             var bytes: [UInt8] = []
-            for ids in server.volumesByDisk(filter, in: topology)[outline.type]?.batches() ?? [] {
+            for ids in view.volumesByDisk(on: server)[outline.type]?.batches() ?? [] {
                 let batch = MasterPb_DiskInfo.with {
-                    $0.volumeInfos = topology.messages(ids, on: server)
+                    $0.volumeInfos = view.messages(ids, on: server)
                 }
                 bytes += batch.serializedBytes()
             }
-            for shards in server.shardsByDisk(filter)[outline.type]?.batches() ?? [] {
+            for shards in view.shardsByDisk(on: server)[outline.type]?.batches() ?? [] {
                 let batch = MasterPb_DiskInfo.with { $0.ecShardInfos = shards.map(\.message) }
                 bytes += batch.serializedBytes()
             }

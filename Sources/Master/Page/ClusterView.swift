@@ -22,6 +22,8 @@ struct LeaderView {
     let secondsLeft: Int?
     /// The addresses of the known servers that have not reconnected.
     let awaited: [String]
+    /// The notes about what outside tools have paused.
+    let pauses: [HealthIssue]
 
     /// Returns `nil` unless this master is the leader.
     init?(_ shared: MasterShared, keyMark: UInt32) {
@@ -30,6 +32,7 @@ struct LeaderView {
         topology = shared.topology
         scheduler = leader.scheduler
         conditions = shared.conditions
+        pauses = shared.toolPauses.issues(leader.adminLocks, now: AdminLocks.now)
         foreignClusterRefusal = shared.foreignClusterRefusal
         identityConflicts = shared.identityConflicts.reasons(now: .now)
         secondsLeft = leader.warmUp.secondsLeft(now: .now)

@@ -48,7 +48,7 @@ extension MasterCore {
         guard view.masters.shownLeader != nil else { return [noLeader(view.masters)] }
         guard let leader = view.leader else { return [] }
         let advice = Advice(leader, master: advertised, view.masters.raftStatus.catalogBlockers)
-        let told = advice.servers + leader.drains.map(advice.drain)
+        let told = advice.servers + leader.drains.map(advice.drain) + leader.view.pauses
         // Until every server has sent a heartbeat, healthy volumes appear to lack replicas.
         guard !leader.health.isWarmingUp else {
             return silentMasters(view.masters) + [leader.view.warmUp] + told

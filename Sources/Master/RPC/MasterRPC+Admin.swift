@@ -1,3 +1,4 @@
+import Access
 import Cluster
 import Model
 import RPC
@@ -32,7 +33,8 @@ extension MasterRPC {
         guard !request.name.isEmpty else {
             throw RPCError(
                 code: .invalidArgument,
-                message: "collection is required: the default collection cannot be deleted")
+                message: "collection is required: the default collection cannot be deleted; "
+                    + "use `weed volume delete`")
         }
         _ = try await core.deleteCollection(request.name)
         return .init()
@@ -90,31 +92,35 @@ extension MasterRPC {
 
     // MARK: Volumes
 
-    func volumeList(request: MasterPb_VolumeListRequest, response: RPCPartWriter) async throws {
-        try await list(request) { try await VolumeListEncoder($0, $1).send(to: response) }
+    func volumeList(
+        request: MasterPb_VolumeListRequest, response: RPCPartWriter, context: ServerContext
+    ) async throws {
+        try await list(request, context) { try await VolumeListEncoder($0, $1).send(to: response) }
     }
 
     func volumeListStream(
-        request: MasterPb_VolumeListRequest, response: RPCWriter<MasterPb_VolumeListStreamResponse>
+        request: MasterPb_VolumeListRequest, response: RPCWriter<MasterPb_VolumeListStreamResponse>,
+        context: ServerContext
     ) async throws {
-        try await list(request) { listing, filter in
+        try await list(request, context) { listing, filter in
             func send(_ message: MasterPb_VolumeListStreamResponse) async throws {
                 try await listing.send { try await response.write(message) }
             }
             let topology = try listing.snapshot().topology
+            let view = try ToolView(topology, filter)
             try await send(.with { $0.header = topology.outline(filter) })
             guard !filter.isTopologyOnly else { return }
             for server in topology.sortedServers {
-                for (disk, shards) in server.shardsByDisk(filter) {
+                for (disk, shards) in view.shardsByDisk(on: server) {
                     for batch in shards.batches() {
                         try await send(
                             .batch(of: server, disk) { $0.ecShardInfos = batch.map(\.message) })
                     }
                 }
-                let disks = server.volumesByDisk(filter, in: topology)
+                let disks = view.volumesByDisk(on: server)
                 for (disk, ids) in disks.sorted(by: { $0.key < $1.key }) {
                     for batch in ids.batches() {
-                        let volumes = topology.messages(batch, on: server)
+                        let volumes = view.messages(batch, on: server)
                         try await send(.batch(of: server, disk) { $0.volumeInfos = volumes })
                     }
                 }
@@ -123,11 +129,19 @@ extension MasterRPC {
     }
 
     private func list(
-        _ request: MasterPb_VolumeListRequest,
+        _ request: MasterPb_VolumeListRequest, _ context: ServerContext,
         _ send: @escaping @Sendable (Listing, VolumeFilter) async throws -> Void
     ) async throws {
         try core.requireLeadership()
-        let filter = await ListingExecutor.run { VolumeFilter(request) }
+        let filter = await ListingExecutor.run {
+            VolumeFilter(request, isForSeaweedFS: context.isSeaweedFS)
+        }
+        // The tools would take the volumes of a server that is still reconnecting for lost.
+        while filter.isForSeaweedFS, !filter.isTopologyOnly,
+            core.shared.withLock({ $0.warmUpSecondsLeft != nil })
+        {
+            try await Task.sleep(for: .milliseconds(100))
+        }
         let isNarrow = filter.isNarrow(core.configuration.listingLimits)
         try await Listing.run(on: core, kind: isNarrow ? .narrow : .rpc) {
             try await send($0, filter)
@@ -171,6 +185,11 @@ extension MasterRPC {
         guard threshold.isFinite else {
             throw RPCError(code: .invalidArgument, message: "garbage_threshold is not a number")
         }
+        // The shell takes silence for success, whereas weed's command checks the result itself.
+        if context.isSeaweedFS, request.volumeID > 0, request.collection.isEmpty {
+            try await core.vacuum(request.volumeID, threshold: threshold)
+            return .init()
+        }
         let refusal = await core.vacuum(
             threshold: threshold, volume: request.volumeID > 0 ? request.volumeID : nil,
             collection: request.collection.isEmpty ? nil : request.collection)
@@ -183,15 +202,23 @@ extension MasterRPC {
     func disableVacuum(
         request: MasterPb_DisableVacuumRequest, context: ServerContext
     ) async throws -> MasterPb_DisableVacuumResponse {
-        core.setVacuumDisabled(true)
+        setVacuum(isDisabled: true, forWorker: request.byPlugin, context)
         return .init()
     }
 
     func enableVacuum(
         request: MasterPb_EnableVacuumRequest, context: ServerContext
     ) async throws -> MasterPb_EnableVacuumResponse {
-        core.setVacuumDisabled(false)
+        setVacuum(isDisabled: false, forWorker: request.byPlugin, context)
         return .init()
+    }
+
+    private func setVacuum(isDisabled: Bool, forWorker: Bool, _ context: ServerContext) {
+        core.shared.withLock {
+            $0.toolPauses.setVacuum(
+                isDisabled: isDisabled, forWorker: forWorker, by: context.caller.address,
+                now: AdminLocks.now)
+        }
     }
 
     // MARK: Locks
@@ -206,6 +233,7 @@ extension MasterRPC {
                 client: request.clientName, message: request.message, now: AdminLocks.now)
         }
         guard let lease else { throw ProposalError.leadershipLost }
+        core.shared.withLock { $0.toolPauses.noteLease(of: request.lockName, now: lease.time) }
         return .with {
             $0.token = lease.token
             $0.lockTsNs = lease.time

@@ -243,6 +243,18 @@ extension MasterRPC {
         return .init()
     }
 
+    func requestReplication(
+        request: MasterPb_ReplicationRequest, context: ServerContext
+    ) async throws -> MasterPb_ReplicationResponse {
+        try core.requireLeadership()
+        try admit(context, orServerAt: request.url)
+        guard let setting = try? ReplicaPlacement(parsing: request.replication) else {
+            throw RPCError(code: .invalidArgument, message: "replication must be like 001")
+        }
+        let committed = try await core.configure(request.volumeID, as: setting)
+        return .with { $0.replication = committed.description }
+    }
+
     /// Requires admin permission, unless the caller is the host of the volume server at `url`.
     private func admit(_ context: ServerContext, orServerAt url: String) throws {
         let host = core.shared.withLock { $0.topology.server(at: url)?.link.host }

@@ -37,16 +37,17 @@ extension MasterRPC {
                     + "\"\(request.address.prefix(255))\" is host:port")
         }
         try lead("add", request.id.isEmpty ? request.address : request.id)
-        var failure = ProposalError.refused("no addresses left to try")
+        var reasons: [String] = []
         for candidate in candidates {
             do throws(ProposalError) {
                 try await core.consensus.add(candidate.http)
                 return .init()
             } catch {
-                failure = error
+                guard case .refused(let reason) = error else { throw error }
+                reasons.append(reason)
             }
         }
-        throw failure
+        throw ProposalError.refused(reasons.joined(separator: "; "))
     }
 
     func raftRemoveServer(
@@ -89,7 +90,10 @@ extension MasterRPC {
     /// `id` has the form `host:port.grpcPort`. `address` may have the gRPC or the HTTP port.
     static func candidates(id: String, address: String) -> [PeerAddress] {
         var found: [PeerAddress] = []
-        if let address = PeerAddress(id) { found.append(address) }
+        if let named = PeerAddress(id) {
+            if [named.grpc, named.http].contains(address) { return [named] }
+            found.append(named)
+        }
         if let address = PeerAddress(address) {
             let http = address.port - PeerAddress.grpcOffset
             if http > 0 {

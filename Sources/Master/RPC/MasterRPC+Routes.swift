@@ -67,13 +67,16 @@ extension MasterRPC {
         routes.unary(MasterPb_Seaweed.requestReplicaChange) {
             try await requestReplicaChange(request: $0, context: $1)
         }
+        routes.unary(MasterPb_Seaweed.requestReplication) {
+            try await requestReplication(request: $0, context: $1)
+        }
         routes.unary(MasterPb_Seaweed.collectionList) {
             try await collectionList(request: $0, context: $1)
         }
         routes.unary(MasterPb_Seaweed.statistics, MasterRPC.offLoop(statistics))
         routes.unary(MasterPb_Seaweed.collectionStatistics, MasterRPC.offLoop(collectionStatistics))
-        routes.unaryInParts(MasterPb_Seaweed.volumeList) { request, response, _ in
-            try await volumeList(request: request, response: response)
+        routes.unaryInParts(MasterPb_Seaweed.volumeList) { request, response, context in
+            try await volumeList(request: request, response: response, context: context)
         }
         routes.unary(MasterPb_Seaweed.getAdminLockStatus) {
             try await getAdminLockStatus(request: $0, context: $1)
@@ -84,8 +87,8 @@ extension MasterRPC {
         routes.unary(MasterPb_Seaweed.listClusterNodes) {
             try await listClusterNodes(request: $0, context: $1)
         }
-        routes.serverStreaming(MasterPb_Seaweed.volumeListStream) { request, response, _ in
-            try await volumeListStream(request: request, response: response)
+        routes.serverStreaming(MasterPb_Seaweed.volumeListStream) { request, response, context in
+            try await volumeListStream(request: request, response: response, context: context)
         }
         routes.bidirectional(MasterPb_Seaweed.keepConnected) {
             try await keepConnected(request: $0, response: $1, context: $2)

@@ -90,9 +90,12 @@ extension MasterRPC {
     func listClusterNodes(
         request: MasterPb_ListClusterNodesRequest, context: ServerContext
     ) async throws -> MasterPb_ListClusterNodesResponse {
-        guard ClientIdentity.listedTypes.contains(request.clientType) else { return .init() }
+        guard request.allGroups || ClientIdentity.listedTypes.contains(request.clientType) else {
+            return .init()
+        }
         let nodes = core.shared.withLock {
-            $0.watchers.nodes(request.clientType, group: request.filerGroup)
+            $0.watchers.nodes(
+                request.clientType, group: request.allGroups ? nil : request.filerGroup)
         }
         let limit = request.limit > 0 ? Int(request.limit) : nodes.count
         return .with {

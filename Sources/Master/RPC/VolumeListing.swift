@@ -1,3 +1,4 @@
+import Allocation
 import Cluster
 import Model
 import RPC
@@ -16,8 +17,11 @@ struct VolumeFilter: Sendable {
     var isTopologyOnly = false
     /// The remote storage tier; tiers are not supported, so a non-empty name matches nothing.
     var tier = ""
+    /// Whether the reader is one of SeaweedFS's tools; see ``ToolView``.
+    let isForSeaweedFS: Bool
 
-    init(_ request: MasterPb_VolumeListRequest) {
+    init(_ request: MasterPb_VolumeListRequest, isForSeaweedFS: Bool = false) {
+        self.isForSeaweedFS = isForSeaweedFS
         collection = request.collection
         isDefaultCollectionOnly = request.defaultCollectionOnly
         volumes = Set(request.volumeIds)
@@ -75,22 +79,21 @@ extension Topology {
         return usage
     }
 
-    /// Returns a replica as it is listed to admin tools, or `nil` if it is hidden from them.
-    ///
-    /// SeaweedFS's `volume.fix.replication` deletes the smallest surplus replica regardless of its
-    /// content. If a volume's replicas may differ, none of them must look surplus. They are
-    /// therefore listed with a replication setting that exactly matches their locations, or are
-    /// hidden if no setting matches.
-    fileprivate func listed(_ info: VolumeInfo, on key: ServerKey) -> VolumeInfo? {
-        guard let entry = volumes[info.id], !entry.hidden.contains(key) else { return nil }
-        guard entry.isDisputed else { return info }
-        let places = replicas(of: info.id).filter { !entry.hidden.contains($0.server.key) }
-        guard let replication = ReplicaPlacement(of: places.map(\.server.location)) else {
-            return nil
+    /// Returns the volumes that the catalog lacks and nobody serves, each with a server that has it.
+    func unservedVolumes(_ filter: VolumeFilter) -> [VolumeID: ServerKey] {
+        var found: [VolumeID: ServerKey] = [:]
+        for server in sortedServers.reversed() {
+            let ids =
+                filter.volumes.isEmpty
+                ? server.shards.volumes.union(server.closedVolumes)
+                : filter.volumes.intersection(server.closedVolumes)
+                    .union(filter.volumes.filter(server.shards.volumes.contains))
+            for id in ids
+            where volumes[id] == nil && !catalog.contains(id) && seaweedFSServers[id] == nil {
+                found[id] = server.key
+            }
         }
-        var info = info
-        info.replication = replication
-        return info
+        return found
     }
 
     /// The collections that have shards in SeaweedFS's format.
@@ -121,18 +124,14 @@ extension Topology {
             $0.volumeSizeLimitMb = volumeSizeLimit >> 20
         }
     }
-
-    /// Returns the entries of a server's volumes, whose ids come from `volumesByDisk`.
-    func messages(
-        _ ids: ArraySlice<VolumeID>, on server: ServerNode
-    ) -> [MasterPb_VolumeInformationMessage] {
-        ids.compactMap { id in
-            server.volumes[id].flatMap { listed($0.info, on: server.key) }?.message
-        }
-    }
 }
 
 extension ServerNode {
+    /// The volumes whose replica is on this server, but is not open.
+    var closedVolumes: [VolumeID] {
+        absences.compactMap { [.opening, .unmounted, .failed].contains($1) ? $0 : nil }
+    }
+
     fileprivate func outline(_ filter: VolumeFilter) -> MasterPb_DataNodeInfo {
         var disks: [String: MasterPb_DiskInfo] = [:]
         let shards = shardsByDisk(filter)
@@ -166,19 +165,6 @@ extension ServerNode {
     func shardsByDisk(_ filter: VolumeFilter) -> [String: [ShardInfo]] {
         let taken = seaweedFSShards.list.filter { filter.takes($0.id, of: $0.collection) }
         return Dictionary(grouping: taken) { LayoutKey.canonical($0.diskType) }
-    }
-
-    /// Returns the sorted ids of the matching volumes, by disk type.
-    func volumesByDisk(_ filter: VolumeFilter, in topology: Topology) -> [String: [VolumeID]] {
-        let isNamed = !filter.volumes.isEmpty && filter.volumes.count < volumes.count
-        var ids: [String: [VolumeID]] = [:]
-        for id in isNamed ? filter.volumes.sorted() : volumes.keys.sorted() {
-            guard let info = volumes[id]?.info, filter.takes(id, of: info.collection),
-                topology.listed(info, on: key) != nil
-            else { continue }
-            ids[LayoutKey.canonical(info.diskType), default: []].append(id)
-        }
-        return ids
     }
 }
 

@@ -32,8 +32,8 @@ struct MasterShared {
     var identityConflicts = IdentityConflicts()
     /// The volumes that were ignored because their id is too far above all others.
     var implausibleVolumes: Set<VolumeID> = []
-    /// Whether the periodic vacuum is switched off.
-    var isVacuumDisabled = false
+    /// The pauses outlive a term, because the tools do not repeat them for a re-elected leader.
+    var toolPauses = ToolPauses()
     var watchers = Watchers()
     /// Whether a task is scheduled to announce changed lists of filers (``LockRing``).
     var isRingScheduled = false

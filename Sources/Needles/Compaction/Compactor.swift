@@ -24,6 +24,7 @@ struct Compactor: ~Copyable, Sendable {
     {
         try volume.state.withLock { state throws(NeedleError) in
             guard !state.isClosed else { throw .closed(volume.id) }
+            try state.restrictions.requireRewritable(volume.id)
             guard !state.isCompacting else {
                 throw .invalid("volume \(volume.id) is already being compacted")
             }

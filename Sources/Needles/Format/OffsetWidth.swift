@@ -65,7 +65,7 @@ final class OffsetWidthDetector: Sendable {
 
 extension Volume {
     /// The width that SeaweedFS expects in this volume's `.idx`, or `nil` if unknown.
-    var offsetWidth: OffsetWidth? {
+    package var offsetWidth: OffsetWidth? {
         // Only a large-disk build supports a volume of this size.
         if state.withLock({ $0.end }) > OffsetWidth.fourByteLimit { return .five }
         return environment.offsets.width

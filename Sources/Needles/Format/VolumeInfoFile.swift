@@ -29,6 +29,9 @@ struct VolumeInfoFile: Decodable, Equatable {
     /// The size of the offsets in SeaweedFS's `.idx` entries, if the `.vif` states it.
     var offsetWidth: OffsetWidth? { bytesOffset.flatMap(OffsetWidth.init) }
 
+    /// Whether SeaweedFS reads the volume from a remote tier, even if a local data file exists.
+    var isTiered: Bool { files?.isEmpty == false }
+
     /// Sets the read-only flags and preserves all other fields, creating the file if necessary.
     static func mark(
         _ paths: VolumePaths, on disk: any Disk, isReadOnly: Bool, canDelete: Bool

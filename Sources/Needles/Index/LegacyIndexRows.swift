@@ -35,7 +35,9 @@ public struct LegacyIndexRows: Sendable {
     private let entries: Int
     private var seen = 0
 
-    init(_ volume: Volume, entriesPerPiece: Int = 16_384) throws(NeedleError) {
+    init(_ volume: Volume, width wanted: OffsetWidth? = nil, entriesPerPiece: Int = 16_384)
+        throws(NeedleError)
+    {
         self.volume = volume
         self.entriesPerPiece = entriesPerPiece
         let (generation, newer, end, place, counts) = volume.state.withLock { state in
@@ -46,7 +48,7 @@ public struct LegacyIndexRows: Sendable {
         self.end = end
         entries = try generation.index.statistics().entries
         recent = newer.ascending
-        width = (volume.offsetWidth ?? .four).rowBytes
+        width = (wanted ?? volume.offsetWidth ?? .four).rowBytes
         forgotten = (counts.deletes, counts.deletedBytes)
         var rows = counts.files + counts.deletes
         if place > 0, let header = try generation.data.header(at: place) {
@@ -176,12 +178,15 @@ extension Volume {
     /// Starts to export the volume's current index in SeaweedFS's `.idx` format.
     ///
     /// Blocks.
-    public func legacyIndex() throws(NeedleError) -> LegacyIndexRows {
+    public func legacyIndex() throws(NeedleError) -> LegacyIndexRows { try legacyIndex(width: nil) }
+
+    /// Like ``legacyIndex()``, for a reader whose width may be known.
+    package func legacyIndex(width: OffsetWidth?) throws(NeedleError) -> LegacyIndexRows {
         do {
-            return try LegacyIndexRows(self)
+            return try LegacyIndexRows(self, width: width)
         } catch .index(_, let reason) {
             try repairIndex(reason)
-            return try LegacyIndexRows(self)
+            return try LegacyIndexRows(self, width: width)
         }
     }
 }

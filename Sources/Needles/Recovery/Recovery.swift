@@ -391,6 +391,12 @@ struct Recovery {
             state.restrictions[.unwritable] = .init(
                 reason: "\(paths.data) is not writable for this process")
         }
+        if info?.isTiered == true {
+            state.restrictions[.tiered] = .init(
+                reason:
+                    "SeaweedFS would read it from a remote tier; to give up that copy, stop the "
+                    + "server and set \"files\": [] in \(paths.info)")
+        }
         if disk.exists(paths.unavailable) {
             state.restrictions[.unavailable] = .init(
                 reason: "\(paths.unavailable) was left by a failed write; read it, check the disk, "

@@ -44,6 +44,16 @@ public struct UnservedVolume: Sendable, Equatable {
     }
 }
 
+extension UnservedVolume {
+    /// Returns the volume if its `.vif` file in `directory` says that it is in a remote tier.
+    package static func tiered(_ name: VolumeName, in directory: String) -> UnservedVolume? {
+        let info = VolumeInfoFile(reading: "\(directory)/\(name).vif", on: PosixDisk())
+        guard info?.isTiered == true else { return nil }
+        return UnservedVolume(
+            id: name.id, collection: name.collection, directory: directory, form: .remote)
+    }
+}
+
 extension UnservedVolume.Form {
     /// The SeaweedFS shell command that restores a plain data file.
     fileprivate var command: String {
@@ -127,7 +137,7 @@ extension VolumeStore {
                 {
                     // Even an unserved volume shows whether SeaweedFS used 4- or 5-byte offsets.
                     offsets.find(info.offsetWidth)
-                    if info.files?.isEmpty == false { note(base, directory, .remote) }
+                    if info.isTiered { note(base, directory, .remote) }
                 }
             }
         }

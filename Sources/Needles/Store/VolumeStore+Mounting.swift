@@ -140,6 +140,11 @@ extension VolumeStore {
 }
 
 extension Volume {
+    /// The replication setting in the superblock, which the `.vif` file can override.
+    package var originalReplication: ReplicaPlacement {
+        state.withLock { $0.generation.data.superBlock.replication }
+    }
+
     /// Changes the replication setting and stores it in the `.vif` file.
     ///
     /// Blocks. Passing `nil` restores the setting in the superblock.

@@ -24,6 +24,21 @@ extension VolumeStore {
         }
     }
 
+    /// The volumes that have files here and are not open, each with the reason.
+    package var closedVolumes: [(name: VolumeName, reason: String)] {
+        let slots = table.state.withLock { $0.slots.notOpen.map(\.value) }
+        let closed = slots.compactMap { slot -> (name: VolumeName, reason: String)? in
+            switch slot {
+            case .opening(_, let name): (name, "it is being opened")
+            case .failed(_, let name, let reason): (name, reason)
+            case .unmounted(_, let name): (name, "it is unmounted")
+            case .open, .deleting: nil
+            }
+        }
+        return closed
+            + unservedVolumes.map { (VolumeName(collection: $0.collection, id: $0.id), $0.reason) }
+    }
+
     /// Returns a feed of the changes in one directory or in all; it lasts as long as the store.
     package func makeChangeFeed(directory: Int? = nil) -> ChangeFeed {
         table.makeFeed(directory: directory)

@@ -112,6 +112,7 @@ extension Volume {
         }
         return try exclusively { [self] () throws(NeedleError) in
             if committer.isClosed { throw .closed(id) }
+            try state.withLock { $0.restrictions }.requireRewritable(id)
             let data = state.withLock { $0.generation.data }
             guard data.thin == nil else { throw .invalid("volume \(id) is already erasure-coded") }
             guard data.superBlock.extraLength == 0 else {

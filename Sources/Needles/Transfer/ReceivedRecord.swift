@@ -22,6 +22,9 @@ public struct ReceivedRecord: Sendable {
     /// The change to apply to the file.
     public let change: Change
 
+    /// Whether the record has the cookie of the deletes that compactions write, here and in SeaweedFS.
+    package var isFromCompaction: Bool { cookie == Record.replayedCookie }
+
     /// Returns a copy of the record with a different key.
     public func renamed(_ key: NeedleKey) -> ReceivedRecord {
         ReceivedRecord(key: key, cookie: cookie, change: change)

@@ -1,3 +1,5 @@
+internal import Model
+
 /// Why a volume refuses writes.
 ///
 /// Each cause is set and lifted on its own, so that lifting one never lifts another.
@@ -10,6 +12,8 @@ struct WriteRestrictions: Sendable {
         case removal
         /// The data file could only be opened for reading.
         case unwritable
+        /// SeaweedFS reads a remote copy of the data file, which would hide any change.
+        case tiered
         /// The volume has an `.unavailable` marker file, which SeaweedFS creates after a failed
         /// write.
         case unavailable
@@ -47,7 +51,7 @@ struct WriteRestrictions: Sendable {
 
     /// The restriction that prevents even reconciliation; other causes apply only to clients.
     var againstReconciling: Restriction? {
-        first(of: [.fault, .removal, .unwritable, .unavailable])
+        first(of: [.fault, .removal, .unwritable, .tiered, .unavailable])
     }
 
     /// Whether something other than an operator's mark, new or remembered, refuses deletes.
@@ -55,9 +59,15 @@ struct WriteRestrictions: Sendable {
         causes.contains { $0.key != .mark && $0.key != .remembered && !$0.value.canDelete }
     }
 
+    /// Throws if the data file must stay as it is, because an index has to fit its remote copy.
+    func requireRewritable(_ id: VolumeID) throws(NeedleError) {
+        if let tiered = causes[.tiered] { throw .readOnly(id, reason: tiered.reason) }
+    }
+
     /// Lifts every restriction that an operator may override.
     mutating func makeWritable() {
-        for cause in Cause.allCases where ![.fault, .removal, .unwritable].contains(cause) {
+        for cause in Cause.allCases where ![.fault, .removal, .unwritable, .tiered].contains(cause)
+        {
             self[cause] = nil
         }
     }

@@ -143,6 +143,10 @@ public struct ServerContext: Sendable {
     public let remotePeer: String
     /// The client's identity, for the access policy.
     public internal(set) var caller: Caller
+    /// Whether the client uses Go's gRPC library, as SeaweedFS's servers and tools do.
+    ///
+    /// Those programs have no other way to identify themselves, and know none of weed's fields.
+    package var isSeaweedFS = false
     /// Pings the client of a call with streamed requests, and returns whether the call is still open.
     ///
     /// The connection of a client that does not answer within three seconds is closed.

@@ -65,6 +65,7 @@ final class ServerCall: HTTP2Stream {
         switch name.count {
         case 5 where isNamed(":path"): path = text()
         case 7 where isNamed(":method"): isPost = value.count == 4 && starts(with: "POST")
+        case 10 where isNamed("user-agent"): context.isSeaweedFS = starts(with: "grpc-go/")
         case 11 where isNamed(IdentityHeader.expected):
             verdict = rules.identity?.verdict(on: text())
         case 12 where isNamed("content-type"): isCall = starts(with: "application/grpc")

@@ -128,6 +128,14 @@ final class SeaweedFSShards: Sendable {
         return try access(index.file) { try index.shape.find(key, in: $0.open()) }
     }
 
+    /// Returns a page of the index, which is empty after the last row.
+    func indexPage(_ number: UInt64) throws(StepError) -> [UInt8] {
+        guard let index, index.file.size == index.shape.rowCount * UInt64(index.shape.rowBytes)
+        else { throw StepError(.failed, "\(name).ecx is missing or truncated") }
+        let first = number * UInt64(SeaweedFSIndex.pageRows)
+        return try access(index.file) { try index.shape.page(at: first, of: $0.open()) }
+    }
+
     func isDeleted(_ row: IndexRow) throws(StepError) -> Bool {
         try isInJournal(row.key) || row.isDelete
     }

@@ -44,6 +44,14 @@ package final class SeaweedFSVolume: Sendable {
 
     private var id: VolumeID { shards.name.id }
 
+    /// The width of the offsets in the index; `nil` if it has no row.
+    package var offsetWidth: OffsetWidth? { shards.offsetWidth }
+
+    /// Returns a page of the `.ecx` file, which is empty after the last row.
+    package func indexPage(_ number: UInt64) throws(StepError) -> [UInt8] {
+        try shards.indexPage(number)
+    }
+
     /// Returns whether the local index has a file that the local journal does not list as deleted.
     package func lists(_ key: NeedleKey) throws(StepError) -> Bool {
         guard let row = try shards.row(of: key) else { return false }
@@ -51,7 +59,9 @@ package final class SeaweedFSVolume: Sendable {
     }
 
     /// Returns a verified file, or `nil` if it is unknown, deleted, expired or has another cookie.
-    package func read(_ key: NeedleKey, cookie: UInt32) throws(StepError) -> StoredNeedle? {
+    ///
+    /// Without a `cookie`, any is accepted.
+    package func read(_ key: NeedleKey, cookie: UInt32?) throws(StepError) -> StoredNeedle? {
         // A conversion may commit at any moment, after which only the members know of changes.
         if shards.seal != nil { try peers.confirmHolders() }
         try peers.refresh()
@@ -59,7 +69,7 @@ package final class SeaweedFSVolume: Sendable {
             var needle = try needle(row, from: .direct)
         else { return nil }
         // The record's checksum does not cover the cookie, so the parity has to confirm a mismatch.
-        if !needle.accepts(cookie) {
+        if let cookie, !needle.accepts(cookie) {
             let shard = search.reader(.direct).layout.extents(at: row.offset, length: 1)[0].shard
             for method in [SeaweedFSReader.Method.checked, .without(shard)]
             where !needle.accepts(cookie) && self.cookie(of: row, by: method) == cookie {
@@ -67,7 +77,7 @@ package final class SeaweedFSVolume: Sendable {
             }
         }
         let isExpired = needle.isExpired(at: environment.wallClock / 1_000_000_000)
-        return needle.accepts(cookie) && !isExpired ? needle : nil
+        return cookie.map(needle.accepts) != false && !isExpired ? needle : nil
     }
 
     /// Looks up a file and the holders, so that the caller can check the cookie and conditions.

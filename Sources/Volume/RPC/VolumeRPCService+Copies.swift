@@ -28,6 +28,9 @@ extension VolumeRPCService {
         if request.isEcVolume {
             return try await SeaweedFSRPCService(server: self).copyFile(request, to: response)
         }
+        if context.isSeaweedFS, request.ext == ".idx", service.store.volume(id) == nil {
+            throw ToolGuard.unverifiable(id)
+        }
         let volume = try VolumeRPCService.volume(
             id, service.store,
             otherwise: RPCError(code: .notFound, message: "not found volume id \(id)"))
@@ -71,7 +74,16 @@ extension VolumeRPCService {
             // If the caller accepts a missing index, send none. A caller that runs weed then
             // repeats the request without a stop offset, which works even while the volume changes.
             guard !request.ignoreSourceFileNotFound else { return }
-            try await sendIndex(of: volume, upTo: request.stopOffset, head, response)
+            await service.learnOffsetWidth()
+            var width = volume.offsetWidth
+            // A server names the revision that it copies, whereas a shell's check accepts any.
+            if context.isSeaweedFS, revision == VolumeRPCService.anyRevision {
+                try await toolGuard.requireCurrent(volume)
+                width = try await toolGuard.shellWidth(known: width)
+            } else if context.isSeaweedFS {
+                width = try ToolGuard.width(among: [width])
+            }
+            try await sendIndex(of: volume, width, upTo: request.stopOffset, head, response)
         case ".vif":
             let bytes = try await run(on: disk(volume.id)) { _ in try volume.infoFile() } ?? []
             let content = Array(bytes.prefix(Int(clamping: request.stopOffset)))
@@ -124,11 +136,11 @@ extension VolumeRPCService {
     /// caller that expects an exact length has already copied the data file. If the volume has
     /// changed since then, this call fails, because the copied data file would lack files.
     private func sendIndex(
-        of volume: Volume, upTo end: UInt64, _ head: VolumeServerPb_CopyFileResponse,
+        of volume: Volume, _ width: OffsetWidth?, upTo end: UInt64,
+        _ head: VolumeServerPb_CopyFileResponse,
         _ response: RPCWriter<VolumeServerPb_CopyFileResponse>
     ) async throws {
-        await service.learnOffsetWidth()
-        var rows = try await run(on: disk(volume.id)) { _ in try volume.legacyIndex() }
+        var rows = try await run(on: disk(volume.id)) { _ in try volume.legacyIndex(width: width) }
         let isCopied = end <= rows.length
         let changed = RPCError(
             code: .failedPrecondition,
@@ -275,9 +287,20 @@ extension VolumeRPCService {
             try await awaitRole(of: replaced)
         }
         let volume = try await run(on: queues.admin) { _ in
-            try incoming.finish(info: info.isEmpty ? nil : info, hold: order.hold) {
-                replica, copy throws(NeedleError) in
-                if order.asksToJoin { try approveReplacement(of: replica, by: copy) }
+            var kept: Volume?
+            do throws(NeedleError) {
+                return try incoming.finish(info: info.isEmpty ? nil : info, hold: order.hold) {
+                    replica, copy throws(NeedleError) in
+                    guard order.asksToJoin, try !approveReplacement(of: replica, by: copy) else {
+                        return
+                    }
+                    kept = replica
+                    throw .exists(replica.id)
+                }
+            } catch {
+                guard let kept else { throw error }
+                incoming.abandon()
+                return kept
             }
         }
         return (volume, copied.length)

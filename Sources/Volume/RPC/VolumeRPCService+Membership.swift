@@ -7,7 +7,7 @@ import Synchronization
 import ReplicaControl
 import WireMessages
 
-/// Asks the leader to update the catalog when an admin tool copies or deletes a replica here.
+/// Asks the leader to update the catalog when an admin tool changes a replica here.
 extension VolumeRPCService {
     /// How long a request to the leader is retried, for example during an election.
     static let leaderTimeout = Duration.seconds(10)
@@ -94,10 +94,28 @@ extension VolumeRPCService {
         }
         let change = ReplicaChange(
             kind, volume: id, url: service.url, directoryID: directory, onlyEmpty: onlyEmpty)
+        try await retrying { () async throws(PeerError) in
+            try await master.requestReplicaChange(change)
+        }
+    }
+
+    /// Has the leader commit a tool's replication setting, and returns the one for this replica.
+    ///
+    /// The result is `nil` if the leader can learn the setting only from heartbeats.
+    func commit(_ setting: ReplicaPlacement, of id: VolumeID) async throws -> ReplicaPlacement? {
+        guard let advisor = service.master as? any ToolAdvisor,
+            try await hasCatalog("configure volume \(id)")
+        else { return nil }
+        return try await retrying { () async throws(PeerError) in
+            try await advisor.requestReplication(setting, of: id, from: service.url)
+        }
+    }
+
+    private func retrying<R>(_ call: () async throws(PeerError) -> R) async throws(PeerError) -> R {
         var deadline: ContinuousClock.Instant?
         while true {
             do throws(PeerError) {
-                return try await master.requestReplicaChange(change)
+                return try await call()
             } catch {
                 let end = deadline ?? .now + VolumeRPCService.leaderTimeout
                 deadline = end
@@ -108,17 +126,25 @@ extension VolumeRPCService {
         }
     }
 
-    /// Throws unless `copy` may take the place of `replica`: a member is replaced only by equal content.
-    func approveReplacement(of replica: Volume, by copy: Volume) throws(NeedleError) {
-        let role = service.replicas.role(of: replica)
-        guard role != .compatibility, role != .outsider, !replica.isIncomplete else { return }
+    /// Returns whether `copy` takes the place of `replica`, and throws if a member has other content.
+    ///
+    /// A thin member stays, because a volume whose members are all full loses its shards.
+    func approveReplacement(of replica: Volume, by copy: Volume) throws(NeedleError) -> Bool {
+        let (role, isFull) = (service.replicas.role(of: replica), replica.base == nil)
+        if role == .outsider || isFull && (role == .compatibility || replica.isIncomplete) {
+            return true
+        }
         try replica.prepareFingerprints()
         try copy.prepareFingerprints()
         guard let own = replica.digest, let copied = copy.digest, own == copied else {
             throw .invalid(
                 "volume \(replica.id) already exists and is left unchanged, because it is a member "
-                    + "and the copy has other content: delete it here first to replace it")
+                    + "and the copy has other content: "
+                    + (isFull
+                        ? "delete it here first to replace it"
+                        : "use `weed volume merge \(replica.id)`"))
         }
+        return isFull
     }
 
     /// Whether the local replica is known to have every change that `source` has acknowledged.

@@ -63,16 +63,12 @@ extension VolumeRPCService {
     func volumeNeedleStatus(
         request: VolumeServerPb_VolumeNeedleStatusRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeNeedleStatusResponse {
-        let key = request.needleID
-        let absent = "volume not found \(request.volumeID)"
-        let needle = try await read(request.volumeID, absent: absent) { volume in
-            if volume.mayBeOutdated(key) {
-                throw RPCError(code: .dataLoss, message: volume.gapRefusal)
+        let (id, key) = (request.volumeID, request.needleID)
+        guard let needle = try await liveFile(key, in: id) else {
+            if context.isSeaweedFS, let volume = service.store.volume(id) {
+                try await toolGuard.requireCurrent(volume)
             }
-            guard let cookie = try volume.cookie(of: key)?.cookie,
-                let needle = try volume.read(key, cookie: cookie)
-            else { throw RPCError(code: .notFound, message: "needle not found \(key)") }
-            return needle
+            throw RPCError(code: .notFound, message: "needle not found \(key)")
         }
         return .with {
             $0.needleID = key
@@ -85,10 +81,24 @@ extension VolumeRPCService {
         }
     }
 
+    private func liveFile(_ key: NeedleKey, in id: VolumeID) async throws -> StoredNeedle? {
+        if let shards = service.seaweedFS.host.volume(id) {
+            return try await SeaweedFSRPCService(server: self).run {
+                try shards.read(key, cookie: nil)
+            }
+        }
+        return try await read(id, absent: "volume not found \(id)") { volume in
+            if volume.mayBeOutdated(key) {
+                throw RPCError(code: .dataLoss, message: volume.gapRefusal)
+            }
+            return try volume.cookie(of: key).flatMap { try volume.read(key, cookie: $0.cookie) }
+        }
+    }
+
     /// Writes a raw record from another server, and returns once it is durable.
     ///
     /// A SeaweedFS record without data is ambiguous. It is treated as a delete if the file exists
-    /// here, and as an empty file otherwise.
+    /// here or a compaction wrote the record, and as an empty file otherwise.
     func writeNeedleBlob(
         request: VolumeServerPb_WriteNeedleBlobRequest, context: ServerContext
     ) async throws -> VolumeServerPb_WriteNeedleBlobResponse {
@@ -101,7 +111,9 @@ extension VolumeRPCService {
                 version: UInt32(volume.info.version), for: volume)
             try receiver.take(Array(blob.dropFirst(DataSnapshot.headerBytes)))
             let record = try receiver.finish().renamed(key)
-            if case .deleteOrEmpty = record.change, try !volume.isLive(key) {
+            if case .deleteOrEmpty = record.change, !record.isFromCompaction,
+                try !volume.isLive(key)
+            {
                 return (volume, record.emptied)
             }
             return (volume, record)

@@ -1,7 +1,10 @@
+import ClusterClient
 import Model
 import Needles
 import Platform
 import RPC
+import ReplicaControl
+import Replication
 import WireMessages
 
 /// A notification to the master that a local volume is marked read-only or writable.
@@ -81,7 +84,19 @@ extension VolumeRPCService {
             $0.dataCenter = service.configuration.dataCenter
             $0.rack = service.configuration.rack
             $0.state = service.serverState.value
+            if request.listsUnserved { $0.unservedVolumes = omittedVolumes.map(\.message) }
         }
+    }
+
+    /// The volumes of which this server has files, but no open replica.
+    private var omittedVolumes: [OmittedVolume] {
+        let encoded = service.shards.host.shards.all.map {
+            OmittedVolume(encoded: VolumeName(collection: $0.collection, id: $0.id.volume))
+        }
+        let all =
+            service.store.closedVolumes.map { OmittedVolume($0.name, reason: $0.reason) }
+            + service.seaweedFS.host.entries.map { OmittedVolume(unconverted: $0.volume) } + encoded
+        return OmittedVolume.distinct(all).filter { service.store.volume($0.name.id) == nil }
     }
 
     private static func message(

@@ -92,13 +92,7 @@ extension VolumeRPCService {
         let head = "volume configure \(id) replication \"\(request.replication)\": "
         do {
             let text = request.replication
-            let replication = try text.isEmpty ? nil : ReplicaPlacement(parsing: text)
-            try await run(on: admin(id)) { [replicas = service.replicas] store in
-                guard let volume = store.volume(id) else { throw VolumeRPCService.notOnDisk(id) }
-                try replicas.prepare(volume, for: replication)
-                try volume.configure(replication)
-                replicas.configured(volume)
-            }
+            try await configure(id, as: text.isEmpty ? nil : ReplicaPlacement(parsing: text))
             // Drop the volume's cached locations, because they may include a replica that was just
             // deleted.
             service.locationCache.forget(id)
@@ -113,5 +107,25 @@ extension VolumeRPCService {
             return .with { $0.error = "\(head)\(error)" }
         }
         return .init()
+    }
+
+    private func configure(_ id: VolumeID, as asked: ReplicaPlacement?) async throws {
+        guard let volume = service.store.volume(id) else { throw VolumeRPCService.notOnDisk(id) }
+        let isInCompatibility = service.replicas.role(of: volume) == .compatibility
+        let setting = asked ?? volume.originalReplication
+        let committed = try await commit(setting, of: id)
+        guard committed != nil || volume.base == nil else {
+            throw RPCError(
+                code: .failedPrecondition,
+                message: "it is erasure-coded: use `weed volume replication`")
+        }
+        let replication = committed == setting ? asked : committed ?? asked
+        try await run(on: admin(id)) { [replicas = service.replicas] store in
+            guard let volume = store.volume(id) else { throw VolumeRPCService.notOnDisk(id) }
+            try replicas.prepare(volume, for: replication)
+            try volume.configure(replication)
+            // In compatibility mode, the leader follows what the replicas report.
+            if committed == nil || isInCompatibility { replicas.configured(volume) }
+        }
     }
 }

@@ -8,6 +8,7 @@ extension VolumeRPCService {
     func vacuumVolumeCheck(
         request: VolumeServerPb_VacuumVolumeCheckRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VacuumVolumeCheckResponse {
+        if context.isSeaweedFS { try toolGuard.requireCompactable(request.volumeID) }
         let ratio = try await peer.vacuumCheck(request.volumeID)
         return .with { $0.garbageRatio = ratio }
     }
@@ -21,6 +22,7 @@ extension VolumeRPCService {
     ) async throws {
         try checkMaintenance()
         let id = request.volumeID
+        if context.isSeaweedFS { try toolGuard.requireCompactable(id) }
         let size = service.store.volume(id)?.info.size ?? 0
         let peer = peer
         // If the caller disconnects, the task is cancelled, but a compaction that has started keeps

@@ -39,6 +39,8 @@ struct VolumeRPCService: RPCService {
         peer = VolumePeer(service: service)
     }
 
+    var toolGuard: ToolGuard { ToolGuard(service: service) }
+
     func register(in routes: inout RPCRoutes) {
         routes.gate = gate
         routes.identity = service.identity

@@ -1,5 +1,6 @@
 import Erasure
 import Model
+import Needles
 import Platform
 import RPC
 import ReplicaControl
@@ -13,11 +14,12 @@ struct SeaweedFSRPCService: Sendable {
 
     /// The methods that only SeaweedFS's `ec.*` commands call.
     private static let refusedMethods =
-        ["Generate", "Rebuild", "Copy", "Delete", "Mount", "Unmount", "ToVolume", "Info"]
+        ["Generate", "Rebuild", "Copy", "Delete", "Mount", "Unmount", "ToVolume"]
         .map { "VolumeEcShards" + $0 } + ["ScrubEcVolume"]
     static let refusal =
         "weed does not run SeaweedFS's ec.* commands: use `weed volume encode` or "
-        + "`weed volume decode`; weed's masters rebuild, balance and scrub what it has encoded"
+        + "`weed volume decode`, and `weed drain` to empty a server; "
+        + "weed's masters rebuild, balance and scrub what it has encoded"
 
     let server: VolumeRPCService
 
@@ -27,12 +29,28 @@ struct SeaweedFSRPCService: Sendable {
         routes.serverStreaming(Methods.volumeEcShardRead, readShard)
         routes.unary(Methods.volumeEcBlobDelete, delete)
         routes.unary(Methods.readSealedIndex, readIndex)
-        for name in SeaweedFSRPCService.refusedMethods {
-            routes.unary(UnaryMethod<Empty, Empty>("/volume_server_pb.VolumeServer/\(name)")) {
-                _, _ in
-                throw RPCError(code: .unimplemented, message: "\(name): \(Self.refusal)")
+        // `cluster.status -files` asks every holder, and adds the empty answer to the replicas' files.
+        let info = "/volume_server_pb.VolumeServer/VolumeEcShardsInfo"
+        routes.unary(UnaryMethod<VolumeServerPb_VolumeStatusRequest, Empty>(info)) { request, _ in
+            if !host.hasShards(of: request.volumeID) { return Empty() }
+            throw RPCError(code: .unimplemented, message: "VolumeEcShardsInfo: \(Self.refusal)")
+        }
+        func refuse(_ names: [String], _ reason: String) {
+            for name in names {
+                routes.unary(UnaryMethod<Empty, Empty>("/volume_server_pb.VolumeServer/\(name)")) {
+                    _, _ in throw RPCError(code: .unimplemented, message: "\(name): \(reason)")
+                }
             }
         }
+        refuse(SeaweedFSRPCService.refusedMethods, SeaweedFSRPCService.refusal)
+        refuse(
+            ["VolumeTierMoveDatToRemote", "VolumeTierMoveDatFromRemote", "FetchAndWriteNeedle"],
+            "weed has no remote storage: `weed volume encode` saves space, and `weed volume mark "
+                + "-writable` undoes the shell's read-only mark")
+    }
+
+    private func isStandIn(_ id: VolumeID) -> Bool {
+        StandIn.owns(id) && !host.hasShards(of: id) && server.service.store.presence(of: id) == nil
     }
 
     private func answer(_ id: VolumeID, _ query: SeaweedFSRequest.Query) async throws
@@ -41,8 +59,15 @@ struct SeaweedFSRPCService: Sendable {
         let request = SeaweedFSRequest(VolumeName(collection: "", id: id), query)
         let directories = server.service.directories
         let pool = host.directory(for: request).map { directories.all[$0].disk }
+        return try await run(on: pool ?? directories.shared) { try host.answer(request) }
+    }
+
+    /// Runs blocking work on the shards, by default on the threads that may wait for other holders.
+    func run<R: Sendable>(
+        on pool: WorkerPool? = nil, _ work: @escaping @Sendable () throws -> R
+    ) async throws -> R {
         do {
-            return try await (pool ?? directories.shared).run { try host.answer(request) }
+            return try await (pool ?? server.service.seaweedFS.pool).run(work)
         } catch let error as StepError where error.kind == .failed || error.kind == .notFound {
             throw RPCError(code: .unknown, message: "\(error)")
         } catch {
@@ -101,12 +126,40 @@ struct SeaweedFSRPCService: Sendable {
         }
     }
 
-    /// Serves `CopyFile` for an erasure-coded volume, of which only the journal can be copied.
+    /// Sends the index that `volume.fsck` compares with the filer.
+    private func sendIndex(
+        _ request: VolumeServerPb_CopyFileRequest,
+        to response: RPCWriter<VolumeServerPb_CopyFileResponse>
+    ) async throws {
+        let id = request.volumeID
+        guard let volume = host.volume(id) else {
+            if isStandIn(id) { return }
+            throw ToolGuard.unverifiable(id)
+        }
+        if let width = volume.offsetWidth {
+            _ = try await server.toolGuard.shellWidth(known: width)
+        }
+        var piece = VolumeServerPb_CopyFileResponse()
+        piece.modifiedTsNs = Int64(clamping: WallClock.nanoseconds)
+        var rest = Int(clamping: request.stopOffset)
+        for number in UInt64(0)... {
+            piece.fileContent = Array(try await run { try volume.indexPage(number) }.prefix(rest))
+            try await response.write(piece)
+            guard !piece.fileContent.isEmpty else { return }
+            rest -= piece.fileContent.count
+        }
+    }
+
+    /// Serves `CopyFile` for an erasure-coded volume, whose shards cannot be copied.
     func copyFile(
         _ request: VolumeServerPb_CopyFileRequest,
         to response: RPCWriter<VolumeServerPb_CopyFileResponse>
     ) async throws {
         let (id, width) = (request.volumeID, UInt64(SeaweedFSJournal.keyBytes))
+        if request.ext == ".ecx" { return try await sendIndex(request, to: response) }
+        guard !isStandIn(id) else {
+            throw RPCError(code: .failedPrecondition, message: Self.refusal)
+        }
         guard host.hasShards(of: id) else {
             if request.ignoreSourceFileNotFound { return }
             throw RPCError(code: .notFound, message: "CopyFile not found ec volume id \(id)")

@@ -267,9 +267,21 @@ final class UploadContext: Sendable {
         switch prepared {
         case .success(let upload) where needsOrientation(upload, file.headers):
             writeUpright(upload, for: client)
+        case .success(let upload)
+        where !head.isReplicate && ToolGuard.refusesNewFile(file.headers, in: volume):
+            overwrite(with: upload, for: client)
         case .success(let upload): write(upload, for: client)
         case .failure(let error as UploadError): refuse(error)
         case .failure(let error): fail(ChangeError.busy("\(error)"))
+        }
+    }
+
+    /// Stores an upload only if the volume has or had its key.
+    private func overwrite(with upload: PreparedUpload, for client: ChangeClient) {
+        let (key, pool) = (head.fileID.key, handler.directories[volume].disk)
+        exchange.loop.run({ [volume] in try volume.isKnown(key) }, on: pool) { [self] result in
+            guard case .success(false) = result else { return write(upload, for: client) }
+            fail(ToolGuard.newFileRefusal(volume.id))
         }
     }
 

@@ -124,7 +124,7 @@ final class DirectUpload: Sendable {
         let name = UploadRules.baseName(part.headers.filename)
         let mime = UploadRules.mime(sent: part.headers.contentType, name: name, isRaw: false)
         if part.headers.coding == ContentCoding(), part.headers.contentMD5.isEmpty,
-            part.headers.doubt == nil,
+            part.headers.doubt == nil, !ToolGuard.refusesNewFile(part.headers, in: volume),
             isStoredAsSent(name: name, mime: mime),
             !PreparedUpload.isCompressible(part.data, mime: mime)
         {

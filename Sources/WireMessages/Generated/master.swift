@@ -87,6 +87,9 @@ public enum MasterPb_Seaweed {
     public static let requestReplicaChange = UnaryMethod<
         MasterPb_ReplicaChangeRequest, MasterPb_ReplicaChangeResponse
     >("/master_pb.Seaweed/RequestReplicaChange")
+    public static let requestReplication = UnaryMethod<
+        MasterPb_ReplicationRequest, MasterPb_ReplicationResponse
+    >("/master_pb.Seaweed/RequestReplication")
     public static let lookupShards = UnaryMethod<
         MasterPb_LookupShardsRequest, MasterPb_LookupShardsResponse
     >("/master_pb.Seaweed/LookupShards")
@@ -152,6 +155,44 @@ public struct MasterPb_ReplicaChangeRequest: WireMessage {
         writer.write(3, directoryID)
         writer.write(4, kind)
         writer.write(5, onlyEmpty)
+    }
+}
+
+/// A tool's request for another replication setting, passed on by the volume server at url.
+public struct MasterPb_ReplicationRequest: WireMessage {
+    public var volumeID: UInt32 = 0
+    public var url = ""
+    public var replication = ""
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&volumeID)
+        case 2: try reader.read(&url)
+        case 3: try reader.read(&replication)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, volumeID)
+        writer.write(2, url)
+        writer.write(3, replication)
+    }
+}
+
+/// The committed setting of the volume's replicas, which for an encoded volume may be above the requested one.
+public struct MasterPb_ReplicationResponse: WireMessage {
+    public var replication = ""
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&replication)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, replication)
     }
 }
 
@@ -902,6 +943,7 @@ public struct MasterPb_ListClusterNodesRequest: WireMessage {
     public var clientType = ""
     public var filerGroup = ""
     public var limit: Int32 = 0
+    public var allGroups = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -909,6 +951,7 @@ public struct MasterPb_ListClusterNodesRequest: WireMessage {
         case 1: try reader.read(&clientType)
         case 2: try reader.read(&filerGroup)
         case 4: try reader.read(&limit)
+        case 1001: try reader.read(&allGroups)
         default: reader.keep()
         }
     }
@@ -916,6 +959,7 @@ public struct MasterPb_ListClusterNodesRequest: WireMessage {
         writer.write(1, clientType)
         writer.write(2, filerGroup)
         writer.write(4, limit)
+        writer.write(1001, allGroups)
     }
 }
 

@@ -180,6 +180,7 @@ public struct MasterPb_VolumeListResponse: WireMessage {
     private var _topologyInfo: MasterPb_TopologyInfo?
     public var volumeSizeLimitMb: UInt64 = 0
     public var unwritableReasons: [UInt32: String] = [:]
+    public var unservedVolumes: [UInt32: String] = [:]
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -187,6 +188,7 @@ public struct MasterPb_VolumeListResponse: WireMessage {
         case 1: try reader.read(&_topologyInfo)
         case 2: try reader.read(&volumeSizeLimitMb)
         case 1001: try reader.read(&unwritableReasons)
+        case 1002: try reader.read(&unservedVolumes)
         default: reader.keep()
         }
     }
@@ -194,6 +196,7 @@ public struct MasterPb_VolumeListResponse: WireMessage {
         writer.write(1, _topologyInfo)
         writer.write(2, volumeSizeLimitMb)
         writer.write(1001, unwritableReasons)
+        writer.write(1002, unservedVolumes)
     }
 }
 

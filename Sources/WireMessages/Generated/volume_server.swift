@@ -495,6 +495,7 @@ public struct VolumeServerPb_VolumeServerStatusResponse: WireMessage {
     public var hasState: Bool { _state != nil }
     public mutating func clearState() { _state = nil }
     private var _state: VolumeServerPb_VolumeServerState?
+    public var unservedVolumes: [VolumeServerPb_UnservedVolume] = []
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -505,6 +506,7 @@ public struct VolumeServerPb_VolumeServerStatusResponse: WireMessage {
         case 4: try reader.read(&dataCenter)
         case 5: try reader.read(&rack)
         case 6: try reader.read(&_state)
+        case 1001: try reader.read(&unservedVolumes)
         default: reader.keep()
         }
     }
@@ -515,6 +517,7 @@ public struct VolumeServerPb_VolumeServerStatusResponse: WireMessage {
         writer.write(4, dataCenter)
         writer.write(5, rack)
         writer.write(6, _state)
+        writer.write(1001, unservedVolumes)
     }
 }
 
@@ -663,8 +666,43 @@ public struct VolumeServerPb_VolumeMarkWritableResponse: WireMessage {
 }
 
 public struct VolumeServerPb_VolumeServerStatusRequest: WireMessage {
+    public var listsUnserved = false
     public var unknownFields: [UInt8] = []
     public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1001: try reader.read(&listsUnserved)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1001, listsUnserved)
+    }
+}
+
+/// weed extension: a volume of which a server has files, but no open replica.
+public struct VolumeServerPb_UnservedVolume: WireMessage {
+    public var volumeID: UInt32 = 0
+    public var collection = ""
+    public var reason = ""
+    public var isInShards = false
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&volumeID)
+        case 2: try reader.read(&collection)
+        case 3: try reader.read(&reason)
+        case 4: try reader.read(&isInShards)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, volumeID)
+        writer.write(2, collection)
+        writer.write(3, reason)
+        writer.write(4, isInShards)
+    }
 }
 
 public struct VolumeServerPb_VolumeMountRequest: WireMessage {

@@ -99,7 +99,10 @@ enum CollectionCommand {
             let name = name
             let found = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) in
-                await cluster.refreshed(try await cluster.inventory(collection: name).all)
+                let inventory = try await cluster.inventory(collection: name)
+                // The leader deletes shards with their collection, even without a catalog row.
+                Omissions.note(inventory.unserved.filter { !$0.isInShards }.omission)
+                return await cluster.refreshed(inventory.all)
             }
             guard !found.isEmpty else {
                 throw CommandFailure(
@@ -145,7 +148,15 @@ enum CollectionCommand {
 
 extension AdminSession {
     fileprivate func collections() async throws(CommandFailure) -> [MasterPb_CollectionStatistics] {
-        try await ask(MasterPb_Seaweed.collectionStatistics, .init()).collections
-            .sorted { $0.collection < $1.collection }
+        var all = try await ask(MasterPb_Seaweed.collectionStatistics, .init()).collections
+        // The leader's figures cover only the volumes that are served.
+        let inventory = try await inventory()
+        let lost = inventory.volumes.filter(\.replicas.isEmpty).map(\.name)
+        for name in (lost + inventory.unserved.map(\.name)).map(\.collection) {
+            let index = all.firstIndex { $0.collection.isExactly(name) } ?? all.endIndex
+            if index == all.endIndex { all.append(.with { $0.collection = name }) }
+            all[index].volumeCount += 1
+        }
+        return all.sorted { $0.collection < $1.collection }
     }
 }

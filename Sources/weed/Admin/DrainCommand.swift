@@ -117,6 +117,9 @@ struct DrainCommand: Previewable {
                 try await place.checkDirectory(on: servers.require(place.node), cluster)
             }
             let inventory = try await cluster.inventory()
+            if place.directory.isEmpty {
+                Omissions.note(inventory.unserved.filter { $0.place == place.node }.omission)
+            }
             for volume in inventory.unconverted where volume.shardHolders.contains(place.node) {
                 preview.add(volume: volume.id) {
                     let obstacle =

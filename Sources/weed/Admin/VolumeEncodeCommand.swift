@@ -94,10 +94,11 @@ extension VolumeAdmin {
                 try await cluster.requireErasureCoding()
                 try await cluster.checkUnlocked()
                 if isNamed { return selected }
-                return try await cluster.inventory(
-                    collection: selection.collection, isExhaustive: true
-                )
-                .all.filter(needsJob).map(\.id)
+                let inventory = try await cluster.inventory(
+                    collection: selection.collection, isExhaustive: true)
+                if kind == .encode { Omissions.noteUnavailable(in: inventory) }
+                Omissions.note(inventory.gap)
+                return inventory.all.filter(needsJob).map(\.id)
             }
         }
 

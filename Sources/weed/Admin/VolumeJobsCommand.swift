@@ -51,7 +51,9 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (ids, stop) = (Set(try selection.ids(admin.masters)), stop)
+            let (ids, stop) = (
+                Set(try selection.ids(admin.masters, includingUnconverted: true)), stop
+            )
             let jobs = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()

@@ -71,12 +71,16 @@ enum VolumeAdmin {
             guard state != .encoded || !inventory.hidesShards else {
                 throw AdminSession.disabledHTTP
             }
-            let found = inventory.all.filter { volume in
-                let servers = volume.replicas.map(\.node.http) + volume.shardHolders
+            let found = inventory.includingUnserved.filter { volume in
+                let servers =
+                    volume.replicas.map(\.node.http) + volume.shardHolders
+                    + [volume.unserved?.place].compactMap(\.self)
                 return state.matches(volume) && (node.map { servers.contains($0.http) } ?? true)
             }
             Terminal.out(admin.format == .json ? List.json(found) : List.table(found))
-            if let gap = inventory.gap { throw CommandFailure("the list is incomplete: \(gap)") }
+            if let gap = inventory.undescribed {
+                throw CommandFailure("the list is incomplete: \(gap)")
+            }
         }
 
         private static func table(_ volumes: [ListedVolume]) -> String {
@@ -89,10 +93,11 @@ enum VolumeAdmin {
                 let state = [volume.reason ?? "writable", volume.encoded?.shardProblem].compactMap(
                     \.self
                 ).joined(separator: "; ")
-                guard volume.unconverted == nil else {
+                guard volume.unconverted == nil, volume.unserved == nil else {
                     // Servers report neither the settings nor the files of these volumes.
                     table.add(
-                        "\(volume.id)", info.collection, "", "", "", "", "", "", holders, state)
+                        "\(volume.id)", info.collection, "", "", "", "", "",
+                        volume.unserved?.place ?? "", volume.unserved == nil ? holders : "", state)
                     continue
                 }
                 table.add(

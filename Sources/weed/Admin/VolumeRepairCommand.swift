@@ -56,6 +56,7 @@ extension VolumeAdmin {
         private static func incomplete(_ cluster: AdminSession) async throws(CommandFailure)
             -> [VolumeID]
         {
+            Omissions.note(try await cluster.inventory().gap)
             let short = try await cluster.client.catalog(with: [
                 .lost, .onlyStale, .underReplicated,
             ])

@@ -103,8 +103,9 @@ extension VolumeAdmin {
             guard ids.isEmpty else {
                 return try await cluster.volumes(named: ids, includingLost: true)
             }
-            let volumes = try await cluster.inventory(collection: collection, isExhaustive: true)
-                .all
+            let inventory = try await cluster.inventory(collection: collection, isExhaustive: true)
+            Omissions.note(inventory.gap)
+            let volumes = inventory.all
             guard !volumes.isEmpty else {
                 throw CommandFailure("collection \(collection ?? "") has no volumes")
             }

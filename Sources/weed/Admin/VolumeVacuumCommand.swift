@@ -41,11 +41,23 @@ extension VolumeAdmin {
             _ = try numbers.ids()
         }
 
+        /// Returns the selected volumes that have a replica, and notes the others as omitted.
+        private func volumes(_ ids: [VolumeID], _ cluster: AdminSession)
+            async throws(CommandFailure) -> [ListedVolume]
+        {
+            guard ids.isEmpty else { return try await cluster.volumes(named: ids) }
+            let found = try await cluster.inventory(
+                collection: collection.isEmpty ? nil : collection)
+            Omissions.noteUnavailable(in: found)
+            Omissions.note(unconverted: found.unconverted)
+            return found.volumes.filter { !$0.replicas.isEmpty }
+        }
+
         func preview(_ preview: Preview) throws {
             let ids = try numbers.ids()
             try AdminSession.reading(admin.masters) { cluster in
                 try await cluster.checkUnlocked()
-                for volume in try await cluster.volumes(named: ids)
+                for volume in try await volumes(ids, cluster)
                 where collection.isEmpty || collection.isExactly(volume.info.collection) {
                     await preview.ask(volume: volume.id) {
                         // The leader's figures can lack the latest deletes, so the servers are asked.
@@ -79,10 +91,7 @@ extension VolumeAdmin {
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.checkUnlocked()
                 let wanted = collection.isEmpty ? nil : collection
-                let before =
-                    ids.isEmpty
-                    ? try await cluster.volumes(collection: wanted)
-                    : try await cluster.volumes(named: ids)
+                let before = try await volumes(ids, cluster)
                 let hasJobs = try await cluster.catalogAccess() == .available
                 let earlier = hasJobs ? try await cluster.failedVacuums() : []
                 for id in ids.isEmpty ? [0] : ids {

@@ -69,6 +69,11 @@ extension VolumeAdmin {
                     ? inventory.volumes
                     : try await cluster.volumes(
                         named: ids, includingLost: true, includingUnconverted: true)
+                if let node {
+                    let closed = try await cluster.closedReplicas(on: node, in: inventory)
+                    Omissions.note(
+                        closed.filter { ids.isEmpty || ids.contains($0.name.id) }.omission)
+                }
                 var work: [PeerAddress: [(VolumeID, UInt64)]] = [:]
                 for volume in volumes {
                     for replica in volume.replicas where node.map({ $0 == replica.node }) ?? true {

@@ -157,7 +157,9 @@ struct ExportCommand: Previewable {
                 try ClusterSource(masters, node: node, scope: scope, console: .terminal)
             } else {
                 DirectorySource(
-                    try selection.volumes().filter { scope.contains($0.name) }, locate: locate)
+                    try selection.dataFiles().filter { scope.contains($0.name) },
+                    gap: try selection.omittedVolumes().filter { scope.contains($0.name) }.omission,
+                    locate: locate)
             }
         if scope.collection == "" {
             Terminal.error("weed: -collection= chooses only the volumes without a collection")
@@ -181,9 +183,9 @@ struct ExportCommand: Previewable {
     private func locate(_ id: VolumeID) throws -> VolumeOnDisk {
         var selection = selection
         selection.volumeID = id
-        if let found = try? selection.volumes() { return found[0] }
+        if let found = try? selection.dataFiles() { return found[0] }
         selection.givenCollection = nil
-        return try selection.volumes { _ in
+        return try selection.dataFiles { _ in
             CommandFailure("its volume is not in -dir; name all disks, or use -master")
         }[0]
     }

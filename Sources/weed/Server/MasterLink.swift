@@ -7,7 +7,7 @@ internal import ReplicaControl
 ///
 /// It suppresses heartbeats (``ServerReport``) until the server's gRPC port is known, and after the
 /// server has left the cluster.
-final class MasterLink: MasterPeer, ShardLocator, SeaweedFSShardLocator {
+final class MasterLink: MasterPeer, ShardLocator, SeaweedFSShardLocator, ToolAdvisor {
     let remote: RemoteMaster
     private let state = Mutex(State())
 
@@ -71,6 +71,14 @@ final class MasterLink: MasterPeer, ShardLocator, SeaweedFSShardLocator {
     func requestReplicaChange(_ change: ReplicaChange) async throws(PeerError) {
         try await remote.requestReplicaChange(change)
     }
+
+    func requestReplication(
+        _ replication: ReplicaPlacement, of volume: VolumeID, from url: String
+    ) async throws(PeerError) -> ReplicaPlacement? {
+        try await remote.requestReplication(replication, of: volume, from: url)
+    }
+
+    func shellVersions() async -> [String] { await remote.versions(ofClients: "adminShell") ?? [] }
 
     func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) {
         remote.observeCatalogAuthority(observer)

@@ -203,6 +203,7 @@ struct VolumeFlags {
     let disk: String
     let readMode: ReadMode
     let readDeleted: DeletedFileReaders
+    let offsetBytes: Int
     let fileSizeLimitMB: Int
     let compactionMBps: Int
     let maintenanceMBps: Int
@@ -258,6 +259,10 @@ struct VolumeFlags {
         readDeleted = flags.value(
             prefix + "readDeleted", default: .anyone,
             "Who may read a deleted file with ?readDeleted=true: anyone, or writers.")
+        offsetBytes = flags.value(
+            prefix + "offsetBytes", default: 0,
+            "Index format for SeaweedFS, if the volumes do not show it: 4, or 5 for its large-disk "
+                + "builds; 0 asks the cluster.")
         fileSizeLimitMB = flags.value(
             prefix + "fileSizeLimitMB", default: 256,
             "Maximum file size in megabytes. Values above 2047, the most that fits, count as 2047.")

@@ -177,6 +177,7 @@ struct VolumeSettings: Sendable {
     /// How to serve reads of volumes on other servers.
     var readMode: ReadMode
     var deletedFileReaders: DeletedFileReaders
+    var offsetWidth: OffsetWidth?
     /// The fsync policy.
     var sync: SyncChoice
     var dataCenter: String
@@ -232,6 +233,10 @@ struct VolumeSettings: Sendable {
             flags.cachedUploadMBps, "\(prefix)cachedUploadMBps")
         readMode = flags.readMode
         deletedFileReaders = flags.readDeleted
+        offsetWidth = OffsetWidth(rawValue: flags.offsetBytes)
+        if offsetWidth == nil, flags.offsetBytes != 0 {
+            throw UsageError("-\(prefix)offsetBytes must be 4 or 5, or 0 to ask the cluster")
+        }
         sync = store.sync
         dataCenter = store.dataCenter
         rack = store.rack

@@ -57,6 +57,7 @@ struct VolumePart: Sendable {
             configuration.store.recalledDirectories = await recall.records(for: configuration.store)
             let service = try await VolumeService.start(
                 configuration, loops: context.loops, master: link, logger: context.logger)
+            if let width = settings.offsetWidth { service.store.tell(width) }
             let recoverySeconds = (ContinuousClock.now - began) / .seconds(1)
             for line in service.store.startReport.dropFirst() { context.logger.debug("\(line)") }
             let remote = try await serve(service, link, channels, settings, process, context)
