@@ -1,4 +1,4 @@
-internal import Allocation
+package import Allocation
 package import Model
 internal import ReplicaControl
 
@@ -84,9 +84,9 @@ package struct Executor: Sendable {
     }
 
     /// Returns the job that a request would start now, without starting it.
-    package func preview(_ request: JobRequest, for id: VolumeID) throws(Obstacle) -> Job {
+    package func preview(_ query: PlanQuery, for id: VolumeID) throws(Obstacle) -> Job {
         let result = try? environment.withState { scheduler, map, conditions in
-            Result { () throws(Obstacle) in try scheduler.preview(request, for: id, map, conditions)
+            Result { () throws(Obstacle) in try query.plan(for: id, scheduler, map, conditions)
             }
         }
         guard let result else { throw Executor.lostLeadership }
@@ -248,11 +248,11 @@ package struct Executor: Sendable {
         return lost
     }
 
-    /// Removes a disconnected server from the catalog.
+    /// Returns the directories that ``forgetServer(_:)`` would remove.
     ///
     /// Throws if any of the server's replicas is still a member of its volume, or if a volume has
     /// too few shards.
-    package func forgetServer(_ url: String) async throws(Obstacle) {
+    package func forgettableDirectories(of url: String) throws(Obstacle) -> [DirectoryID] {
         let found = try? environment.withState { _, map, _ in
             let gone = map.catalog.directories.values
                 .filter { $0.url == url && map.server(holding: $0.id) == nil }.map(\.id).sorted()
@@ -281,7 +281,12 @@ package struct Executor: Sendable {
                 "\(url) may have shards that volume \(unreadable.listed(8)) needs: start it, or see "
                     + "weed cluster status")
         }
-        for directory in directories {
+        return directories
+    }
+
+    /// Removes a disconnected server from the catalog.
+    package func forgetServer(_ url: String) async throws(Obstacle) {
+        for directory in try forgettableDirectories(of: url) {
             guard (try? await environment.commit(.dropDirectory(directory))) != nil else {
                 throw Executor.lostLeadership
             }

@@ -99,7 +99,13 @@ import Testing
             $0.output.contains("unavailable")
         }
         try expectNoChange {
-            try preview("volume repair", "1", says: "would be repaired from \(first)")
+            for (command, reason) in [
+                ("volume repair", "no eligible server"), ("volume move", "repaired first"),
+            ] {
+                try preview(command, "1", says: reason, code: 1)
+                #expect(try run("\(command) 1", code: 1).contains(reason))
+            }
+            try preview("drain", first, says: "repaired first", code: 1)
             try preview("volume accept", "1", says: "without \(second)")
             try preview("volume forget", "2", says: "would be forgotten")
             try preview("cluster forget", second, says: "still a member", code: 1)

@@ -189,6 +189,7 @@ class Tour:
 
         call("master", "startJob", 406, kind="encode", volumeId=volume)
         assert call("master", "startJob", kind="encode", shards="4+2", dryRun="true", volumeId=volume)["plan"]["shards"]
+        assert call("master", "planJob", kind="delete", volumeId=volume)["plan"]["steps"]
         run(kind="encode", shards="4+2")
         run(kind="verifyShards")
         assert call("master", "listReplicas", encoded="true")["volumes"][0]["ratio"] == "4+2"

@@ -1074,6 +1074,47 @@ paths:
         "406": {$ref: "#/components/responses/Refused"}
         "503": {$ref: "#/components/responses/Unavailable"}
 
+  /vol/plan:
+    get:
+      operationId: planJob
+      tags: [jobs]
+      summary: Plan a job without starting it
+      description: |-
+        Takes the kinds and parameters of `/vol/job`, and these. A refusal is the one that the job would get now.
+
+        | `kind` | Parameters | Question |
+        |---|---|---|
+        | `move` | Optional `source`, `target` | As `/vol/move`. |
+        | `drain` | `node` | Where would a drain of this server move the replica? |
+        | `placement` | `replication` | Are there servers for every replica of this setting? |
+        | `forgetServer` | `node`, and no `volumeId` | As `/vol/server/forget`. The response has no `plan`. |
+      x-permission: {master: admin}
+      parameters:
+        - name: kind
+          in: query
+          required: true
+          description: The job.
+          schema:
+            type: string
+            enum: [repair, replication, remove, delete, merge, accept, discard, forget, encode, decode, verifyShards, discardShards,
+                   move, drain, placement, forgetServer]
+        - $ref: "#/components/parameters/onlyVolume"
+        - {name: node, in: query, description: The server of the replica., schema: {type: string}}
+        - {name: source, in: query, description: The server to move from., schema: {type: string}}
+        - {name: target, in: query, description: The server to move to., schema: {type: string}}
+        - {name: replication, in: query, description: The new setting., schema: {$ref: "#/components/schemas/Replication"}}
+        - {name: force, in: query, description: As for `/vol/job`., schema: {type: boolean}}
+        - {name: shards, in: query, description: As for `/vol/job`., schema: {$ref: "#/components/schemas/ShardRatio"}}
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The job would be accepted.
+          content: {application/json: {schema: {$ref: "#/components/schemas/JobResponse"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/NeedsAdmin"}
+        "406": {$ref: "#/components/responses/Refused"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+
   /vol/jobs:
     get:
       operationId: listJobs
@@ -2633,6 +2674,8 @@ components:
         collection: {type: string}
         bytes: {type: integer, format: int64, description: The size of the volume.}
         steps: {type: array, items: {type: string}, description: Empty if there is nothing to do. A job may add steps as it runs.}
+        source: {type: string, description: The server that a replica would be copied from or deleted on.}
+        target: {type: string, description: The server that would get a replica.}
         remark: {type: string, description: A note for the operator.}
         ratio: {$ref: "#/components/schemas/ShardRatio"}
         replication: {$ref: "#/components/schemas/Replication"}

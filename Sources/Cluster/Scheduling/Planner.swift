@@ -189,7 +189,7 @@ struct Planner<Map: ClusterMap> {
     func drain(_ member: ObservedReplica, of set: ReplicaSet) throws(Obstacle) -> Job {
         try checkMovable(set)
         // Ignore all draining members, so that they do not tie the volume to their rack.
-        let staying = set.members.filter { !map.isDrained($0) }
+        let staying = set.members.filter { $0.directory != member.directory && !map.isDrained($0) }
         let center = member.server.location.dataCenter
         let target = try target(
             for: set, staying: staying, near: center, mustComplete: set.isWellPlaced,
@@ -356,6 +356,20 @@ struct Planner<Map: ClusterMap> {
                     + (reasons.isEmpty ? "add one" : reasons.listed(8, separator: "; ")))
         }
         return best.server
+    }
+
+    /// Throws unless the members and the eligible servers can hold the replicas of a setting.
+    func requirePlaces(for set: ReplicaSet, as replication: ReplicaPlacement) throws(Obstacle) {
+        let servers = map.connectedServers.filter { server in
+            (set.members + set.leftovers).contains { $0.server.key == server.key }
+                || whyIneligible(server, for: set) == nil
+        }
+        let count = replication.fit(servers.map(\.location))
+        guard count < replication.copies else { return }
+        throw Obstacle(
+            .refused,
+            "only \(count) of \(replication.copies) replicas can be placed as \(replication) "
+                + "requires: add servers, or choose another replication")
     }
 
     static func misplaced(_ server: ConnectedServer) -> String {

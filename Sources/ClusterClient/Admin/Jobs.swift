@@ -55,7 +55,7 @@ package struct JobPlan: Sendable, Decodable {
     package var bytes: UInt64
     /// The names of the steps; empty if there is nothing to do.
     package var steps: [String]
-    package var remark, ratio, replication: String?
+    package var remark, ratio, replication, source, target: String?
     /// The shards that would be written.
     package var shards: [PlacedShard]?
 }

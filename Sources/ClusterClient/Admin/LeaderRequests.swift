@@ -159,10 +159,13 @@ extension ClusterClient {
     /// Sends a GET request to the leader and decodes the JSON response.
     ///
     /// Returns `nil` if the leader does not serve `path`, as with SeaweedFS or an earlier release.
+    /// Without `namesMaster`, a refusal has only the leader's reason.
     package func find<Found: Decodable & Sendable>(
-        _ type: Found.Type, at path: String, _ parameters: [(String, String)] = []
+        _ type: Found.Type, at path: String, _ parameters: [(String, String)] = [],
+        namesMaster: Bool = true
     ) async throws(ClientFailure) -> Found? {
         let (response, master) = try await send("GET", path, parameters)
+        if !namesMaster, response.status == 406 { throw ClientFailure(response.errorMessage) }
         // Older releases of SeaweedFS serve their status page for every unknown path.
         let isPage = response.head.header("content-type")?.hasPrefix("text/html") == true
         if response.status == 404 || response.status == 200 && isPage { return nil }

@@ -51,7 +51,7 @@ extension MasterHandler {
         let isWriting = method == .post || method == .put
         switch route {
         case .volumeAccept: break
-        case .moves, .drains, .jobs, .placement:
+        case .moves, .drains, .jobs, .placement, .plan:
             guard isReading else { return .methodNotAllowed("GET, HEAD") }
         case .balance, .ids:
             guard isReading || isWriting else { return .methodNotAllowed("GET, HEAD, POST") }
@@ -71,7 +71,12 @@ extension MasterHandler {
         let (pretty, path) = (parameters.isPretty, parameters["directory"])
         switch route {
         case .job where try parameters.flag("dryRun"):
-            return .object("plan", try core.previewJob(parameters), pretty: pretty)
+            // An earlier master ignores `dryRun`, and would carry out any kind that it knows.
+            guard ["encode", "decode", "discardShards"].contains(parameters["kind"]) else {
+                throw Refusal(400, "dryRun needs the kind encode, decode or discardShards")
+            }
+            return try core.plan(parameters)
+        case .plan: return try core.plan(parameters)
         case .job: return .object("job", try core.submitJob(parameters), 202, pretty: pretty)
         case .jobStop: return .object("job", try core.stopJob(parameters), pretty: pretty)
         case .jobs: return .list("jobs", try core.jobs(parameters), pretty: pretty)
@@ -121,6 +126,13 @@ extension Parameters {
         return self[name] == "true"
     }
 
+    fileprivate func requiredReplication() throws(Refusal) -> ReplicaPlacement {
+        guard case let text = self["replication"], !text.isEmpty,
+            let replication = try? ReplicaPlacement(parsing: text)
+        else { throw Refusal(400, "replication is required: three digits, such as 001") }
+        return replication
+    }
+
     fileprivate func ratio() throws(Refusal) -> ShardRatio? {
         // A plus sign that the client did not escape arrives as a space.
         let text = String(self["shards"].map { $0 == " " ? "+" : $0 })
@@ -164,6 +176,19 @@ extension LeaderView {
         parameters[name].isEmpty ? nil : try server(named: parameters[name]).key
     }
 
+    func move(_ parameters: Parameters) throws(Refusal) -> JobRequest {
+        .move(from: try server(parameters, "source"), to: try server(parameters, "target"))
+    }
+
+    fileprivate func query(_ parameters: Parameters) throws(Refusal) -> PlanQuery {
+        switch parameters["kind"] {
+        case "move": .job(try move(parameters))
+        case "drain": .drain(try server(named: try parameters.node()).key)
+        case "placement": .placement(try parameters.requiredReplication())
+        default: .job(try request(parameters))
+        }
+    }
+
     fileprivate func request(_ parameters: Parameters) throws(Refusal) -> JobRequest {
         switch parameters["kind"] {
         case "repair": return .repair
@@ -179,11 +204,7 @@ extension LeaderView {
         case "decode": return .decode(force: try parameters.flag("force"))
         case "verifyShards": return .verifyShards
         case "discardShards": return .discardShards
-        case "replication":
-            guard case let text = parameters["replication"], !text.isEmpty,
-                let replication = try? ReplicaPlacement(parsing: text)
-            else { throw Refusal(400, "replication is required: three digits, such as 001") }
-            return .setReplication(replication)
+        case "replication": return .setReplication(try parameters.requiredReplication())
         default:
             throw Refusal(
                 400,
@@ -209,13 +230,17 @@ extension MasterCore {
         throw Refusal(503, "\(AssignRefusal.warmingUp(seconds: seconds))")
     }
 
-    func submit(_ request: JobRequest, for id: VolumeID) throws(Refusal) -> Job {
+    private func withExecutor<R>(_ body: (Executor) throws(Obstacle) -> R) throws(Refusal) -> R {
         guard let executor else { throw .lostLeadership }
         do throws(Obstacle) {
-            return try executor.submit(request, for: id)
+            return try body(executor)
         } catch {
             throw Refusal(error)
         }
+    }
+
+    func submit(_ request: JobRequest, for id: VolumeID) throws(Refusal) -> Job {
+        try withExecutor { executor throws(Obstacle) in try executor.submit(request, for: id) }
     }
 
     fileprivate func submitJob(_ parameters: Parameters) throws(Refusal) -> Job {
@@ -223,18 +248,21 @@ extension MasterCore {
         return try submit(try requireWarmLeader().request(parameters), for: id)
     }
 
-    fileprivate func previewJob(_ parameters: Parameters) throws(Refusal) -> JobPlan {
-        // An earlier master ignores `dryRun`, and would carry out any kind that it knows.
-        guard ["encode", "decode", "discardShards"].contains(parameters["kind"]) else {
-            throw Refusal(400, "dryRun needs the kind encode, decode or discardShards")
+    /// Answers a dry run with the job that would start now, or with its refusal.
+    fileprivate func plan(_ parameters: Parameters) throws(Refusal) -> Reply {
+        let (view, pretty) = (try requireWarmLeader(), parameters.isPretty)
+        guard parameters["kind"] != "forgetServer" else {
+            let node = try parameters.node()
+            _ = try withExecutor { executor throws(Obstacle) in
+                try executor.forgettableDirectories(of: node)
+            }
+            return .json(pretty: pretty) { $0.object { _ in } }
         }
-        let (id, request) = (try parameters.volumeID(), try requireWarmLeader().request(parameters))
-        guard let executor else { throw .lostLeadership }
-        do throws(Obstacle) {
-            return JobPlan(job: try executor.preview(request, for: id))
-        } catch {
-            throw Refusal(error)
+        let (id, query) = (try parameters.volumeID(), try view.query(parameters))
+        let job = try withExecutor { executor throws(Obstacle) in
+            try executor.preview(query, for: id)
         }
+        return .object("plan", JobPlan(job: job), pretty: pretty)
     }
 
     func stopJob(_ parameters: Parameters) throws(Refusal) -> Job {

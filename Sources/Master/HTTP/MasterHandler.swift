@@ -81,7 +81,7 @@ struct MasterHandler: RequestHandler {
                 administer(route, parameters, request, exchange)
             }
         case .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
-            .forgetServer, .volumeAccept, .ids, .placement:
+            .forgetServer, .volumeAccept, .ids, .placement, .plan:
             withParameters(request, exchange) { parameters in
                 Task(executorPreference: ListingExecutor.shared) {
                     let reply = await operate(route, parameters, request.method)

@@ -61,6 +61,8 @@ struct JobPlan: JSONFields {
         json.field("bytes", job.bytes)
         json.array("steps") { for step in job.steps { $0.value(step.name) } }
         json.field("remark", job.remark)
+        if let source = job.source { json.field("source", source.url) }
+        if let target = job.target { json.field("target", target.url) }
         job.writeShards(to: &json)
     }
 }

@@ -6,9 +6,7 @@ import Synchronization
 /// The handlers of the operator routes for moves, drains and balancing.
 extension MasterCore {
     func move(_ parameters: Parameters) throws(Refusal) -> MoveReport {
-        let (id, view) = (try parameters.volumeID(), try requireWarmLeader())
-        let request = JobRequest.move(
-            from: try view.server(parameters, "source"), to: try view.server(parameters, "target"))
+        let (id, request) = (try parameters.volumeID(), try requireWarmLeader().move(parameters))
         let job: Job
         do throws(Refusal) {
             job = try submit(request, for: id)

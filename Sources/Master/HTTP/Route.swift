@@ -9,7 +9,7 @@ enum Route: Sendable, Hashable, CaseIterable {
     case directories
     case move, moveStop, moves, drain, drainStop, drains, balance
     case job, jobStop, jobs, replicas, forgetServer
-    case ids, placement
+    case ids, placement, plan
     case collectionDelete, collectionInfo
     case submit, delete
     case clusterStatus, clusterReport, clusterHealth, health, ready
@@ -39,7 +39,7 @@ enum Route: Sendable, Hashable, CaseIterable {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .file, .page,
             .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
-            .replicas, .forgetServer, .ids, .placement, .volumePage, .filePage:
+            .replicas, .forgetServer, .ids, .placement, .plan, .volumePage, .filePage:
             .leader
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .ownPage, .favicon,
             .statsCounter, .statsMemory, .statsTLS, .unclean, .unknown, .directories:
@@ -51,7 +51,7 @@ enum Route: Sendable, Hashable, CaseIterable {
     var isRepeatable: Bool {
         switch self {
         case .assign, .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .file, .page,
-            .moves, .drains, .jobs, .replicas, .ids, .placement, .volumePage, .filePage:
+            .moves, .drains, .jobs, .replicas, .ids, .placement, .plan, .volumePage, .filePage:
             true
         default: false
         }
@@ -62,7 +62,7 @@ enum Route: Sendable, Hashable, CaseIterable {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .move, .moveStop,
             .moves, .drain, .drainStop, .drains, .balance, .directories, .job, .jobStop, .jobs,
-            .replicas, .forgetServer, .ids, .placement, .filePage:
+            .replicas, .forgetServer, .ids, .placement, .plan, .filePage:
             .admin
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page, .ownPage,
             .favicon, .statsCounter, .statsMemory, .statsTLS, .file, .unclean, .unknown,
@@ -100,7 +100,7 @@ enum Route: Sendable, Hashable, CaseIterable {
         ("/vol/drains", .drains), ("/vol/balance", .balance), ("/vol/directories", .directories),
         ("/vol/job", .job), ("/vol/job/stop", .jobStop), ("/vol/jobs", .jobs),
         ("/vol/replicas", .replicas), ("/vol/server/forget", .forgetServer),
-        ("/vol/ids", .ids), ("/vol/placement", .placement),
+        ("/vol/ids", .ids), ("/vol/placement", .placement), ("/vol/plan", .plan),
         ("/col/delete", .collectionDelete), ("/collection/info", .collectionInfo),
         ("/submit", .submit), ("/delete", .delete), ("/cluster/status", .clusterStatus),
         ("/cluster/report", .clusterReport),

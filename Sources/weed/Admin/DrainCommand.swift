@@ -112,9 +112,8 @@ struct DrainCommand: Previewable {
                 }
             }
             try await cluster.requireJobs()
-            let servers = try await ConnectedServers(cluster)
             if drain == nil {
-                try await place.checkDirectory(on: servers.require(place.node), cluster)
+                try await place.checkDirectory(on: cluster.connectedServer(place.node), cluster)
             }
             let inventory = try await cluster.inventory()
             if place.directory.isEmpty {
@@ -128,7 +127,6 @@ struct DrainCommand: Previewable {
                     return "\(obstacle) if any are in this directory"
                 }
             }
-            let listed = Dictionary(grouping: inventory.volumes, by: \.id)
             var count = 0
             for volume in try await cluster.client.catalog([("node", place.node)])
             where !volume.isDeleted {
@@ -144,16 +142,13 @@ struct DrainCommand: Previewable {
                     }
                 }
                 for replica in replicas {
-                    preview.add(volume: volume.volume) {
-                        if replica.role == .member {
-                            guard let found = listed[volume.volume]?.first, !found.replicas.isEmpty
-                            else {
-                                throw CommandFailure.unknownVolume
-                            }
-                            try servers.checkMove(of: found, from: replica.node)
-                        }
-                        return
+                    await preview.ask(volume: volume.volume) {
+                        let line =
                             "would be moved off \(replica.node) (\(Quantity.size(replica.diskSize)))"
+                        guard replica.role == .member else { return line }
+                        return try await cluster.planned(
+                            "drain", volume.volume, ["node": replica.node]
+                        ) { _ in line }
                     }
                 }
             }

@@ -1,5 +1,6 @@
 internal import ClusterClient
 internal import Model
+internal import WireMessages
 
 /// The read-only requests that the dry runs of several commands share.
 extension AdminSession {
@@ -10,6 +11,38 @@ extension AdminSession {
         try with(masters) { cluster async throws(CommandFailure) in
             try await CommandFailure.catching { try await body(cluster) }
         }
+    }
+
+    /// Has the leader plan a job, and returns the line that `describe` makes of the plan.
+    ///
+    /// Throws the leader's refusal. An older leader gives no plan, and the line then says so.
+    @discardableResult
+    func planned(
+        _ kind: String, _ id: VolumeID?, _ parameters: KeyValuePairs<String, String?> = [:],
+        _ describe: (JobPlan?) -> String = { _ in "" }
+    ) async throws(CommandFailure) -> String {
+        struct Reply: Decodable { var plan: JobPlan? }
+        let all = [("kind", kind), ("volumeId", id?.description)] + parameters.map { ($0, $1) }
+        let given = all.compactMap { name, value in value.map { (name, $0) } }
+        guard
+            let reply = try await client.find(
+                Reply.self, at: "/vol/plan", given, namesMaster: false)
+        else {
+            return describe(nil) + "; this leader cannot check placement or other obstacles"
+        }
+        return describe(reply.plan)
+    }
+
+    /// Returns the address of the server with this address or id, or throws if it is not connected.
+    func connectedServer(_ node: String) async throws(CommandFailure) -> PeerAddress {
+        let listing = try await ask(MasterPb_Seaweed.volumeList, .with { $0.topologyOnly = true })
+        let servers = listing.topologyInfo.dataCenterInfos.flatMap(\.rackInfos).flatMap(
+            \.dataNodeInfos)
+        let found = servers.first { $0.id == node || $0.peerAddress?.http == node }
+        guard let address = found?.peerAddress else {
+            throw CommandFailure("\(node) is not a connected volume server; see `weed status`")
+        }
+        return address
     }
 
     /// Throws if the leader has no place for a volume with these query parameters.

@@ -53,11 +53,21 @@ extension VolumeAdmin {
                 let volumes = try await cluster.volumes(
                     named: ids, includingLost: true, includingUnconverted: node == nil)
                 for volume in await cluster.refreshed(volumes) {
-                    preview.add(volume: volume.id) {
-                        guard let node else { return "would be deleted (\(volume.contents))" }
+                    await preview.ask(volume: volume.id) {
+                        guard let node else {
+                            return try await cluster.planned("delete", volume.id) { _ in
+                                "would be deleted (\(volume.contents))"
+                            }
+                        }
                         let others = volume.replicas.map(\.node).filter { $0 != node }
                         if isConfirmed, others.count == volume.replicas.count {
-                            return "would lose any stale or unopened replica on \(node.http)"
+                            let row =
+                                try await cluster.hasJobs()
+                                ? cluster.client.catalogVolume(volume.id) : nil
+                            return try await cluster.planned(
+                                row?.replica(on: node) == nil ? "discard" : "remove", volume.id,
+                                ["node": node.http, "force": "true"]
+                            ) { _ in "would lose any stale or unopened replica on \(node.http)" }
                         }
                         _ = try volume.replicas(on: node)
                         guard !others.isEmpty else {
@@ -66,9 +76,12 @@ extension VolumeAdmin {
                         if let absence = volume.absence, !isConfirmed {
                             throw CommandFailure("\(absence); pass -yes to delete it anyway")
                         }
-                        return
+                        return try await cluster.planned(
+                            "remove", volume.id, ["node": node.http, "force": "\(isConfirmed)"]
+                        ) { _ in
                             "would be deleted on \(node.http) and kept on \(others.map(\.http).listed())"
-                            + (isConfirmed ? "" : ", if every file is verified there")
+                                + (isConfirmed ? "" : ", if every file is verified there")
+                        }
                     }
                 }
             }

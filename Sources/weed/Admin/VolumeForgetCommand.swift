@@ -59,48 +59,20 @@ extension VolumeAdmin {
             try AdminSession.reading(admin.masters) { cluster in
                 try await cluster.requireJobs()
                 if let node {
-                    try await Forget.checkIsGone(node, cluster)
-                    preview.add(node.http) { "would be forgotten" }
+                    await preview.ask(node.http) {
+                        try await cluster.planned("forgetServer", nil, ["node": node.http]) { _ in
+                            "would be forgotten"
+                        }
+                    }
                 }
                 for id in ids {
                     await preview.ask(volume: id) {
                         let volume = try await cluster.client.requireVolume(id)
-                        let open = volume.replicas.filter(\.isOpen).map(\.node)
-                        guard open.isEmpty else {
-                            throw CommandFailure("it is not lost: it is on \(open.listed())")
-                        }
-                        return
+                        return try await cluster.planned("forget", id) { _ in
                             "would be forgotten; it was on \(volume.replicas.map(\.node).listed())"
+                        }
                     }
                 }
-            }
-        }
-
-        /// Throws if a volume still misses the server, or if the server is unknown or connected.
-        private static func checkIsGone(_ node: PeerAddress, _ cluster: AdminSession) async throws {
-            struct Report: Decodable {
-                struct Server: Decodable { var address: String }
-                var absentServers: [Server]?
-            }
-            let ids: [VolumeID] = try await cluster.client.catalog([("node", node.http)])
-                .filter { !$0.isDeleted && $0.missing.contains { $0.node == node.http } }.map(
-                    \.volume)
-            guard ids.isEmpty else {
-                throw CommandFailure(
-                    "\(node.http) is still a member of volume \(ids.ranges): repair or forget those first"
-                )
-            }
-            let report = try await cluster.client.healthReport(of: cluster.leader)
-                .decoded(Report.self)
-            guard report?.absentServers?.contains(where: { $0.address == node.http }) == true else {
-                throw CommandFailure(
-                    "\(node.http) is not listed as disconnected; see `weed status`")
-            }
-            let unreadable: [VolumeID] = try await cluster.client.volumesWithShards()
-                .filter { $0.ratio != nil && $0.has(.shardsLost) }.map(\.volume)
-            guard unreadable.isEmpty else {
-                throw CommandFailure(
-                    "\(node.http) may have shards that volume \(unreadable.ranges) needs: start it")
             }
         }
 

@@ -42,29 +42,18 @@ extension VolumeAdmin {
         func preview(_ preview: Preview) throws {
             let ids = try selection.ids(admin.masters)
             try AdminSession.reading(admin.masters) { cluster in
-                let servers = try await ConnectedServers(cluster)
-                if let target { try servers.require(target.http) }
-                let volumes = Dictionary(
-                    grouping: try await cluster.inventory(ids).volumes, by: \.id)
+                let known = Set(try await cluster.inventory(ids).all.map(\.id))
                 for id in ids {
-                    preview.add(volume: id) {
-                        guard let volume = volumes[id]?.first, !volume.replicas.isEmpty else {
-                            throw CommandFailure.unknownVolume
+                    await preview.ask(volume: id) {
+                        guard known.contains(id) else { throw CommandFailure.unknownVolume }
+                        return try await cluster.planned(
+                            "move", id, ["source": source?.http, "target": target?.http]
+                        ) { plan in
+                            // The moves of other volumes can change the leader's choice.
+                            "would be moved from \(plan?.source ?? source?.http ?? "its server") to "
+                                + (target?.http ?? "a server that the leader chooses")
+                                + (plan.map { " (\(Quantity.size($0.bytes)))" } ?? "")
                         }
-                        let replicas = try volume.replicas(on: source)
-                        guard replicas.count == 1 else {
-                            throw CommandFailure(
-                                "it is on \(replicas.map(\.node.http).listed()): choose one with -from"
-                            )
-                        }
-                        if let target, volume.replicas.contains(where: { $0.node == target }) {
-                            throw CommandFailure("it is already on \(target.http)")
-                        }
-                        try servers.checkMove(of: volume, from: replicas[0].node.http, to: target)
-                        let size = volume.encoded?.replica(on: replicas[0].node)?.diskSize
-                        return "would be moved from \(replicas[0].node.http) to "
-                            + "\(target?.http ?? "a server that the leader chooses") "
-                            + "(\(Quantity.size(size ?? volume.info.size)))"
                     }
                 }
             }

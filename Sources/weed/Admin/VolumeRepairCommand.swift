@@ -41,13 +41,14 @@ extension VolumeAdmin {
                     await preview.ask(volume: id) {
                         let volume = try await cluster.client.requireVolume(id)
                         guard let absence = volume.shortfall else { return nil }
-                        guard !volume.members.isEmpty, !volume.has(.shardsLost) else {
-                            throw CommandFailure(absence)
+                        // The plan of an encoded volume's repair ends before it adds members.
+                        if volume.ratio != nil, volume.members.count < volume.wanted {
+                            try await cluster.planned(
+                                "placement", id, ["replication": volume.replication])
                         }
-                        let sources =
-                            volume.ratio == nil
-                            ? " from \(volume.members.map(\.node).listed())" : ""
-                        return "would be repaired\(sources), if a server has room: \(absence)"
+                        return try await cluster.planned("repair", id) { plan in
+                            "would be repaired\(plan?.source.map { " from \($0)" } ?? ""): \(absence)"
+                        }
                     }
                 }
             }
@@ -145,25 +146,15 @@ extension VolumeAdmin {
                 for id in ids {
                     await preview.ask(volume: id) {
                         let volume = try await cluster.client.requireVolume(id)
-                        var kept = volume.members
-                        if kept.isEmpty {
-                            kept = volume.replicas.filter {
-                                $0.isOpen && (node == nil || $0.node == node?.http)
-                            }
-                            guard kept.count == 1 else {
-                                throw CommandFailure(
-                                    kept.isEmpty
-                                        ? "no such replica is connected"
-                                        : "choose a replica with -node")
-                            }
-                        } else if volume.missing.isEmpty, volume.stage != .adopting {
-                            throw CommandFailure("no current replica is missing")
-                        } else if let node, !kept.contains(where: { $0.node == node.http }) {
-                            throw CommandFailure("a current replica is connected: omit -node")
+                        let open = volume.replicas.filter {
+                            $0.isOpen && (node == nil || $0.node == node?.http)
                         }
+                        let kept = volume.members.isEmpty ? open : volume.members
                         let missing = volume.missing.map(\.node)
-                        return "would go on with \(kept.map(\.node).listed())"
-                            + (missing.isEmpty ? "" : ", without \(missing.listed())")
+                        return try await cluster.planned("accept", id, ["node": node?.http]) { _ in
+                            "would go on with \(kept.map(\.node).listed())"
+                                + (missing.isEmpty ? "" : ", without \(missing.listed())")
+                        }
                     }
                 }
             }

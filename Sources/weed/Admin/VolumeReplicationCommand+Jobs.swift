@@ -9,21 +9,7 @@ extension VolumeAdmin.Replication {
         _ replication: ReplicaPlacement, of id: VolumeID, isConfirmed: Bool, _ cluster: AdminSession
     ) async throws(CommandFailure) -> String {
         let before = try await cluster.client.requireVolume(id)
-        // This check comes first, because the steps below give up replicas. It exempts a volume with
-        // one member left, which can be decoded only after this change.
-        guard before.ratio == nil || replication.copies > 1 || before.members.count <= 1 else {
-            throw CommandFailure("not changed: \(encodedRefusal(id))")
-        }
-        if let absence = before.absence,
-            before.members.isEmpty
-                || !before.missing.isEmpty && before.replication != "\(replication)"
-        {
-            guard !before.members.isEmpty else { throw CommandFailure("not changed: \(absence)") }
-            guard isConfirmed else {
-                throw CommandFailure(
-                    "not changed: \(absence); wait for the others, or pass -yes to proceed without them"
-                )
-            }
+        if try givesUpMembers(of: before, for: replication, isConfirmed) {
             try await cluster.accept(id)
         }
         // Only the leader can tell which thin replicas may go, because that depends on the shards.
@@ -48,8 +34,26 @@ extension VolumeAdmin.Replication {
         return text(before, try await cluster.awaitPlacement(of: id))
     }
 
-    static func encodedRefusal(_ id: VolumeID) -> String {
-        "an erasure-coded volume needs at least two replicas; run `weed volume decode \(id)` first"
+    /// Returns whether the change has to give up missing members first, and throws if it may not.
+    static func givesUpMembers(
+        of volume: CatalogVolume, for replication: ReplicaPlacement, _ isConfirmed: Bool
+    ) throws(CommandFailure) -> Bool {
+        // The leader would refuse this only after the members were given up. A volume with one
+        // member left is exempt, because it can be decoded only after this change.
+        guard volume.ratio == nil || replication.copies > 1 || volume.members.count <= 1 else {
+            throw CommandFailure(
+                "not changed: an erasure-coded volume needs at least two replicas; run `weed volume "
+                    + "decode \(volume.volume)` first")
+        }
+        guard let absence = volume.absence else { return false }
+        guard !volume.members.isEmpty else { throw CommandFailure("not changed: \(absence)") }
+        guard !volume.missing.isEmpty, volume.replication != "\(replication)" else { return false }
+        guard isConfirmed else {
+            throw CommandFailure(
+                "not changed: \(absence); wait for the others, or pass -yes to proceed without them"
+            )
+        }
+        return true
     }
 
     /// Chooses and removes the surplus replicas.

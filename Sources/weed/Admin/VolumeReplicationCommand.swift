@@ -62,30 +62,30 @@ extension VolumeAdmin {
             let (wanted, ids) = (try ReplicaPlacement(parsing: replication), try namedIDs())
             try AdminSession.reading(admin.masters) { cluster in
                 try await cluster.checkUnlocked()
-                let servers = try await ConnectedServers(cluster)
                 for volume in try await volumes(ids, cluster) {
                     let (old, added) = (
-                        volume.info.replication, wanted.copies - volume.replicas.count
+                        (volume.entry?.info ?? volume.info).replication,
+                        wanted.copies - volume.replicas.count
                     )
                     guard old != wanted || added != 0 else { continue }
-                    preview.add(volume: volume.id) {
-                        guard volume.encoded?.members.count ?? 0 <= 1 || wanted.copies > 1 else {
-                            throw CommandFailure(Replication.encodedRefusal(volume.id))
-                        }
-                        if let absence = volume.absence,
-                            volume.replicas.isEmpty
-                                || !isConfirmed && old != wanted
-                                    && volume.entry?.missing.isEmpty != true
-                        {
-                            throw CommandFailure(absence)
-                        }
-                        if old != wanted || volume.entry?.missing.isEmpty != false {
-                            try servers.checkPlacement(of: volume, as: wanted)
-                        }
+                    await preview.ask(volume: volume.id) {
                         let count = Quantity.count(abs(added), "replica")
-                        return "replication would change from \(old) to \(wanted)"
+                        let line =
+                            "replication would change from \(old) to \(wanted)"
                             + (added == 0
                                 ? "" : ", with \(count) to \(added > 0 ? "create" : "delete")")
+                        let row = volume.entry ?? volume.encoded
+                        let givesUp = try row.map {
+                            try Replication.givesUpMembers(of: $0, for: wanted, isConfirmed)
+                        }
+                        let setting: KeyValuePairs<String, String?> = ["replication": "\(wanted)"]
+                        let planned = try await cluster.planned(
+                            givesUp == true ? "accept" : "replication", volume.id, setting
+                        ) { _ in line }
+                        if old != wanted || row?.missing.isEmpty != false {
+                            try await cluster.planned("placement", volume.id, setting)
+                        }
+                        return planned
                     }
                 }
             }
@@ -105,6 +105,7 @@ extension VolumeAdmin {
             }
             let inventory = try await cluster.inventory(collection: collection, isExhaustive: true)
             Omissions.note(inventory.gap)
+            Omissions.note(unconverted: inventory.unconverted)
             let volumes = inventory.all
             guard !volumes.isEmpty else {
                 throw CommandFailure("collection \(collection ?? "") has no volumes")

@@ -1,0 +1,37 @@
+internal import Allocation
+package import Model
+internal import ReplicaControl
+
+/// The question of a dry run, which the planner of the real job answers.
+package enum PlanQuery: Sendable {
+    case job(JobRequest)
+    /// The move with which a drain would take the member off a server.
+    case drain(ServerKey)
+    /// Whether the checker would find servers for every replica of another setting.
+    case placement(ReplicaPlacement)
+
+    func plan(
+        for id: VolumeID, _ scheduler: Scheduler, _ map: some ClusterMap, _ conditions: Conditions
+    )
+        throws(Obstacle) -> Job
+    {
+        let planner = scheduler.planner(map, conditions)
+        func replicas() throws(Obstacle) -> ReplicaSet {
+            if let set = ReplicaSet(id, in: map), set.isLive { return set }
+            throw Obstacle(.notFound, "volume \(id) is not on any connected server")
+        }
+        switch self {
+        case .job(let request): return try scheduler.preview(request, for: id, map, conditions)
+        case .drain(let key):
+            let set = try replicas()
+            guard let member = set.members.first(where: { $0.server.key == key }) else {
+                throw Obstacle(.refused, "the server has no open member of volume \(id)")
+            }
+            return try planner.drain(member, of: set)
+        case .placement(let replication):
+            let set = try replicas()
+            try planner.requirePlaces(for: set, as: replication)
+            return Job(.placement, set, [])
+        }
+    }
+}
