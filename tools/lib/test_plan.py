@@ -10,9 +10,10 @@ from test_runner import Lane, Step
 
 ROOT = Path(__file__).resolve().parents[2]
 
-# `tools/upgrade-check` starts from this release.
+# The upgrade checks start from these releases.
 EARLIER_RELEASE = "de21006"
-LAST_RELEASE = "1ff4f88"
+CATALOG_RELEASE = "1ff4f88"
+LAST_RELEASE = "f1ba986d"
 
 # These targets only compute, so they may get the processor as late as the background does.
 COMPUTING_TARGETS = {"BytesTests", "ClusterSimulationTests", "RaftTests", "SimulationTests"}
@@ -87,6 +88,7 @@ def full() -> list[Step]:
         BUILD,
         SEAWEEDFS,
         Step("build-fuzzer", "tools/fuzz 0", ("setup",), Lane.BACKGROUND, prepares=True),
+        Step("build-last-release", f"tools/build-release --quick {LAST_RELEASE}", ("setup",), Lane.BACKGROUND, prepares=True),
         Step("planted-bugs", swift_tests(SIMULATOR_TESTS), BUILT, Lane.BACKGROUND),
         Step("simulate-engine", "tools/simulate $TEST_SEED 500", BUILT, Lane.BACKGROUND),
         # These seeds are the same for everyone, so what they find comes from the change under test.
@@ -95,6 +97,7 @@ def full() -> list[Step]:
         *process_checks(".build/debug/weed", (*BUILT, SEAWEEDFS.name), {
             PROCESS_TARGET: swift_tests(rf"^{PROCESS_TARGET}\."),
             "seaweedfs-peers": swift_tests(SEAWEEDFS_TESTS, "--no-parallel"),
+            "shell": "Tests/System/shell.py --only encoded,tiered",
         }),
         *process_checks(".build/debug/weed", BUILT, {
             "real-input": "tools/real-input --limit 400 --largest 4000000",
@@ -116,6 +119,8 @@ def full() -> list[Step]:
             "images": "Tests/System/images.py",
             "backup-clients": "Tests/System/backup_clients.py",
         }),
+        *process_checks(".build/debug/weed", (*BUILT, "build-last-release"), {
+            "upgrade": f"OLD_WEED=$(tools/build-release --quick {LAST_RELEASE}) Tests/System/upgrade.py"}),
         Step("fuzz", "tools/fuzz 3", ("build-fuzzer",)),
     ]
 
@@ -124,7 +129,7 @@ def system() -> list[Step]:
     release = "true" if os.environ.get("WEED_BINARY") else "tools/build"
     binary = ".build/release/weed"
     checks = {path.stem: f"Tests/System/{path.name}" for path in sorted((ROOT / "Tests/System").glob("*.py"))
-              if path.stem not in ("runner", "library", "openapi_routes", "thread_sanitizer")}
+              if path.stem not in ("runner", "library", "openapi_routes", "thread_sanitizer", "upgrade")}
     checks |= {name: f"tools/{name}" for name in [
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
         "metrics-check", "move-check", "package-check", "real-input"]}
@@ -134,7 +139,7 @@ def system() -> list[Step]:
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),
         SEAWEEDFS,
-        Step("earlier-release", f"tools/build-release {EARLIER_RELEASE} && tools/build-release {LAST_RELEASE}",
+        Step("earlier-release", f"tools/build-release {EARLIER_RELEASE} && tools/build-release {CATALOG_RELEASE}",
              ("setup",), Lane.BACKGROUND, prepares=True),
         Step("mutants", "tools/mutants", ("setup",), Lane.BACKGROUND),
         Step("library", "Tests/System/library.py", ("setup",), Lane.BACKGROUND),
@@ -143,7 +148,7 @@ def system() -> list[Step]:
         *process_checks(binary, ("release", SEAWEEDFS.name), {"interop": "tools/interop", "takeover": "tools/takeover"}),
         *process_checks(binary, ("release", "earlier-release"), {
             "upgrade-check": f"OLD_WEED=$(tools/build-release {EARLIER_RELEASE}) tools/upgrade-check",
-            "upgrade-check-0.2": f"OLD_WEED=$(tools/build-release {LAST_RELEASE}) tools/upgrade-check --has-catalog"}),
+            "upgrade-check-0.2": f"OLD_WEED=$(tools/build-release {CATALOG_RELEASE}) tools/upgrade-check --has-catalog"}),
         Step("thread_sanitizer", "Tests/System/thread_sanitizer.py", ("setup",), limit_seconds=5400),
         *process_checks(binary, ("release",), {name: checks[name] for name in waiting}, Lane.SIDE),
         *process_checks(binary, ("release",), {name: checks[name] for name in checks if name not in waiting}),
