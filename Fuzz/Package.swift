@@ -73,8 +73,8 @@ let package = Package(
         unreached(
             "ClusterClient",
             [
-                "Access", "Bytes", "Cluster", "HTTPClient", "HTTPServer", "Log", "Model", "Needles",
-                "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
+                "Access", "Bytes", "Cluster", "Erasure", "HTTPClient", "HTTPServer", "Log", "Model",
+                "Needles", "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
         unreached("Images", ["Bytes", "CImages", "Log", "Metrics", "Model", "Platform"]),
         unreached("Pages", ["Digests", "Log", "Model"]),
