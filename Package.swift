@@ -40,10 +40,9 @@ let package = Package(
             name: "weed",
             dependencies: [
                 "Access", "Backup", "Bytes", "CRuntime", "Cluster", "ClusterClient", "Flags",
-                "HTTPClient",
-                "HTTPServer", "Images", "Log", "Master", "Metrics", "Model", "Needles", "Platform",
-                "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Security", "Sockets",
-                "Volume", "WireMessages",
+                "HTTPClient", "HTTPServer", "Images", "Log", "Master", "MasterClient", "Metrics",
+                "Model", "Needles", "Platform", "RPC", "Raft", "RaftLog", "RaftNode",
+                "ReplicaControl", "Security", "Sockets", "Volume", "WireMessages",
             ], swiftSettings: strict),
 
         // MARK: Servers and clients
@@ -58,8 +57,9 @@ let package = Package(
             "Volume",
             [
                 "Access", "Bytes", "CGzip", "ClusterClient", "Digests", "Erasure", "HTTPClient",
-                "HTTPServer", "Images", "Log", "Metrics", "Model", "Needles", "Pages", "Platform",
-                "RPC", "ReplicaControl", "Replication", "Sockets", "WireMessages",
+                "HTTPServer", "Images", "Log", "MasterClient", "Metrics", "Model", "Needles",
+                "Pages", "Platform", "RPC", "ReplicaControl", "Replication", "Shards", "Sockets",
+                "WireMessages",
             ]),
         library(
             "Backup",
@@ -73,12 +73,17 @@ let package = Package(
                 "Access", "Bytes", "Cluster", "Erasure", "HTTPClient", "HTTPServer", "Log", "Model",
                 "Needles", "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
+        library("MasterClient", ["Log", "Model", "RPC", "ReplicaControl", "WireMessages"]),
 
         // MARK: Coordination
         library("Cluster", ["Allocation", "Model", "ReplicaControl"]),
         library(
-            "Replication",
-            ["Bytes", "Erasure", "Log", "Model", "Needles", "Platform", "ReplicaControl"]),
+            "Shards",
+            [
+                "Bytes", "Erasure", "Log", "Model", "Needles", "Platform", "ReplicaControl",
+                "Replication",
+            ]),
+        library("Replication", ["Bytes", "Log", "Model", "Needles", "Platform", "ReplicaControl"]),
         library("Allocation", ["Model", "ReplicaControl"]),
         library("RaftNode", ["Bytes", "Log", "Model", "Platform", "Raft", "RaftLog", "Sockets"]),
         library("RaftLog", ["LMDB", "Model", "Platform", "Raft"]),
@@ -139,14 +144,14 @@ let package = Package(
             "ClusterSimulationTests",
             [
                 "Allocation", "Bytes", "Cluster", "DiskSupport", "Erasure", "Log", "Model",
-                "Needles", "Platform", "ReplicaControl", "Replication", "TestSupport",
+                "Needles", "Platform", "ReplicaControl", "Replication", "Shards", "TestSupport",
             ]),
         tests("DigestsTests", ["Digests"]),
         tests(
             "ErasureTests",
             [
                 "Bytes", "DiskSupport", "Erasure", "Log", "Model", "Needles", "Platform",
-                "ReplicaControl", "Replication", "TestSupport",
+                "ReplicaControl", "Replication", "Shards", "TestSupport",
             ]),
         tests("FlagsTests", ["Flags"]),
         tests("HTTPClientTests", ["Bytes", "HTTPClient", "HTTPServer", "Log", "Sockets"]),
@@ -158,7 +163,7 @@ let package = Package(
             "MasterTests",
             [
                 "Access", "Allocation", "Bytes", "Cluster", "HTTPClient", "HTTPServer", "Log",
-                "Master", "Model", "Platform", "RPC", "Raft", "RaftLog", "RaftNode",
+                "Master", "MasterClient", "Model", "Platform", "RPC", "Raft", "RaftLog", "RaftNode",
                 "ReplicaControl", "Sockets", "TestSupport", "WireMessages",
             ]),
         tests("MetricsTests", ["Metrics"]),
@@ -177,8 +182,8 @@ let package = Package(
         tests(
             "RPCTests",
             [
-                "Access", "Bytes", "CNGHTTP2", "Log", "Model", "RPC", "ReplicaControl", "Sockets",
-                "TestSupport", "WireMessages",
+                "Access", "Bytes", "CNGHTTP2", "Log", "MasterClient", "Model", "RPC",
+                "ReplicaControl", "Sockets", "TestSupport", "WireMessages",
             ]),
         tests("RaftLogTests", ["LMDB", "Raft", "RaftLog", "TestSupport"]),
         tests(
@@ -190,7 +195,7 @@ let package = Package(
             "ReplicationTests",
             [
                 "Bytes", "DiskSupport", "Erasure", "Log", "Model", "Needles", "Platform",
-                "ReplicaControl", "Replication", "TestSupport",
+                "ReplicaControl", "Replication", "Shards", "TestSupport",
             ]),
         tests("SecurityTests", ["Security", "TestSupport"]),
         .testTarget(
@@ -204,8 +209,9 @@ let package = Package(
             "VolumeTests",
             [
                 "Access", "Bytes", "ClusterClient", "Digests", "Erasure", "HTTPClient",
-                "HTTPServer", "Log", "Model", "Needles", "Platform", "RPC", "ReplicaControl",
-                "Replication", "Sockets", "TestSupport", "Volume", "WireMessages",
+                "HTTPServer", "Log", "MasterClient", "Model", "Needles", "Platform", "RPC",
+                "ReplicaControl", "Replication", "Shards", "Sockets", "TestSupport", "Volume",
+                "WireMessages",
             ]),
         tests(
             "WeedTests",
@@ -229,3 +235,21 @@ let package = Package(
     ],
     swiftLanguageModes: [.v6]
 )
+
+// SwiftPM builds every target even for one test. WEED_TARGETS, a list with commas, reduces the
+// package to those targets and their dependencies.
+if let names = Context.environment["WEED_TARGETS"] {
+    var pending = names.split(separator: ",").map(String.init)
+    var kept: Set<String> = []
+    while let name = pending.popLast() {
+        guard let target = package.targets.first(where: { $0.name == name }) else {
+            fatalError("WEED_TARGETS names \(name), which is not a target of Package.swift")
+        }
+        guard kept.insert(name).inserted else { continue }
+        for case .byNameItem(let dependency, _) in target.dependencies {
+            pending.append(dependency)
+        }
+    }
+    package.targets.removeAll { !kept.contains($0.name) }
+    package.products = []
+}

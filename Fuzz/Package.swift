@@ -60,14 +60,20 @@ let package = Package(
                 "Access", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2",
                 "ReplicaControl",
             ]),
+        unreached("MasterClient", ["Log", "Model", "RPC", "ReplicaControl", "WireMessages"]),
         library("Raft", ["Model"]),
         unreached("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
         library(
             "RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
         library("Needles", ["LMDB", "Platform", "Metrics", "Model", "Bytes", "Log", "CGzip"]),
         unreached(
-            "Replication",
-            ["Bytes", "Erasure", "Log", "Model", "Needles", "Platform", "ReplicaControl"]),
+            "Shards",
+            [
+                "Bytes", "Erasure", "Log", "Model", "Needles", "Platform", "ReplicaControl",
+                "Replication",
+            ]),
+        unreached(
+            "Replication", ["Bytes", "Log", "Model", "Needles", "Platform", "ReplicaControl"]),
         library("Allocation", ["Model", "ReplicaControl"]),
         unreached("Cluster", ["Allocation", "Model", "ReplicaControl"]),
         unreached(
@@ -82,15 +88,16 @@ let package = Package(
             "Volume",
             [
                 "Access", "Bytes", "CGzip", "ClusterClient", "Digests", "Erasure", "HTTPClient",
-                "HTTPServer", "Images", "Log", "Metrics", "Model", "Needles", "Pages", "Platform",
-                "RPC", "ReplicaControl", "Replication", "Sockets", "WireMessages",
+                "HTTPServer", "Images", "Log", "MasterClient", "Metrics", "Model", "Needles",
+                "Pages", "Platform", "RPC", "ReplicaControl", "Replication", "Shards", "Sockets",
+                "WireMessages",
             ]),
         .executableTarget(
             name: "Fuzz",
             dependencies: [
                 "Access", "Allocation", "Bytes", "Digests", "Erasure", "HTTPClient", "HTTPServer",
                 "Log", "Model", "Needles", "Platform", "Raft", "RaftNode", "ReplicaControl",
-                "Replication", "Volume", "WireMessages",
+                "Replication", "Shards", "Volume", "WireMessages",
             ],
             swiftSettings: checked,
             linkerSettings: [.unsafeFlags(["-sanitize=fuzzer,address", "-use-ld=lld"])]),

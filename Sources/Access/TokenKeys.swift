@@ -53,7 +53,7 @@ public struct TokenKeys: Sendable {
     ///
     /// The first is the hash of the signing key, or 0 without a key. If tokens are required, the
     /// hashes of all accepted keys follow.
-    package var marks: [UInt32] {
+    package var hashes: [UInt32] {
         let all = keys.map { key in
             HashFunction.sha256.code(for: Array("weed key mark".utf8), key: key).prefix(4)
                 .reduce(UInt32(0)) { $0 << 8 | UInt32($1) } | 1

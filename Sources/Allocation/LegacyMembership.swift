@@ -51,8 +51,8 @@ package struct LegacyMembership: Sendable, Hashable {
 
     /// Records that the volume is about to be copied to one of these directories.
     package mutating func expect(_ directory: some Sequence<DirectoryID>, of id: VolumeID) {
-        let marks = Set(directory).sorted().prefix(LegacyMembership.expectedLimit)
-        expected[id] = marks.isEmpty ? nil : Array(marks)
+        let directories = Set(directory).sorted().prefix(LegacyMembership.expectedLimit)
+        expected[id] = directories.isEmpty ? nil : Array(directories)
         while expected.count > LegacyMembership.expectedLimit,
             let oldest = expected.keys.filter({ $0 != id }).min()
         {

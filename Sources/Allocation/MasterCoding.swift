@@ -73,15 +73,15 @@ extension MasterCommand {
         case .raiseKeyCeiling(let key):
             out.put(5 as UInt8)
             out.put(key)
-        case .setLegacyMembers(let id, let marks):
+        case .setLegacyMembers(let id, let directories):
             out.put(6 as UInt8)
             out.put(id)
-            out.put(marks)
+            out.put(directories)
         case .clearLegacyMembers: out.put(7 as UInt8)
-        case .expectCopy(let id, let marks):
+        case .expectCopy(let id, let directories):
             out.put(8 as UInt8)
             out.put(id)
-            out.put(marks)
+            out.put(directories)
         case .enableCatalog(let authority):
             out.put(9 as UInt8)
             out.put(authority)
@@ -228,42 +228,46 @@ extension MasterState {
 extension ByteWriter {
     fileprivate mutating func put(_ volumes: [VolumeID: [DirectoryID]]) {
         put(UInt32(volumes.count))
-        for (id, marks) in volumes.sorted(by: { $0.key < $1.key }) {
+        for (id, directories) in volumes.sorted(by: { $0.key < $1.key }) {
             put(id)
-            put(marks)
+            put(directories)
         }
     }
 
-    fileprivate mutating func put(_ marks: [DirectoryID]) {
-        put(UInt32(marks.count))
-        for mark in marks { put(mark.bits) }
+    fileprivate mutating func put(_ directories: [DirectoryID]) {
+        put(UInt32(directories.count))
+        for directory in directories { put(directory.bits) }
     }
 }
 
 extension ByteReader where Faults == MasterFaults {
     fileprivate mutating func legacyMembers() throws(MasterCodingError) -> [DirectoryID] {
-        var marks: [DirectoryID] = []
-        for _ in 0..<(try integer(UInt32.self)) { marks.append(DirectoryID(bits: try integer())) }
-        return marks
+        var directories: [DirectoryID] = []
+        for _ in 0..<(try integer(UInt32.self)) {
+            directories.append(DirectoryID(bits: try integer()))
+        }
+        return directories
     }
 
     /// Decodes ``LegacyMembership``, accepting only the canonical form that ``MasterState/encoded``
     /// writes.
     fileprivate mutating func legacyMembership() throws(MasterCodingError) -> LegacyMembership {
         var legacyMembership = LegacyMembership()
-        let marks = try volumeMarks()
-        for (id, marks) in marks { legacyMembership.set(marks, of: id) }
-        let expected = try volumeMarks()
-        for (id, marks) in expected { legacyMembership.expect(marks, of: id) }
-        guard legacyMembership.members.count == marks.count,
+        let directories = try volumeDirectories()
+        for (id, directories) in directories { legacyMembership.set(directories, of: id) }
+        let expected = try volumeDirectories()
+        for (id, directories) in expected { legacyMembership.expect(directories, of: id) }
+        guard legacyMembership.members.count == directories.count,
             legacyMembership.expected.count == expected.count,
-            marks.allSatisfy({ legacyMembership.members[$0.0] == $0.1 }),
+            directories.allSatisfy({ legacyMembership.members[$0.0] == $0.1 }),
             expected.allSatisfy({ legacyMembership.expected[$0.0] == $0.1 })
         else { throw .contradictory }
         return legacyMembership
     }
 
-    private mutating func volumeMarks() throws(MasterCodingError) -> [(VolumeID, [DirectoryID])] {
+    private mutating func volumeDirectories() throws(MasterCodingError) -> [(
+        VolumeID, [DirectoryID]
+    )] {
         var volumes: [(VolumeID, [DirectoryID])] = []
         for _ in 0..<(try integer(UInt32.self)) {
             let id = try integer(VolumeID.self)

@@ -82,9 +82,9 @@ package struct MasterState: Sendable, Hashable {
         case .raiseMaxVolumeID(let id): raiseMaxVolumeID(id)
         case .reserveKeys(let count): reserveKeys(count)
         case .raiseKeyCeiling(let key): raiseKeyCeiling(key)
-        case .setLegacyMembers(let id, let marks): setLegacyMembers(id, marks)
+        case .setLegacyMembers(let id, let directories): setLegacyMembers(id, directories)
         case .clearLegacyMembers: clearLegacyMembers()
-        case .expectCopy(let id, let marks): expectCopy(id, marks)
+        case .expectCopy(let id, let directories): expectCopy(id, directories)
         case .enableCatalog(let authority): enableCatalog(authority)
         case .changeCatalog(let changes): changeCatalog(changes)
         }
@@ -152,13 +152,15 @@ package struct MasterState: Sendable, Hashable {
         return .keyCeiling(keyCeiling)
     }
 
-    private mutating func setLegacyMembers(_ id: VolumeID, _ marks: [DirectoryID]) -> MasterResult {
-        legacyMembership.set(marks, of: id)
+    private mutating func setLegacyMembers(_ id: VolumeID, _ directories: [DirectoryID])
+        -> MasterResult
+    {
+        legacyMembership.set(directories, of: id)
         return .legacyMembersSet
     }
 
-    private mutating func expectCopy(_ id: VolumeID, _ marks: [DirectoryID]) -> MasterResult {
-        legacyMembership.expect(marks, of: id)
+    private mutating func expectCopy(_ id: VolumeID, _ directories: [DirectoryID]) -> MasterResult {
+        legacyMembership.expect(directories, of: id)
         return .legacyMembersSet
     }
 

@@ -34,11 +34,11 @@ package struct ShardEncoder {
             try unsafe read(pages.count, at: offset, from: input, into: &piece)
             pieces[shard] = piece
         }
-        // The codec also runs over the places of the checksums, which sealing then overwrites.
+        // The codec also runs over the places of the checksums, which are written afterwards.
         ShardCodec.shared(ratio).compute(
             Array(ratio.data..<ratio.total), from: Array(0..<ratio.data), in: &pieces)
         for shard in 0..<ratio.total {
-            format.seal(&pieces[shard], as: pages, of: shard)
+            format.addChecksums(to: &pieces[shard], as: pages, of: shard)
             encoding.checksums[shard] = format.extend(
                 encoding.checksums[shard], over: pieces[shard])
         }

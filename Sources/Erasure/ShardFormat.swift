@@ -78,7 +78,7 @@ package struct ShardFormat: Sendable, Equatable {
     }
 
     /// Writes the checksum after each page of `bytes`.
-    func seal(_ bytes: inout [UInt8], as pages: Range<Int>, of shard: Int) {
+    func addChecksums(to bytes: inout [UInt8], as pages: Range<Int>, of shard: Int) {
         precondition(bytes.count == pages.count * stride, "the pages have the wrong length")
         unsafe bytes.withUnsafeMutableBytes { all in
             guard var page = all.baseAddress else { return }

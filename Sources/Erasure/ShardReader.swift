@@ -50,7 +50,7 @@ package struct ShardReader {
         let runs = fetch(wanted, pages)
         var pieces = try complete(wanted, runs, pages)
         for (shard, run) in zip(wanted, runs) where run?.isIntact != true {
-            format.seal(&pieces[shard], as: pages, of: shard)
+            format.addChecksums(to: &pieces[shard], as: pages, of: shard)
         }
         return pieces
     }
@@ -67,7 +67,7 @@ package struct ShardReader {
         let parity = Array(ratio.data..<ratio.total)
         ShardCodec.shared(ratio).compute(parity, from: Array(0..<ratio.data), in: &pieces)
         for shard in parity {
-            format.seal(&pieces[shard], as: pages, of: shard)
+            format.addChecksums(to: &pieces[shard], as: pages, of: shard)
             guard unsafe memcmp(pieces[shard], stored[shard], stored[shard].count) == 0 else {
                 throw .wrongParity(shard: shard, pages: pages)
             }

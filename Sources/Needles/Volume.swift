@@ -100,8 +100,8 @@ public final class Volume: Sendable {
         var generation: Generation { didSet { signal?.raise() } }
         /// Needles written since the last checkpoint began.
         var recent = RecentMap()
-        /// Needles that the running checkpoint is writing to the index; unrelated to record seals.
-        var sealed: RecentMap?
+        /// Needles that the running checkpoint is writing to the index.
+        var flushing: RecentMap?
         /// An upper bound of the keys in the index, so that larger keys need no index lookup.
         var largestIndexedKey: NeedleKey = .max
         /// The offset of the next record; all earlier records are visible to readers.
@@ -141,9 +141,9 @@ public final class Volume: Sendable {
             end > watermark || damagedFiles.mapValues(\.offset) != savedDamage
         }
 
-        /// All entries that are not in the index yet: `sealed` merged with `recent`.
+        /// All entries that are not in the index yet: `flushing` merged with `recent`.
         var unindexed: RecentMap {
-            guard var all = sealed else { return recent }
+            guard var all = flushing else { return recent }
             for (key, entry) in recent.entries { all.set(key, entry) }
             return all
         }

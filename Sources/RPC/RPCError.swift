@@ -78,3 +78,9 @@ extension RPCError {
         }
     }
 }
+
+extension RPCError {
+    /// The error that ends long-lived streams after a TLS change, so that their callers reconnect.
+    package static let outdatedTLS = RPCError(
+        code: .unavailable, message: "the TLS settings changed")
+}

@@ -172,13 +172,13 @@ final class Coordination: Sendable {
                     return progress.replies
                 }
                 guard replies.count == peers.count else { return }
-                var tally = Tally(Outcome?.none, replies)
-                tally.mayHaveEffect = false
+                var combined = AttemptResult(Outcome?.none, replies)
+                combined.mayHaveEffect = false
                 // If the local replica is read-only, let it report that error instead of a peer's
                 // refusal.
-                if replica.volume.isReadOnly { tally.refuser = nil }
-                guard tally.refuser == nil, !tally.endsEpoch else {
-                    return recover(tally, in: stamp.epoch)
+                if replica.volume.isReadOnly { combined.refuser = nil }
+                guard combined.refuser == nil, !combined.endsEpoch else {
+                    return recover(combined, in: stamp.epoch)
                 }
                 replica.confirmedAt.store(host.environment.wallClock, ordering: .relaxed)
                 start()
@@ -227,36 +227,40 @@ final class Coordination: Sendable {
             replica.confirmedAt.store(all.triedAt, ordering: .relaxed)
             return finish(local)
         }
-        recover(Tally(local, all.replies), in: epoch)
+        recover(AttemptResult(local, all.replies), in: epoch)
     }
 
     /// Retries or fails the change after an attempt that did not succeed on every member.
-    private func recover(_ tally: Tally, in epoch: UInt64) {
+    private func recover(_ combined: AttemptResult, in epoch: UInt64) {
         progress.withLock { progress in
-            if tally.mayHaveEffect { (progress.partialEpoch, progress.isRepeated) = (epoch, true) }
-            if !tally.text.isEmpty { progress.lastFailure = tally.text }
+            if combined.mayHaveEffect {
+                (progress.partialEpoch, progress.isRepeated) = (epoch, true)
+            }
+            if !combined.text.isEmpty { progress.lastFailure = combined.text }
             progress.repetitions += 1
         }
-        for peer in tally.failedPeers { host.monitor.suspect(peer) { [host] in host.isPeer(peer) } }
-        if let newest = tally.newest { host.versions.withLock { $0.learn(newest) } }
-        if let error = tally.localError {
+        for peer in combined.failedPeers {
+            host.monitor.suspect(peer) { [host] in host.isPeer(peer) }
+        }
+        if let newest = combined.newest { host.versions.withLock { $0.learn(newest) } }
+        if let error = combined.localError {
             // If a retry fails its precondition, a newer change has overwritten the first attempt.
             // The newer change either reaches all members or suspends the epoch itself, so the
             // partly applied first attempt is no longer a reason to suspend the epoch.
             if case .local(.conditionFailed) = error { progress.withLock { $0.partialEpoch = nil } }
             return finish(.failure(error))
         }
-        if let peer = tally.refuser {
-            if tally.mayHaveEffect { noteRefusal(by: peer) }
-            return finish(.failure(.replicas(tally.text)))
+        if let peer = combined.refuser {
+            if combined.mayHaveEffect { noteRefusal(by: peer) }
+            return finish(.failure(.replicas(combined.text)))
         }
-        if tally.endsEpoch { suspend(epoch) }
+        if combined.endsEpoch { suspend(epoch) }
         guard host.environment.now < deadline() else {
             return giveUp("could not replicate the change")
         }
         // Add jitter, so that two servers writing one key do not keep superseding each other.
         let span = UInt64(1) << UInt64(min(progress.withLock { $0.repetitions }, 7))
-        let pause = tally.endsEpoch ? 0 : host.environment.random() % span
+        let pause = combined.endsEpoch ? 0 : host.environment.random() % span
         host.environment.after(.milliseconds(pause)) { [self] in start() }
     }
 
@@ -305,8 +309,8 @@ final class Coordination: Sendable {
     }
 }
 
-/// The combined outcome of one attempt on all members; unrelated to a volume's digest tally.
-private struct Tally {
+/// The combined outcome of one attempt on all members.
+private struct AttemptResult {
     /// Whether some member has applied the change, or still may.
     var mayHaveEffect = false
     /// Whether a member did not respond, or is in another epoch.

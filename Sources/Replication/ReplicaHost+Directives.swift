@@ -109,7 +109,7 @@ extension ReplicaHost {
         try await environment.run(for: volume.id, isLong: false) {
             // An unreplicated volume normally accepts writes as soon as it opens. Write the `.held`
             // marker file, so that writes stay blocked after a restart.
-            if volume.replication.copies == 1 { try volume.mark() }
+            if volume.replication.copies == 1 { try volume.sealAtNextOpen() }
             // Skip the sync after a disk failure, so that the replica can still be moved away.
             if !volume.isFrozen { try volume.makeDurable() }
         }
@@ -141,7 +141,7 @@ extension ReplicaHost {
             // directory can still serve.
             try? recorder.activate(epoch: epoch, peers: activation.peers)
             if let wanted = activation.replication, wanted != volume.replication {
-                if wanted.copies == 1, activation.mode == .epochs { try volume.mark() }
+                if wanted.copies == 1, activation.mode == .epochs { try volume.sealAtNextOpen() }
                 try volume.configure(wanted)
             }
             if activation.mode == .epochs, volume.replication.copies == 1 {

@@ -116,7 +116,7 @@ package final class ReplicaHost: Sendable {
             !$0.isUnmanaged && $0.status.phase != .single && $0.status.phase != .compatibility
         }
         // A `nil` setting restores the one in the data file's superblock, which may be `000`.
-        if isOneOfSeveral == true, replication?.copies ?? 1 == 1 { try volume.mark() }
+        if isOneOfSeveral == true, replication?.copies ?? 1 == 1 { try volume.sealAtNextOpen() }
     }
 
     /// Tells the leader that `VolumeConfigure` has changed this replica's replication setting.

@@ -58,7 +58,7 @@ struct ReplicaRecorder: Sendable {
     /// This keeps the replica from accepting changes after a restart. It also keeps the replica
     /// from being mistaken for a member whose files were moved to this directory.
     func exclude(members: [String]) throws(NeedleError) {
-        if volume.replication.copies == 1 { try volume.mark() }
+        if volume.replication.copies == 1 { try volume.sealAtNextOpen() }
         try volume.updateReplicaFile { file in
             let hasMoved = file.map { $0.directory != directory } ?? false
             file?.directory = directory

@@ -30,7 +30,7 @@ enum Forwarding {
     /// The query parameter that a server appends each time it forwards a request.
     ///
     /// All releases use the same parameter.
-    static let mark = "proxied=true"
+    static let hopParameter = "proxied=true"
     /// The header by which a server says that it relays the response of a read to its own client.
     static let relayHeader: StaticString = "x-weed-relay"
     /// The maximum number of hops, so that stale locations cannot cause a loop.
@@ -60,8 +60,10 @@ enum Forwarding {
         head.headers.filter { !own.contains($0.name.lowercased()) }
     }
 
-    /// Returns the path and query of a request, with ``mark`` appended.
+    /// Returns the path and query of a request, with ``hopParameter`` appended.
     static func path(of request: HTTPRequest) -> String {
-        request.hasQuery ? "\(request.path)?\(request.rawQuery)&\(mark)" : "\(request.path)?\(mark)"
+        request.hasQuery
+            ? "\(request.path)?\(request.rawQuery)&\(hopParameter)"
+            : "\(request.path)?\(hopParameter)"
     }
 }

@@ -4,6 +4,7 @@ package import Model
 import Needles
 import Platform
 import ReplicaControl
+import Shards
 import Replication
 import Sockets
 import Synchronization
@@ -66,7 +67,7 @@ extension VolumeService {
             await self.compareClocks()
             await self.clockWatch.record()
             let now = self.store.clock.time
-            self.seaweedFS.tick(trusting: now.seconds)
+            self.unconverted.tick(trusting: now.seconds)
             await self.expiredVolumes.deleteDue(now: now)
             await self.checkMissingVolumes()
             await self.checkDataFiles(dataFiles)
@@ -137,9 +138,9 @@ extension VolumeService {
         }
         report.takesDirectives = true
         (report.storesShards, report.shards) = (true, storedShards)
-        report.seaweedFSShards = seaweedFS.host.entries
+        report.unconvertedShards = unconverted.host.entries
         report.peerFailures = replicas.peerFailures
-        report.keyMarks = policy.writeTokens.marks
+        report.keyHashes = policy.writeTokens.hashes
         report.hasFailedReload = configuration.access.hasFailedReload
         report.clock = clockWatch.status
         return report

@@ -2,6 +2,7 @@ import Log
 import Model
 import Needles
 import Platform
+import Shards
 import Replication
 import ReplicaControl
 
@@ -13,7 +14,9 @@ struct VolumePeer: Sendable {
 
     /// Creates an empty volume, and blocks until it is durable.
     func create(_ request: AllocateVolume, in store: VolumeStore) throws {
-        if service.seaweedFS.host.hasShards(of: request.id) { throw NeedleError.exists(request.id) }
+        if service.unconverted.host.hasShards(of: request.id) {
+            throw NeedleError.exists(request.id)
+        }
         let volume = try store.create(
             request.id, collection: request.collection, replication: request.replication,
             ttl: request.ttl, diskType: request.diskType, preallocate: request.preallocate)

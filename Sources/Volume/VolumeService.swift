@@ -7,6 +7,7 @@ public import Needles
 import Pages
 import Platform
 import RPC
+import Shards
 import Replication
 public import Sockets
 import Synchronization
@@ -41,7 +42,7 @@ public final class VolumeService: Sendable {
     let replicas: ReplicaHost
     let replicaEnvironment: ServerEnvironment
     let shards: ShardService
-    let seaweedFS: SeaweedFSService
+    let unconverted: UnconvertedService
     /// The persistent maintenance flag.
     let serverState: ServerState
     let logger: Logger
@@ -88,7 +89,7 @@ public final class VolumeService: Sendable {
                 var settings = configuration.store
                 settings.stallTimeout = configuration.stallTimeout
                 settings.bases = bases.source
-                settings.servesSeaweedFSShards = true
+                settings.servesUnconvertedShards = true
                 let store = try VolumeStore(settings, logger: logger)
                 ClockWatch.resume(store, on: settings.disk)
                 return store
@@ -113,7 +114,7 @@ public final class VolumeService: Sendable {
                 loops: loops, master: master, hintLog: hintLog, serverState: serverState,
                 bases: bases, events: events, logger: logger)
             await service.shards.start(configuration.store)
-            await service.seaweedFS.start(configuration.store)
+            await service.unconverted.start(configuration.store)
             do {
                 try await service.bind()
             } catch {
@@ -169,13 +170,13 @@ public final class VolumeService: Sendable {
         let shardEnvironment = ServerShardEnvironment(
             server: replicaEnvironment, replicas: replicas, directories: directories,
             state: serverState, address: address, locator: master as? any ShardLocator)
-        seaweedFS = SeaweedFSService(
-            SeaweedFSHost(
-                ServerSeaweedFSEnvironment(base: shardEnvironment, master: master),
+        unconverted = UnconvertedService(
+            UnconvertedHost(
+                ServerUnconvertedEnvironment(base: shardEnvironment, master: master),
                 maintenance: store.maintenance, logger: logger),
             directories: directories, locationCache: locationCache)
         shards = ShardService(
-            shardEnvironment, bases: bases, seaweedFS: seaweedFS.host,
+            shardEnvironment, bases: bases, unconverted: unconverted.host,
             scrubPeriod: configuration.scrubPeriodSeconds,
             logger: logger)
         reportedVolumes = Mutex(ReportedVolumes(store: store, host: replicas, hintLog: hintLog))
@@ -189,8 +190,9 @@ public final class VolumeService: Sendable {
             logger: logger,
             chunks: LocalChunkFetcher(
                 store: store, replicas: replicas, directories: directories,
-                seaweedFS: seaweedFS, remote: master == nil ? nil : peerReader),
-            forwarder: peerReader, seaweedFS: seaweedFS, imageWorkers: configuration.imageWorkers)
+                unconverted: unconverted, remote: master == nil ? nil : peerReader),
+            forwarder: peerReader, unconverted: unconverted,
+            imageWorkers: configuration.imageWorkers)
         compatibility = CompatibilityReplicator(
             hintLog: hintLog, directories: directories, replicas: replicas,
             locationCache: locationCache, peers: peers, address: address, instruments: instruments,
@@ -201,7 +203,7 @@ public final class VolumeService: Sendable {
         writePath = WritePath(
             store: store, directories: directories, replicas: replicas,
             compatibility: compatibility, forwarder: forwarder, peers: peers,
-            seaweedFS: seaweedFS, instruments: instruments)
+            unconverted: unconverted, instruments: instruments)
         writeHandler = WriteHandler(
             path: writePath, configuration: configuration, counters: counters, images: reads.images,
             serverHeader: serverHeader)

@@ -18,7 +18,7 @@ struct Report: Equatable {
     var absences: [VolumeID: Absence] = [:]
     var shards = ShardTable()
     /// A bit for each shard in SeaweedFS's format.
-    var seaweedFSShards: [VolumeID: UInt32] = [:]
+    var unconvertedShards: [VolumeID: UInt32] = [:]
     var isFull = false
     var peerFailures: [String: String] = [:]
 }
@@ -180,7 +180,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         }
         let changed = world.oracle.ids.filter {
             before.replicas[$0] != report.replicas[$0] || before.absences[$0] != report.absences[$0]
-                || before.seaweedFSShards[$0] != report.seaweedFSShards[$0]
+                || before.unconvertedShards[$0] != report.unconvertedShards[$0]
         }
         for id in changed where before.replicas[id] == nil && before.absences[id] == nil {
             connection.new.insert(id)
@@ -203,8 +203,10 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     private func markDirty(_ connection: Connection) {
         let report = connection.report
         markDirty(
-            Set(report.replicas.keys).union(report.absences.keys).union(report.seaweedFSShards.keys)
-                .union(connection.shards.keys).sorted())
+            Set(report.replicas.keys).union(report.absences.keys).union(
+                report.unconvertedShards.keys
+            )
+            .union(connection.shards.keys).sorted())
         notifyStateChanged()
     }
 
@@ -276,10 +278,10 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         return found
     }
 
-    func seaweedFSHolders(of id: VolumeID) -> [SeaweedFSHolder] {
+    func unconvertedHolders(of id: VolumeID) -> [UnconvertedHolder] {
         connections.compactMap { connection in
-            connection.report.seaweedFSShards[id].map {
-                SeaweedFSHolder(
+            connection.report.unconvertedShards[id].map {
+                UnconvertedHolder(
                     server: connection.facts, numbers: $0, collection: "", diskType: "",
                     shardSize: 0)
             }

@@ -73,7 +73,7 @@ import Testing
                 world.register.catalog[id]?[directory.id] == .member
             }
             try world.waitForOrder(id, on: [0, 1])
-            world.setDrains([DrainMark.directory(directory.name)])
+            world.setDrains([DrainKey.directory(directory.name)])
             try world.waitForOrder(id, on: [1, 2])
         }
     }

@@ -1,3 +1,4 @@
+import Shards
 import Allocation
 import Model
 import Platform

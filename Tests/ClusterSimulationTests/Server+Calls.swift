@@ -184,7 +184,7 @@ extension Server {
         try file.sync()
         try disk.replaceFile(
             paths.info, in: paths.directory, with: image.info ?? VolumeInfoFile.initial)
-        if isHeld { try VolumeHold.mark(paths, on: disk) }
+        if isHeld { try VolumeHold.createHoldFile(paths, on: disk) }
         // What a crash leaves from here on has no index, like a disk that has lost it.
         world.noteCopy(of: id, on: machine, isHeld: isHeld)
         try disk.rename(paths.incoming, to: paths.data)

@@ -9,6 +9,7 @@ import Synchronization
 @testable import Cluster
 @testable import DiskSupport
 @testable import Needles
+@testable import Shards
 @testable import Replication
 
 /// One life of a volume server: the real ``ReplicaHost`` over real volumes.
@@ -40,7 +41,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     private var replicaHost: ReplicaHost?
     /// `nil` in a world without erasure coding.
     private(set) var shards: ShardHost?
-    private(set) var seaweedFS: SeaweedFSHost?
+    private(set) var seaweedFS: UnconvertedHost?
     /// Whether a shard has been deleted since the server last looked at its files.
     var hasUnnoticedLoss = false
 
@@ -93,10 +94,10 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
                 ShardDirectory(
                     number: number, path: directory.path, diskType: "", disk: machine.disk))
         }
-        seaweedFS = SeaweedFSHost(ShardNetwork(server: self), logger: logger)
+        seaweedFS = UnconvertedHost(ShardNetwork(server: self), logger: logger)
         seaweedFS?.open(
             machine.directories.enumerated().map {
-                SeaweedFSDirectory(number: $0, path: $1.path, disk: machine.disk)
+                UnconvertedDirectory(number: $0, path: $1.path, disk: machine.disk)
             })
         guard world.isFaulty, world.chance(25) else { return }
         for (operation, permit) in machine.shardOperations { handle(operation, permit) { _ in } }
@@ -228,7 +229,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
 
     var shardTable: ShardTable {
         var table = shards?.shards ?? ShardTable()
-        for shard in seaweedFS?.sealedShards ?? [] { table[shard.id] = shard }
+        for shard in seaweedFS?.frozenShards ?? [] { table[shard.id] = shard }
         if world.plant != nil { for shard in table.all { table[shard.id] = world.planted(shard) } }
         return table
     }
@@ -239,7 +240,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         if world.plant != .peerHealth { report.peerFailures = host.peerFailures }
         if world.hasErasure { report.shards = shardTable }
         for entry in seaweedFS?.entries ?? [] {
-            report.seaweedFSShards[entry.volume.id, default: 0] |= entry.numbers
+            report.unconvertedShards[entry.volume.id, default: 0] |= entry.numbers
         }
         let open = openVolumes
         let statuses = open.map { host.status(of: $0) }

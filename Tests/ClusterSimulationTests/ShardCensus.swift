@@ -6,7 +6,7 @@ import Synchronization
 
 @testable import DiskSupport
 @testable import Needles
-@testable import Replication
+@testable import Shards
 
 /// Where a thin replica expects a file in its base.
 struct BasePlace: Hashable {

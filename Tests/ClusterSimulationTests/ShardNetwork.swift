@@ -4,6 +4,7 @@ import ReplicaControl
 
 @testable import Cluster
 @testable import Needles
+@testable import Shards
 @testable import Replication
 
 /// What a server's real ``ShardHost`` runs in.
@@ -191,7 +192,7 @@ extension ShardOperation {
         switch self {
         case .write(let write): write.volume.id
         case .extract(let extraction): extraction.volume.id
-        case .seal(let name, _): name.id
+        case .freeze(let name, _): name.id
         case .verify(let id), .remove(let id, _): id.volume
         }
     }
@@ -202,7 +203,7 @@ extension ShardOperation {
             "write \(write.targets.map { "\($0.number)@\($0.server.host)" }) of volume \(volume) "
                 + "(\(write.encoding.id.short))"
         case .extract(let extraction): "extract volume \(volume) (\(extraction.encoding.id.short))"
-        case .seal(_, let label): "seal volume \(volume) as \(label.short)"
+        case .freeze(_, let label): "seal volume \(volume) as \(label.short)"
         case .verify(let id): "verify \(id)"
         case .remove(let id, _): "remove \(id)"
         }

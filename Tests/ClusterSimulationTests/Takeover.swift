@@ -8,7 +8,7 @@ import Synchronization
 @testable import Cluster
 @testable import DiskSupport
 @testable import Needles
-@testable import Replication
+@testable import Shards
 
 /// A volume that SeaweedFS has erasure-coded: its files, its clients, and the check of its conversion.
 final class Takeover {
@@ -92,7 +92,7 @@ final class Takeover {
         return (image.data, image.index)
     }
 
-    /// The shards on all disks, sealed or not.
+    /// The shards on all disks, frozen or not.
     var files: [ShardCensus.File] {
         var files: [ShardCensus.File] = []
         for machine in world.machines {
@@ -114,18 +114,18 @@ final class Takeover {
     var isUnconverted: Bool {
         guard let leader = world.leader else { return false }
         return ReplicaSet(id, in: leader)?.row.mayBeginConversion != false
-            && !leader.seaweedFSHolders(of: id).isEmpty
+            && !leader.unconvertedHolders(of: id).isEmpty
     }
 
     /// Whether shards remain to be converted or removed.
     ///
-    /// Unsealed shards stay beside replicas that the catalog does not know to come from them.
+    /// Unfrozen shards stay beside replicas that the catalog does not know to come from them.
     var hasWorkLeft: Bool {
         let row = world.register.catalog[id]
         let isUnrelated = row.map { $0.stage == .established && !$0.encodings.wasConverted } == true
         return files.contains { file in
             !isUnrelated
-                || file.machine.server?.seaweedFS?.sealedShards.contains { $0.id.volume == id }
+                || file.machine.server?.seaweedFS?.frozenShards.contains { $0.id.volume == id }
                     != false
         }
     }
@@ -211,7 +211,7 @@ final class Takeover {
     }
 }
 
-extension ShardNetwork: SeaweedFSEnvironment {
+extension ShardNetwork: UnconvertedEnvironment {
     func hasReplica(of id: VolumeID) -> Bool { server.machine.has(id) }
 
     func servers(of id: VolumeID) throws(StepError) -> [PeerAddress] {
@@ -221,24 +221,25 @@ extension ShardNetwork: SeaweedFSEnvironment {
         {
             return world.lookup(id).map(\.address)
         }
-        return leader.seaweedFSHolders(of: id).map(\.server.address)
+        return leader.unconvertedHolders(of: id).map(\.server.address)
     }
 
-    func seaweedFSLocations(of id: VolumeID) throws(StepError) -> [ShardLocation] {
-        try reachLeader().seaweedFSHolders(of: id).flatMap { holder in
+    func unconvertedLocations(of id: VolumeID) throws(StepError) -> [ShardLocation] {
+        try reachLeader().unconvertedHolders(of: id).flatMap { holder in
             (0..<ShardRatio.totalLimit).filter { holder.numbers >> $0 & 1 == 1 }
                 .map { ShardLocation(number: $0, server: holder.server.address) }
         }
     }
 
-    func send(_ calls: [SeaweedFSCall], isPatient: Bool) -> [Result<SeaweedFSReply, StepError>] {
+    func send(_ calls: [UnconvertedCall], isPatient: Bool) -> [Result<UnconvertedReply, StepError>]
+    {
         calls.map { call in
             Result { () throws(StepError) in
                 guard let host = try reach(call.server, isPatient: isPatient).seaweedFS else {
                     throw StepError(.unreachable, "killed")
                 }
                 if world.plant == .journals, case .journal = call.request.query {
-                    return SeaweedFSReply()
+                    return UnconvertedReply()
                 }
                 return try host.answer(call.request)
             }

@@ -95,7 +95,7 @@ extension World {
         case .drainRack: drain(machines.filter { $0.location == machine.location })
         case .drainDirectory:
             guard machine.directories.count > 1 else { return false }
-            setDrains([DrainMark.directory(machine.directory(of: id).name)])
+            setDrains([DrainKey.directory(machine.directory(of: id).name)])
         case .handMove:
             guard machine.directories.count > 1, machine.has(id), machine.server?.isAlive == true
             else { return false }
@@ -127,7 +127,7 @@ extension World {
     }
 
     func isDrained(_ directory: Machine.Directory) -> Bool {
-        drains.contains(DrainMark.directory(directory.name))
+        drains.contains(DrainKey.directory(directory.name))
     }
 
     /// Whether a machine has a replica that is to leave.
@@ -181,6 +181,6 @@ extension Server {
 
 extension Machine {
     fileprivate var drainMarks: [DirectoryID] {
-        DrainMark.server(id: directories[0].name, directories: directories.map(\.name))
+        DrainKey.server(id: directories[0].name, directories: directories.map(\.name))
     }
 }

@@ -1,7 +1,7 @@
 import Model
 import Needles
 import Platform
-import Replication
+import Shards
 import TestSupport
 import Testing
 
@@ -19,7 +19,7 @@ import Testing
             #expect(file.isIntact(as: name.id, of: sample.encoding))
         }
         let marks = try #require(Files.read("\(Repository.fixtures)/shards/shards.progress"))
-        #expect(ShardMarks(parsing: Array("1 2\n\n-1 intact x\n".utf8) + marks).bytes == marks)
+        #expect(ShardScrubState(parsing: Array("1 2\n\n-1 intact x\n".utf8) + marks).bytes == marks)
     }
 
     /// The lengths lie around the borders of pages, runs and rows.
@@ -81,7 +81,7 @@ import Testing
         try verify()
         var pages = sample.pieces[5][0]
         pages[40] ^= 1
-        sample.format.seal(&pages, as: 0..<2, of: 5)
+        sample.format.addChecksums(to: &pages, as: 0..<2, of: 5)
         files[5].file = memoryFile(sample.file(5)[..<256] + pages)
         let text = "\(sample.format.id(of: 5)) disagrees with the data shards in pages 0 to 1"
         #expect(throws: BaseError.damaged(text)) { try verify() }

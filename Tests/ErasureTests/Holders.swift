@@ -8,7 +8,7 @@ import Synchronization
 import Testing
 
 @testable import DiskSupport
-@testable import Replication
+@testable import Shards
 
 /// Servers with simulated disks that call each other directly, and the shards of one base.
 final class Holders {

@@ -6,7 +6,7 @@ import ReplicaControl
 import Testing
 
 @testable import DiskSupport
-@testable import Replication
+@testable import Shards
 
 @Suite struct ShardReadingTests {
     private let all: Holders

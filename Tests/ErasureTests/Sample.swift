@@ -2,7 +2,7 @@ import Erasure
 import Model
 import Needles
 import Platform
-import Replication
+import Shards
 import Testing
 
 @testable import DiskSupport

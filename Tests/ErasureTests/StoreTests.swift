@@ -7,7 +7,7 @@ import Synchronization
 import Testing
 
 @testable import DiskSupport
-@testable import Replication
+@testable import Shards
 
 @Suite struct ShardStoreTests {
     private let all: Holders

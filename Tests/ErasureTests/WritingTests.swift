@@ -8,7 +8,7 @@ import TestSupport
 import Testing
 
 @testable import DiskSupport
-@testable import Replication
+@testable import Shards
 
 @Suite struct ShardWritingTests {
     private let all: Holders

@@ -76,7 +76,7 @@ import Testing
                 if rows[id]?.revision == revision { rows[id] = nil } else { expected = .conflict }
             case 1:
                 var row = DirectoryRow(name: "d\(id)", serverID: "s", url: "h:\(step)")
-                if step % 3 == 0 { row.seaweedFSVolumes = [id, .max] }
+                if step % 3 == 0 { row.unconvertedVolumes = [id, .max] }
                 if step % 2 == 0 { (row.publicURL, row.grpcPort) = ("p:\(step)", UInt16(step)) }
                 (row.path, row.dataCenter, row.rack, row.lastSeen) = (
                     "/é", "dc", "r", random.next()
@@ -236,9 +236,9 @@ import Testing
         #expect(try MasterCommand(decoding: command.encoded) == command)
     }
 
-    @Test func seaweedFSVolumesAreStoredWithinTheServerID() throws {
+    @Test func unconvertedVolumesAreStoredWithinTheServerID() throws {
         var row = DirectoryRow(name: "a", serverID: "s", url: "h:1")
-        row.seaweedFSVolumes = [3, 40]
+        row.unconvertedVolumes = [3, 40]
         let older = DirectoryRow(name: "a", serverID: "s\u{0}3\u{0}40", url: "h:1")
         let command = MasterCommand.changeCatalog([.putDirectory(row)])
         #expect(command.encoded == MasterCommand.changeCatalog([.putDirectory(older)]).encoded)

@@ -6,6 +6,7 @@ import Testing
 import WireMessages
 
 @testable import Master
+@testable import MasterClient
 @testable import RPC
 
 /// A server's deltas and digests, from its composer through the wire format into a topology.

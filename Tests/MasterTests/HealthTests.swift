@@ -87,7 +87,7 @@ private struct FixedMap: ClusterMap {
 
     mutating func drain(_ name: String) {
         legacyMembership.set(
-            DrainMark.server(id: name, directories: [name]), of: LegacyMembership.drained)
+            DrainKey.server(id: name, directories: [name]), of: LegacyMembership.drained)
     }
 }
 

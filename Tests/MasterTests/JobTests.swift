@@ -70,7 +70,7 @@ struct ManagedCluster: Sendable {
 
     func drainMarks(_ server: Int, place: Int = 0) throws -> [DirectoryID] {
         let topology = core.topology
-        return topology.drainTargets(try #require(topology.servers[try key(server)]))[place].marks
+        return topology.drainTargets(try #require(topology.servers[try key(server)]))[place].keys
     }
 
     /// The servers that tools see with volume 3, and its replication there.
@@ -177,7 +177,7 @@ struct ManagedCluster: Sendable {
         let server = FakeServer("s:1", slots: ["": 4, "ssd": 4])
         try await core.report(server.report, from: server)
         let node = try #require(core.topology.server(at: "s:1"))
-        try await core.setDrained(core.topology.drainTargets(node)[0].marks, true)
+        try await core.setDrained(core.topology.drainTargets(node)[0].keys, true)
         core.disconnected(server.id)
         var rest = server.report
         rest.directoryIDs.removeFirst()

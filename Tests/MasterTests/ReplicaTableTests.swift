@@ -3,6 +3,7 @@ import ReplicaControl
 import TestSupport
 import Testing
 
+@testable import MasterClient
 @testable import RPC
 
 /// The table of replicas in a report, and the lookups that are scheduled from it.

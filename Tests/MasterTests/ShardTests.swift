@@ -197,7 +197,7 @@ extension Encoding {
         }
     }
 
-    @Test func anEmptyDataFileDoesNotHideSeaweedFSShards() async throws {
+    @Test func anEmptyDataFileDoesNotHideUnconvertedShards() async throws {
         let core = try await makeCore()
         servers[0].add(VolumeInfo(id: 3, collection: "c", size: 8))
         try await core.report(servers[0].report, from: servers[0])

@@ -156,13 +156,13 @@ import Testing
         try check(volume)
         try volume.put(30, [30])
         #expect(throws: NeedleError.self) { try volume.checkpoint() }
-        #expect(volume.state.withLock { $0.sealed?.count } == 21)
+        #expect(volume.state.withLock { $0.flushing?.count } == 21)
         // a needle that is not in memory is looked up: the index is built anew
         #expect(try volume.get(999) == nil)
         #expect(throws: NeedleError.notFound(1, 5000)) { try volume.drop(5000) }
         try volume.repairIndex("it was closed")
         try volume.checkpoint()
-        #expect(volume.state.withLock { $0.sealed == nil && $0.recent.count == 0 })
+        #expect(volume.state.withLock { $0.flushing == nil && $0.recent.count == 0 })
         try check(volume)
         volume.close()
         let (again, report) = try bench.open()

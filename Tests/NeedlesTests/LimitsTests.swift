@@ -119,7 +119,7 @@ import Testing
         }
         #expect(unsafe unlink(scratch.file("ballast")) == 0)
         try volume.checkpoint()
-        #expect(volume.state.withLock { $0.watermark == $0.end && $0.sealed == nil })
+        #expect(volume.state.withLock { $0.watermark == $0.end && $0.flushing == nil })
         try volume.put(written + 1, pattern(7, 300))
         for key in 1...written { #expect(try volume.get(key) == pattern(key, 300)) }
         volume.close()

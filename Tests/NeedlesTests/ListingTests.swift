@@ -28,7 +28,7 @@ import Testing
     }
 
     @Test(arguments: [3, 1 << 18])
-    func matchesAModelInEveryRange(tailLimit: Int) throws {
+    func matchesAModelInEveryRange(unindexedLimit: Int) throws {
         let seed = UInt64.random(in: .min ... .max)
         var random = SeededGenerator(seed: seed)
         let bench = Bench()
@@ -49,7 +49,7 @@ import Testing
         }
         volume.abandonWithoutClosing()
         var inspector = try IndexInspector(directory: bench.scratch.path, name: bench.name)
-        inspector.tailLimit = tailLimit
+        inspector.unindexedLimit = unindexedLimit
         let offsets = Dictionary(
             try records(bench).filter { $0.header.size > 0 }.map { ($0.header.id, $0.offset) }
         ) { $1 }

@@ -235,11 +235,11 @@ import Testing
         var volume = try bench.create()
         defer { volume.close() }
         disk.fail { _, path in path.hasSuffix(".held") ? EROFS : nil }
-        try volume.mark()
+        try volume.sealAtNextOpen()
         try volume.resume()
         disk.heal()
         #expect(!disk.exists(bench.paths.held))
-        try volume.mark()
+        try volume.sealAtNextOpen()
         try volume.put(1, pattern(1, 10))
         volume.close()
         volume = try bench.open().volume

@@ -1,4 +1,5 @@
 import Model
+import MasterClient
 import RPC
 import Synchronization
 import Testing

@@ -1,5 +1,6 @@
 import Log
 import Model
+import MasterClient
 import RPC
 import Sockets
 import Synchronization

@@ -1,6 +1,7 @@
 import Log
 import Sockets
 import Model
+import MasterClient
 import RPC
 import Synchronization
 import Testing

@@ -1,3 +1,4 @@
+import MasterClient
 import Model
 import RPC
 import ReplicaControl

@@ -1,3 +1,4 @@
+import MasterClient
 import Model
 import ReplicaControl
 import Testing
@@ -25,7 +26,7 @@ import WireMessages
                     volume: name, diskType: "ssd", encoding: encoding, source: $0, targets: places))
         }
         operations += [
-            .verify(shard(3).id), .remove(shard(3).id, token: 8), .seal(name, as: 6),
+            .verify(shard(3).id), .remove(shard(3).id, token: 8), .freeze(name, as: 6),
             .extract(
                 ShardExtraction(
                     volume: name, diskType: "ssd", encoding: encoding, sources: places,

@@ -3,7 +3,7 @@ import Log
 import Model
 import Bytes
 import Platform
-import Replication
+import Shards
 import Synchronization
 
 @testable import Needles

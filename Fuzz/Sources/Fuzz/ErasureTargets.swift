@@ -3,7 +3,7 @@ import Bytes
 import Erasure
 import Model
 import Platform
-import Replication
+import Shards
 
 @testable import Needles
 
@@ -18,8 +18,8 @@ enum ErasureTargets {
     /// An encoding, a shard's name or the marks of a directory survive being written again.
     static func encoding(_ input: ByteInput) {
         let bytes = input.all
-        let marks = ShardMarks(parsing: bytes)
-        precondition(ShardMarks(parsing: marks.bytes) == marks, "the marks change")
+        let marks = ShardScrubState(parsing: bytes)
+        precondition(ShardScrubState(parsing: marks.bytes) == marks, "the marks change")
         _ = ShardName.isTemporary(String(decoding: bytes, as: UTF8.self))
         guard let encoding = Encoding(bytes: bytes) else { return }
         precondition(encoding.bytes == bytes, "\(encoding) is written in another way")
@@ -133,14 +133,14 @@ enum ErasureTargets {
     /// The input serves as SeaweedFS's `.ecx`, `.ecj` and `.vif` file, and as the name of one.
     static func sideFiles(_ input: ByteInput) {
         let bytes = input.all
-        _ = SeaweedFSFileName(String(decoding: bytes, as: UTF8.self))
-        let journal = SeaweedFSJournal.bytes(of: SeaweedFSJournal.keys(in: bytes))
+        _ = UnconvertedFileName(String(decoding: bytes, as: UTF8.self))
+        let journal = UnconvertedJournal.bytes(of: UnconvertedJournal.keys(in: bytes))
         precondition(journal[...] == bytes.prefix(bytes.count / 8 * 8), "the journal changes")
         let file = MemoryFile(path: "ecx", bytes)
-        guard let index = try? SeaweedFSIndex(file) else { return }
-        let settings = SeaweedFSSettings(bytes)
+        guard let index = try? UnconvertedIndex(file) else { return }
+        let settings = UnconvertedSettings(bytes)
         let layouts = settings.layouts(shardSize: UInt64(bytes.count) << 28)
-        for row in SeaweedFSIndex.rows(in: bytes, rowBytes: index.rowBytes).prefix(8) {
+        for row in UnconvertedIndex.rows(in: bytes, rowBytes: index.rowBytes).prefix(8) {
             let found = try? index.find(row.key, in: file)
             precondition(found == nil || found?.key == row.key, "another key was found")
             for layout in layouts {

@@ -37,7 +37,7 @@ enum IndexTargets {
         let disk = MemoryDisk()
         disk.put("/1.vif", input.all)
         _ = VolumeInfoFile(reading: "/1.vif", on: disk)
-        for layout in SeaweedFSSettings(input.all).layouts(shardSize: 1 << 30) {
+        for layout in UnconvertedSettings(input.all).layouts(shardSize: 1 << 30) {
             _ = layout.extents(at: 1 << 42, length: 64)
         }
     }
@@ -47,8 +47,8 @@ enum IndexTargets {
         let disk = MemoryDisk()
         disk.put("/1.ecx", input.all)
         guard let file = try? disk.open("/1.ecx", .read) else { return }
-        for key in SeaweedFSJournal.keys(in: input.all).prefix(8) {
-            let row = try? SeaweedFSIndex(file).find(key, in: file)
+        for key in UnconvertedJournal.keys(in: input.all).prefix(8) {
+            let row = try? UnconvertedIndex(file).find(key, in: file)
             precondition(row == nil || row?.key == key, "the row is that of another key")
         }
     }

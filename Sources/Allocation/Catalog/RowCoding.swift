@@ -81,7 +81,7 @@ struct RowWriter {
             put(UInt64(row.grpcPort))
         }
         // Release 0.2 rejects additional fields, but accepts any text as the server's id.
-        let server = row.seaweedFSVolumes.reduce(into: row.serverID) { $0 += "\0\($1)" }
+        let server = row.unconvertedVolumes.reduce(into: row.serverID) { $0 += "\0\($1)" }
         for text in [row.name, server, row.url, row.path, row.dataCenter, row.rack] {
             put(text)
         }
@@ -222,7 +222,7 @@ struct RowReader {
         let server = try text().split(
             separator: "\0" as Character, omittingEmptySubsequences: false)
         var row = DirectoryRow(name: name, serverID: String(server[0]), url: try text())
-        row.seaweedFSVolumes = server.dropFirst().compactMap { VolumeID($0) }
+        row.unconvertedVolumes = server.dropFirst().compactMap { VolumeID($0) }
         (row.publicURL, row.grpcPort) = (publicURL, try checked(UInt16(exactly: grpcPort)))
         (row.id, row.lastSeen) = (id, lastSeen)
         (row.path, row.dataCenter, row.rack) = (try text(), try text(), try text())

@@ -122,7 +122,7 @@ package struct DirectoryRow: Sendable, Hashable {
     /// The volumes of which the directory has shards in SeaweedFS's format.
     ///
     /// These volumes have no row until they are converted, because release 0.2 could not read one.
-    package var seaweedFSVolumes: [VolumeID] = []
+    package var unconvertedVolumes: [VolumeID] = []
 
     package init(name: String, serverID: String, url: String) {
         id = DirectoryID(name)

@@ -134,7 +134,7 @@ struct VolumeCopier {
         content.checksum = try VolumeImage.checksum(
             of: path, base.length..<content.length, continuing: base.checksum)
         content.source = source.position(
-            length: end, anchor: try copy.tail(SourcePosition.anchorBytes))
+            length: end, anchor: try copy.lastBytes(SourcePosition.anchorBytes))
         content.damaged = damaged.values.sorted()
         return content
     }
@@ -154,7 +154,7 @@ struct VolumeCopier {
                 "expected \(end) bytes of data from \(source.node), found \(try copy.end())")
         }
         let position = source.position(
-            length: end, anchor: try copy.tail(SourcePosition.anchorBytes))
+            length: end, anchor: try copy.lastBytes(SourcePosition.anchorBytes))
         if let origin {
             let damaged = try await transfer.heal(
                 copy.check(origin), of: name, from: sources.map(\.node),

@@ -58,7 +58,7 @@ struct ErasureChecker<Map: ClusterMap> {
         guard !set.row.encodings.isEmpty else { return nil }
         let hasObsolete = !set.obsoleteShards(note).isEmpty
         return attempt(&note) {
-            var steps = ExtractionPlanner(planner: planner, set: set).sealingOfLateHolders
+            var steps = ExtractionPlanner(planner: planner, set: set).freezingOfLateHolders
             if hasObsolete { steps.append(.erasure(.removeRetired)) }
             return steps.isEmpty ? nil : Job(.cleanup, set, steps)
         }

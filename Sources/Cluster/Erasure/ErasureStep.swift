@@ -39,8 +39,8 @@ package enum ErasureStep: Sendable, Hashable {
     case removeCopy(ShardID, from: ServerKey, keeping: ServerKey)
     case removeRetired
     case removeUnlisted
-    /// Seals SeaweedFS's shards on these servers, for a conversion or else as unlisted shards.
-    case seal([ServerKey], converts: Bool)
+    /// Freezes SeaweedFS's shards on these servers, for a conversion or else as unlisted shards.
+    case freeze([ServerKey], converts: Bool)
     /// Builds a replica from shards alone, and makes it the only member.
     case extract(on: ServerKey, acceptsLoss: Bool)
 
@@ -51,7 +51,7 @@ package enum ErasureStep: Sendable, Hashable {
         case .rebase: "rebase"
         case .rebuild: "rebuildShards"
         case .removeCopy, .removeRetired, .removeUnlisted: "removeShards"
-        case .seal: "seal"
+        case .freeze: "seal"
         case .extract: "extract"
         }
     }

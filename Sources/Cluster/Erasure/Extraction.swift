@@ -10,14 +10,14 @@ struct Extraction {
 
     init(_ job: JobRun) { self.job = job }
 
-    // MARK: Sealing
+    // MARK: Freezing
 
-    /// Seals SeaweedFS's shards, and returns them.
-    func seal(on keys: [ServerKey], converts: Bool) async throws(StepError) -> [ObservedShard] {
+    /// Freezes SeaweedFS's shards, and returns them.
+    func freeze(on keys: [ServerKey], converts: Bool) async throws(StepError) -> [ObservedShard] {
         let set = try job.currentShards()
         var encoding = job.environment.newEncoding(.standard)
         encoding.kind = .seaweedFS
-        if converts, let listed = set.sealedEncoding {
+        if converts, let listed = set.frozenEncoding {
             encoding = listed
         } else if converts {
             guard set.row.mayBeginConversion || set.row.stage == .converting else { throw changed }
@@ -29,17 +29,17 @@ struct Extraction {
         let label = encoding.id
         let results = await keys.inParallel { [job] key throws(StepError) -> [ObservedShard] in
             let server = try job.server(key)
-            return try await ShardRun(job).perform(.seal(set.name, as: label), on: server).shards
+            return try await ShardRun(job).perform(.freeze(set.name, as: label), on: server).shards
                 .map {
                     ObservedShard(server: server, directory: server.directories[0].id, status: $0)
                 }
         }
-        var sealed: [ObservedShard] = []
-        for result in results { sealed += try result.get() }
+        var frozen: [ObservedShard] = []
+        for result in results { frozen += try result.get() }
         _ = try await job.environment.wait(within: JobRun.reportTimeout) { _, map, _ in
-            map.shards(of: id).count { $0.encoding == label } >= sealed.count ? true : nil
+            map.shards(of: id).count { $0.encoding == label } >= frozen.count ? true : nil
         }
-        return sealed
+        return frozen
     }
 
     private var changed: StepError {
@@ -51,19 +51,19 @@ struct Extraction {
     func run(on key: ServerKey, acceptsLoss: Bool) async throws(StepError) {
         let (set, target) = (try job.currentShards(), try job.server(key))
         guard set.members.isEmpty else { throw changed }
-        guard var encoding = set.sealedEncoding else { return try await salvage(set, on: target) }
+        guard var encoding = set.frozenEncoding else { return try await salvage(set, on: target) }
         encoding.ratio = try job.environment.withState { _, map, _ in
-            map.seaweedFSHolders(of: id).ratio
+            map.unconvertedHolders(of: id).ratio
         }
-        guard acceptsLoss || Set(job.sealed.map(\.number)).count >= encoding.ratio.total else {
-            throw StepError(.failed, "not all shards of volume \(id) could be sealed")
+        guard acceptsLoss || Set(job.frozen.map(\.number)).count >= encoding.ratio.total else {
+            throw StepError(.failed, "not all shards of volume \(id) could be frozen")
         }
         if set.replica(on: key).flatMap({ set.row[$0.directory] }) == nil {
             try await job.update { row throws(StepError) in
                 guard row.stage == .converting else { throw changed }
                 for directory in target.directories { row[directory.id] = .joining }
             }
-            try await build(encoding, from: job.sealed, set, on: target, acceptsLoss: acceptsLoss)
+            try await build(encoding, from: job.frozen, set, on: target, acceptsLoss: acceptsLoss)
         }
         try await commitConversion(on: target)
     }
@@ -172,7 +172,7 @@ struct Extraction {
 
 extension ReplicaSet {
     /// The encoding that stands for SeaweedFS's shards while they are being converted.
-    fileprivate var sealedEncoding: Encoding? {
+    fileprivate var frozenEncoding: Encoding? {
         row.stage == .converting ? row.encodings.listed.first?.encoding : nil
     }
 }

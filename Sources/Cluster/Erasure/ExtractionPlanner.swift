@@ -8,13 +8,13 @@ internal import ReplicaControl
 struct ExtractionPlanner<Map: ClusterMap> {
     let planner: Planner<Map>
     let set: ReplicaSet
-    let holders: [SeaweedFSHolder]
+    let holders: [UnconvertedHolder]
 
     private var map: Map { planner.map }
 
     init(planner: Planner<Map>, set: ReplicaSet) {
         (self.planner, self.set) = (planner, set)
-        holders = planner.map.seaweedFSHolders(of: set.id)
+        holders = planner.map.unconvertedHolders(of: set.id)
     }
 
     /// Whether the volume's content is in SeaweedFS's shards.
@@ -69,7 +69,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
 
     private func deletion() throws(Obstacle) -> Job {
         try requireCurrentHolders()
-        return Job(.delete, set, sealing(holders) + [.erasure(.removeUnlisted)])
+        return Job(.delete, set, freezing(holders) + [.erasure(.removeUnlisted)])
     }
 
     private func requireCurrentHolders() throws(Obstacle) {
@@ -77,14 +77,14 @@ struct ExtractionPlanner<Map: ClusterMap> {
         throw Obstacle(.refused, "\(older.server.lacksErasureCoding): upgrade it")
     }
 
-    private func sealing(_ holders: [SeaweedFSHolder]) -> [Step] {
-        holders.isEmpty ? [] : [.erasure(.seal(holders.map(\.server.key), converts: false))]
+    private func freezing(_ holders: [UnconvertedHolder]) -> [Step] {
+        holders.isEmpty ? [] : [.erasure(.freeze(holders.map(\.server.key), converts: false))]
     }
 
     /// The steps that stop holders which missed the conversion from serving outdated files.
-    var sealingOfLateHolders: [Step] {
+    var freezingOfLateHolders: [Step] {
         let (encodings, shards) = (self.set.row.encodings, self.set.shards)
-        return sealing(
+        return freezing(
             holders.filter { holder in
                 encodings.wasConverted && holder.server.storesShards
                     && !shards.contains {
@@ -120,7 +120,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
             set.row.stage == .converting && $0.role != nil && $0.observed?.server.isSilent == false
         }
         var job = try extraction(.convert, bytes: bytes, on: built?.server, acceptsLoss: force)
-        job.steps.insert(.erasure(.seal(present.map(\.server.key), converts: true)), at: 0)
+        job.steps.insert(.erasure(.freeze(present.map(\.server.key), converts: true)), at: 0)
         job.steps.append(.plan(.completion))
         if lacksShards {
             job.remark = "deletes that only the holders of the missing shards know are undone"
@@ -209,7 +209,7 @@ extension ReplicaSet {
 
     /// The shards from which a volume without members can be built, of any encoding.
     ///
-    /// SeaweedFS's sealed shards, which have no checksum, need a conversion instead.
+    /// SeaweedFS's frozen shards, which have no checksum, need a conversion instead.
     var salvageableShards: [ObservedShard] {
         shards.filter {
             !$0.server.isSilent && $0.status.ratio != nil && $0.status.checksum != 0

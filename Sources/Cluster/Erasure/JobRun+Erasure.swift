@@ -28,8 +28,8 @@ extension JobRun {
             let note = try environment.withState { [id] scheduler, _, _ in scheduler.notes[id] }
             try await shards.remove(currentShards().obsoleteShards(note))
         case .removeUnlisted: try await shards.remove(currentShards().unlistedShards)
-        case .seal(let servers, let converts):
-            sealed = try await Extraction(self).seal(on: servers, converts: converts)
+        case .freeze(let servers, let converts):
+            frozen = try await Extraction(self).freeze(on: servers, converts: converts)
         case .extract(let server, let acceptsLoss):
             try await Extraction(self).run(on: server, acceptsLoss: acceptsLoss)
         }

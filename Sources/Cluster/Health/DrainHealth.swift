@@ -10,8 +10,8 @@ package struct DrainHealth: Sendable {
     package let directory: DirectoryRow?
     /// The server, or `nil` while the drained server or directory is disconnected.
     package let server: ConnectedServer?
-    /// The keys under which the masters store this drain; see ``DrainMark``.
-    package let marks: [DirectoryID]
+    /// The keys under which the masters store this drain; see ``DrainKey``.
+    package let keys: [DirectoryID]
     /// The volumes that remain to be moved, with their sizes, in id order.
     package private(set) var volumes: [(id: VolumeID, bytes: UInt64)] = []
     /// The remaining volumes that cannot be moved now, each with the reason.
@@ -64,26 +64,26 @@ package struct DrainHealth: Sendable {
 
     /// Returns the drained servers and directories without examining their volumes.
     package static func places(_ map: some ClusterMap) -> [DrainHealth] {
-        let marks = Set(map.drains)
-        guard !marks.isEmpty else { return [] }
+        let keys = Set(map.drains)
+        guard !keys.isEmpty else { return [] }
         var away = Dictionary(grouping: map.disconnectedDirectories, by: \.url)
         var drains: [DrainHealth] = []
         func add(_ url: String, _ id: String, _ rows: [DirectoryRow], _ server: ConnectedServer?) {
-            let whole = rows.flatMap { DrainMark.server(id: $0.serverID, directories: [$0.name]) }
-            if whole.contains(where: marks.contains) {
+            let whole = rows.flatMap { DrainKey.server(id: $0.serverID, directories: [$0.name]) }
+            if whole.contains(where: keys.contains) {
                 drains.append(
                     DrainHealth(
                         url: url, serverID: id, directory: nil,
-                        server: server.flatMap { map.isDrained($0) ? $0 : nil }, marks: whole,
+                        server: server.flatMap { map.isDrained($0) ? $0 : nil }, keys: whole,
                         directories: rows.map(\.id).filter {
                             server.map(map.isDrained) == true || map.server(holding: $0) == nil
                         }))
             }
-            for row in rows where marks.contains(DrainMark.directory(row.name)) {
+            for row in rows where keys.contains(DrainKey.directory(row.name)) {
                 drains.append(
                     DrainHealth(
                         url: url, serverID: id, directory: row, server: map.server(holding: row.id),
-                        marks: [DrainMark.directory(row.name)], directories: [row.id]))
+                        keys: [DrainKey.directory(row.name)], directories: [row.id]))
             }
         }
         for server in map.connectedServers {
@@ -100,13 +100,13 @@ package struct DrainHealth: Sendable {
 
     private init(
         url: String, serverID: String, directory: DirectoryRow?, server: ConnectedServer?,
-        marks: [DirectoryID], directories: [DirectoryID]
+        keys: [DirectoryID], directories: [DirectoryID]
     ) {
         self.url = url
         self.serverID = serverID
         self.directory = directory
         self.server = server
-        self.marks = marks
+        self.keys = keys
         self.directories = directories
     }
 

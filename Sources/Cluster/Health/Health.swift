@@ -30,7 +30,7 @@ package struct Health: Sendable {
     /// A running server is listed only while a volume misses one of those directories.
     package private(set) var absentServers: [AbsentServer] = []
     /// The volumes in SeaweedFS's shards whose holders are all gone, and where the shards were.
-    package private(set) var absentSeaweedFSVolumes: [VolumeID: [DirectoryRow]] = [:]
+    package private(set) var absentUnconvertedVolumes: [VolumeID: [DirectoryRow]] = [:]
     /// Whether the new leader is still waiting for known servers to reconnect.
     package let isWarmingUp: Bool
 
@@ -59,8 +59,8 @@ package struct Health: Sendable {
             }
             visit(volume)
         }
-        absentSeaweedFSVolumes = map.absentSeaweedFSVolumes
-        for row in absentSeaweedFSVolumes.values.joined() { missing[row.id, default: 0] += 1 }
+        absentUnconvertedVolumes = map.absentUnconvertedVolumes
+        for row in absentUnconvertedVolumes.values.joined() { missing[row.id, default: 0] += 1 }
         absentServers = AbsentServer.all(map, members: missing)
             .filter { !$0.isRunning || $0.members > 0 }
     }
@@ -73,7 +73,7 @@ package struct Health: Sendable {
     }
 
     package var isHealthy: Bool {
-        !isWarmingUp && silentServers.isEmpty && absentSeaweedFSVolumes.isEmpty
+        !isWarmingUp && silentServers.isEmpty && absentUnconvertedVolumes.isEmpty
             && !findings.keys.contains { $0.severity.isFault }
     }
 

@@ -40,8 +40,8 @@ package protocol ClusterMap {
     func shards(of id: VolumeID) -> [ObservedShard]
     /// The volumes of which a server has shards, ascending.
     func shardVolumes(on server: ServerKey) -> [VolumeID]
-    /// Returns the servers that have a volume's shards in SeaweedFS's format, sealed or not.
-    func seaweedFSHolders(of id: VolumeID) -> [SeaweedFSHolder]
+    /// Returns the servers that have a volume's shards in SeaweedFS's format, frozen or not.
+    func unconvertedHolders(of id: VolumeID) -> [UnconvertedHolder]
     /// Returns the rows that the catalog should have for a server's directories.
     func directoryRows(of server: ConnectedServer) -> [DirectoryRow]
     /// Why the masters cannot record encodings yet, if that is so.
@@ -155,7 +155,7 @@ package struct ObservedReplica: Sendable {
 }
 
 /// The keys under which drains are stored in the masters' replicated state.
-package enum DrainMark {
+package enum DrainKey {
     /// Returns the key for the drain of one directory.
     package static func directory(_ name: String) -> DirectoryID {
         DirectoryID("directory \(name)")
@@ -172,7 +172,7 @@ package enum DrainMark {
 
 extension ClusterMap {
     package func isKnownHealthy(_ id: VolumeID) -> Bool { false }
-    package func seaweedFSHolders(of id: VolumeID) -> [SeaweedFSHolder] { [] }
+    package func unconvertedHolders(of id: VolumeID) -> [UnconvertedHolder] { [] }
     package func directoryRows(of server: ConnectedServer) -> [DirectoryRow] { server.directories }
     package var erasureBlocker: String? { nil }
 
@@ -195,14 +195,14 @@ extension ClusterMap {
         return members.count == row.members.count ? members.sorted { $0.url < $1.url } : nil
     }
 
-    /// The ``DrainMark`` keys of all active drains.
+    /// The ``DrainKey`` keys of all active drains.
     package var drains: [DirectoryID] { legacyMembership.members[LegacyMembership.drained] ?? [] }
 
     /// Whether a whole server is being drained.
     package func isDrained(_ server: ConnectedServer) -> Bool {
         let drains = drains
         return !drains.isEmpty
-            && DrainMark.server(id: server.id, directories: server.directories.map(\.name))
+            && DrainKey.server(id: server.id, directories: server.directories.map(\.name))
                 .contains(where: drains.contains)
     }
 
@@ -218,6 +218,6 @@ extension ClusterMap {
         guard !drains.isEmpty else { return false }
         let directory = server.directories.first { $0.id == id }
         return isDrained(server)
-            || directory.map { drains.contains(DrainMark.directory($0.name)) } ?? false
+            || directory.map { drains.contains(DrainKey.directory($0.name)) } ?? false
     }
 }

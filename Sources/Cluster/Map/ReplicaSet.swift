@@ -83,7 +83,7 @@ package struct ReplicaSet: Sendable {
     }
 
     private init?(shardsOf id: VolumeID, in map: some ClusterMap) {
-        let (shards, holder) = (map.shards(of: id), map.seaweedFSHolders(of: id).first)
+        let (shards, holder) = (map.shards(of: id), map.unconvertedHolders(of: id).first)
         guard let collection = holder?.collection ?? shards.first?.status.collection else {
             return nil
         }

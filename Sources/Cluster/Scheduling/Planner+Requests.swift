@@ -307,9 +307,9 @@ extension Planner {
         for replica in here where replica.role != .member { row[replica.directory] = .redundant }
         var job = Job(
             .delete, set, [.record(.put(row))] + here.map { .remove($0.directory, .force) })
-        let sealing = ExtractionPlanner(planner: self, set: set).sealingOfLateHolders
-        if !set.shards.isEmpty || !sealing.isEmpty {
-            job.steps += sealing + [.erasure(.removeRetired)]
+        let freezing = ExtractionPlanner(planner: self, set: set).freezingOfLateHolders
+        if !set.shards.isEmpty || !freezing.isEmpty {
+            job.steps += freezing + [.erasure(.removeRetired)]
             if set.shards.allSatisfy({ $0.status.collection.isExactly(row.collection) }) {
                 job.steps.append(.erasure(.removeUnlisted))
             }

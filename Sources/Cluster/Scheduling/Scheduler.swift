@@ -226,7 +226,7 @@ package struct Scheduler: Sendable {
                 let isAffected =
                     map.isDrained(server)
                     || server.directories.contains {
-                        knownDrains.contains(DrainMark.directory($0.name))
+                        knownDrains.contains(DrainKey.directory($0.name))
                     }
                 if isAffected {
                     markDirty(map.volumes(on: server.key) + map.shardVolumes(on: server.key))

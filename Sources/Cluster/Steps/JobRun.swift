@@ -31,8 +31,8 @@ struct JobRun: Sendable {
     /// The encoding that this job has written, and those whose shards it has verified.
     var written: Encoding?
     var verifiedEncodings: [EncodingID] = []
-    /// The SeaweedFS shards that this job has sealed.
-    var sealed: [ObservedShard] = []
+    /// The SeaweedFS shards that this job has frozen.
+    var frozen: [ObservedShard] = []
     /// The job's steps, including those that were planned while it ran.
     private var steps: [Step]
     private var position = 0

@@ -31,7 +31,7 @@ package struct CatalogVolume: Sendable, Decodable {
     }
 
     /// A server with shards that SeaweedFS wrote.
-    struct SeaweedFSHolder: Sendable, Decodable { var node: String }
+    struct UnconvertedHolder: Sendable, Decodable { var node: String }
 
     fileprivate struct Page: Sendable, Decodable {
         var volumes: [CatalogVolume]
@@ -54,7 +54,7 @@ package struct CatalogVolume: Sendable, Decodable {
     /// The replication setting that an encoded volume had before, and gets back when it is decoded.
     package var decodedReplication: String?
     package var encodings: [ListedEncoding]?
-    var seaweedFSShards: [SeaweedFSHolder]?
+    var seaweedFSShards: [UnconvertedHolder]?
 
     package var isDeleted: Bool { stage == .deleted }
     /// Whether no up-to-date replica is connected.

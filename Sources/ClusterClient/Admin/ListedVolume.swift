@@ -14,7 +14,7 @@ package struct ListedVolume: Sendable {
     }
 
     /// The connected shards of a volume that SeaweedFS has encoded.
-    package struct SeaweedFSShards: Sendable {
+    package struct UnconvertedShards: Sendable {
         var collection, diskType: String
         var holders: Set<String> = []
     }
@@ -29,7 +29,7 @@ package struct ListedVolume: Sendable {
     /// The volume's row in the catalog, set only if the volume is encoded.
     package internal(set) var encoded: CatalogVolume?
     /// The volume's shards, set only if its files are in SeaweedFS's shards and in no replica.
-    package internal(set) var unconverted: SeaweedFSShards?
+    package internal(set) var unconverted: UnconvertedShards?
     /// Where the volume is, set only if nobody serves it and the catalog lacks it.
     package internal(set) var unserved: OmittedVolume?
 
@@ -76,7 +76,7 @@ package struct ListedVolume: Sendable {
     }
 
     /// Returns the listing of a volume whose files are only in SeaweedFS's shards.
-    static func inShards(_ id: VolumeID, _ shards: SeaweedFSShards) -> ListedVolume {
+    static func inShards(_ id: VolumeID, _ shards: UnconvertedShards) -> ListedVolume {
         ListedVolume(
             id: id, replicas: [], reason: "in SeaweedFS's shards", limit: .max, unconverted: shards)
     }
@@ -118,7 +118,7 @@ extension AdminSession {
             })
         let limit = response.volumeSizeLimitMb << 20
         var found: [VolumeID: ListedVolume] = [:]
-        var sharded: [VolumeID: ListedVolume.SeaweedFSShards] = [:]
+        var sharded: [VolumeID: ListedVolume.UnconvertedShards] = [:]
         var servers: [PeerAddress] = []
         for center in response.topologyInfo.dataCenterInfos {
             for (rack, node) in center.rackInfos.flatMap({ rack in

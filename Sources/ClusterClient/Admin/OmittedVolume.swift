@@ -91,7 +91,7 @@ package struct OmittedVolume: Sendable, CustomStringConvertible {
             let name = VolumeName(collection: shard.collection, id: shard.id.volume)
             return dataFiles[name] == nil ? OmittedVolume(encoded: name) : nil
         }
-        guard let parsed = SeaweedFSFileName(file) else { return nil }
+        guard let parsed = UnconvertedFileName(file) else { return nil }
         let name = parsed.volume
         if parsed.kind.shard != nil {
             // SeaweedFS can leave a data file with only its 8-byte superblock beside the shards.

@@ -21,8 +21,10 @@ package enum StoreFiles {
 
     /// Whether a server has used a directory, even if it stored nothing there.
     static func belongsToServer(_ directory: String) -> Bool {
-        let marks = ["vol_dir.uuid", "volume.lock", "state.pb", "owner.lock", "raft/owner.lock"]
-        return marks.contains { PosixDisk().exists("\(directory)/\($0)") }
+        let knownFiles = [
+            "vol_dir.uuid", "volume.lock", "state.pb", "owner.lock", "raft/owner.lock",
+        ]
+        return knownFiles.contains { PosixDisk().exists("\(directory)/\($0)") }
     }
 
     /// Whether a server could mistake a file of this name for its own.

@@ -68,7 +68,7 @@ struct SeaweedFSMasterState: Sendable, Hashable {
         return isThere || state.largest != nil ? state : nil
     }
 
-    private static let mark = Array(#""maxVolumeId":"#.utf8)
+    private static let fieldPrefix = Array(#""maxVolumeId":"#.utf8)
     /// `{"maxVolumeId":` in Base64; the text has 15 bytes, so the id starts a new Base64 group.
     private static let base64Marker = Array("eyJtYXhWb2x1bWVJZCI6".utf8)
     /// The number of bytes per read.
@@ -95,12 +95,12 @@ struct SeaweedFSMasterState: Sendable, Hashable {
     /// Returns the largest volume id found in `bytes`.
     static func largest(in bytes: ArraySlice<UInt8>) -> VolumeID? {
         var found: VolumeID?
-        for start in bytes.indices where bytes[start] == mark[0] || bytes[start] == base64Marker[0]
-        {
+        for start in bytes.indices
+        where bytes[start] == fieldPrefix[0] || bytes[start] == base64Marker[0] {
             let rest = bytes[start...]
             let number: VolumeID?
-            if rest.starts(with: mark) {
-                number = decimal(rest.dropFirst(mark.count))
+            if rest.starts(with: fieldPrefix) {
+                number = decimal(rest.dropFirst(fieldPrefix.count))
             } else if rest.starts(with: base64Marker) {
                 let packed = rest.dropFirst(base64Marker.count).prefix(overlap - base64Marker.count)
                 number = decimal(unpacked(packed)[...])

@@ -31,9 +31,9 @@ public struct StoredState: Sendable {
     ///
     /// They are needed because ``RescueMargins/recovery`` clears all drains.
     public var drainCommands: [[UInt8]] {
-        guard let marks = state.legacyMembership.members[LegacyMembership.drained] else {
+        guard let keys = state.legacyMembership.members[LegacyMembership.drained] else {
             return []
         }
-        return [MasterCommand.setLegacyMembers(LegacyMembership.drained, marks).encoded]
+        return [MasterCommand.setLegacyMembers(LegacyMembership.drained, keys).encoded]
     }
 }

@@ -115,7 +115,7 @@ extension MasterCore {
             open.filter { $0 > topology.acceptedVolumeID }
                 .flatMap { topology.replicaServers[$0] ?? ServerList() })
         let servers = topology.sortedServers.filter {
-            odd.contains($0.key) || $0.seaweedFSShards.collections.contains(where: name.isExactly)
+            odd.contains($0.key) || $0.unconvertedShards.collections.contains(where: name.isExactly)
         }
         return (ids.sorted(), servers.map { ($0.url, $0.peer) })
     }

@@ -119,7 +119,7 @@ extension ServerNode {
             $0.field("dataCenter", dataCenter)
             $0.field("rack", rack)
             $0.field("volumes", volumes.count)
-            $0.field("shards", shards.count + seaweedFSShards.count)
+            $0.field("shards", shards.count + unconvertedShards.count)
             $0.field("maxVolumes", slots.max)
             $0.field("diskBytes", diskSpace.values.reduce(UInt64(0)) { $0.saturatingAdd($1.total) })
             $0.field("freeBytes", diskSpace.values.reduce(UInt64(0)) { $0.saturatingAdd($1.free) })

@@ -39,7 +39,7 @@ extension LeaderView {
         }
         stream.json.end(.array)
         if let next { stream.json.field("next", next) }
-        if named == nil, first == 0, case let ids = topology.absentSeaweedFSVolumes.keys,
+        if named == nil, first == 0, case let ids = topology.absentUnconvertedVolumes.keys,
             !ids.isEmpty
         {
             stream.json.array("absentSeaweedFSVolumes") { for id in ids.sorted() { $0.value(id) } }
@@ -49,7 +49,7 @@ extension LeaderView {
     }
 
     private func hasShards(_ id: VolumeID) -> Bool {
-        !topology.shardIndex[id].isEmpty || !topology.currentSeaweedFSHolders(of: id).isEmpty
+        !topology.shardIndex[id].isEmpty || !topology.currentUnconvertedHolders(of: id).isEmpty
             || topology.catalog[id]?.encodings.listed.isEmpty == false
     }
 
@@ -60,9 +60,9 @@ extension LeaderView {
         -> ((inout JSONWriter) -> Void)?
     {
         let isHeld =
-            node.isEmpty || topology.seaweedFSHolders(of: id).contains { $0.server.url == node }
+            node.isEmpty || topology.unconvertedHolders(of: id).contains { $0.server.url == node }
         let volume = health(of: id)
-        if isEncoded, let shards = SeaweedFSVolume(id, in: topology) {
+        if isEncoded, let shards = UnconvertedVolume(id, in: topology) {
             let issues = (shards.issue.map { [$0] } ?? []) + (volume?.issues.map(\.kind) ?? [])
             guard isHeld, kinds.isEmpty || kinds.contains(where: issues.contains) else {
                 return nil
@@ -105,7 +105,7 @@ extension LeaderView {
                 json.value(kind.rawValue)
             }
         }
-        guard case let holders = topology.currentSeaweedFSHolders(of: row.id), !holders.isEmpty
+        guard case let holders = topology.currentUnconvertedHolders(of: row.id), !holders.isEmpty
         else { return }
         json.array("seaweedFSShards") { json in
             for holder in holders {

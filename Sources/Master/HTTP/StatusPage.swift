@@ -61,7 +61,7 @@ enum StatusPage {
                 leader, defaultReplication: core.configuration.defaultReplication)
             describe(summary, volumes, on: &page)
             page.summary += lookup(core)
-            if volumes.isEmpty, !leader.seaweedFSVolumes.isEmpty {
+            if volumes.isEmpty, !leader.unconvertedVolumes.isEmpty {
                 page.verdict = "All volumes are in SeaweedFS's shards"
             }
             if leader.health.isWarmingUp { page.verdict = "Checking replication" }

@@ -100,8 +100,8 @@ struct Heartbeat: Sendable {
     var problems: [String: String]?
     /// The errors in replicating to other servers, by peer address.
     var peerFailures: [String: String]?
-    /// Short hashes of the server's write token keys (`TokenKeys.marks`).
-    var keyMarks: [UInt32]?
+    /// Short hashes of the server's write token keys (`TokenKeys.hashes`).
+    var keyHashes: [UInt32]?
     /// Whether the server's last reload of its security settings failed.
     var hasFailedReload: Bool?
     var clock: ClockStatus?
@@ -210,7 +210,7 @@ extension Topology {
             ("volumes", heartbeat.volumes?.count ?? 0, Topology.serverVolumeLimit),
             ("changed volumes", changes, Topology.serverVolumeLimit),
             ("absent volumes", heartbeat.absences.count, Topology.serverVolumeLimit),
-            ("token keys", heartbeat.keyMarks?.count ?? 0, Topology.serverLimit),
+            ("token keys", heartbeat.keyHashes?.count ?? 0, Topology.serverLimit),
             ("failing peers", heartbeat.peerFailures?.count ?? 0, Topology.serverLimit),
             ("directories", server.disks.count, Topology.directoryLimit),
             ("directory sizes", heartbeat.directorySlots.count, Topology.directoryLimit),
@@ -243,7 +243,7 @@ extension Topology {
 
     /// Rejects a heartbeat that would exceed the per-server or cluster limit on volumes.
     func checkCounts(_ heartbeat: Heartbeat) throws(HeartbeatRefusal) {
-        try checkSeaweedFSShards(heartbeat)
+        try checkUnconvertedShards(heartbeat)
         try checkShardCounts(heartbeat)
         let server = heartbeat.server
         let known = serverKey(server.id).flatMap(servers.index(forKey:)).map {

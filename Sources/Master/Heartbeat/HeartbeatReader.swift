@@ -53,7 +53,7 @@ struct HeartbeatReader {
             (heartbeat.problems, heartbeat.peerFailures) = (
                 message.directoryProblems, message.peerFailures
             )
-            heartbeat.keyMarks = message.keyMarks
+            heartbeat.keyHashes = message.keyMarks
             heartbeat.hasFailedReload = message.isReloadFailing
             heartbeat.clock = ClockStatus(message)
         }

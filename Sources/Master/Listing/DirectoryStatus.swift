@@ -42,7 +42,7 @@ struct DirectoryStatus {
         json.field("Url", server.url)
         json.field("PublicUrl", server.publicURL)
         json.field("Volumes", ids.count)
-        json.field("EcShards", server.shards.count + server.seaweedFSShards.count)
+        json.field("EcShards", server.shards.count + server.unconvertedShards.count)
         json.field("Max", server.slots.max)
         json.field("VolumeIds", DirectoryStatus.ranges(ids))
         guard !server.problems.isEmpty else { return }

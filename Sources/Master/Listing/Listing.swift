@@ -71,7 +71,7 @@ final class Listing: Sendable {
             (
                 $0.leader?.term,
                 $0.topology.replicaCount + $0.topology.shardCount
-                    + $0.topology.seaweedFSServers.count
+                    + $0.topology.unconvertedServers.count
             )
         }
         guard let term else { throw ListingError.lostLeadership }

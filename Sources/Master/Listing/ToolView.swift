@@ -28,7 +28,7 @@ struct ToolView {
         let unserved = topology.unservedVolumes(filter)
         let known = filter.volumes.isEmpty ? topology.catalog.volumeIDs : Array(filter.volumes)
         let ids = Set(known.filter(isUnavailable)).union(unserved.keys)
-            .union(topology.absentSeaweedFSVolumes.keys)
+            .union(topology.absentUnconvertedVolumes.keys)
         let hosts = topology.sortedServers.filter { !$0.maxVolumes.isEmpty }
         for id in ids.sorted() where takes(id) {
             let holder = hosts.first {
@@ -49,7 +49,7 @@ struct ToolView {
             return topology.replicaServers[id]?.allSatisfy(entry.hidden.contains) ?? true
         }
         guard let stage = topology.catalog[id]?.stage else { return false }
-        return stage != .creating && stage != .deleted && topology.seaweedFSServers[id] == nil
+        return stage != .creating && stage != .deleted && topology.unconvertedServers[id] == nil
     }
 
     /// Returns whether a member may lack a file, which `volume.fsck` would then delete.

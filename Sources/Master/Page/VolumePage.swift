@@ -17,7 +17,7 @@ enum VolumePage {
         guard let view = core.leaderView else {
             throw PageFailure(503, "No leader is available", core.whyNotLeader)
         }
-        if let shards = SeaweedFSVolume(id, in: view.topology) {
+        if let shards = UnconvertedVolume(id, in: view.topology) {
             throw PageFailure(
                 200, "Volume \(id) is erasure-coded in SeaweedFS's format",
                 "\(shards.present) of \(shards.total) shards are on "

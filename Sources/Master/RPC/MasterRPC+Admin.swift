@@ -69,7 +69,7 @@ extension MasterRPC {
         let names = ExactName.distinct(
             topology.shownLayouts.map(\.key.collection) + topology.shardCollections)
         let unconverted = Dictionary(
-            grouping: topology.seaweedFSServers.keys.compactMap {
+            grouping: topology.unconvertedServers.keys.compactMap {
                 topology.servingHolders(of: $0).first
             }
         ) { Array($0.collection.utf8) }

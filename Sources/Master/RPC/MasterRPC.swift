@@ -183,7 +183,7 @@ struct MasterRPC: RPCService {
     ) async throws -> MasterPb_LookupEcVolumeResponse {
         let id = request.volumeID
         let holders = try findShards { topology in
-            topology.currentSeaweedFSHolders(of: id).map {
+            topology.currentUnconvertedHolders(of: id).map {
                 ($0.shardNumbers, topology.location(of: $0.server.key))
             }
         }

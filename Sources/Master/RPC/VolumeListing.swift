@@ -89,7 +89,7 @@ extension Topology {
                 : filter.volumes.intersection(server.closedVolumes)
                     .union(filter.volumes.filter(server.shards.volumes.contains))
             for id in ids
-            where volumes[id] == nil && !catalog.contains(id) && seaweedFSServers[id] == nil {
+            where volumes[id] == nil && !catalog.contains(id) && unconvertedServers[id] == nil {
                 found[id] = server.key
             }
         }
@@ -98,7 +98,7 @@ extension Topology {
 
     /// The collections that have shards in SeaweedFS's format.
     var shardCollections: [String] {
-        ExactName.distinct(servers.values.flatMap(\.seaweedFSShards.collections))
+        ExactName.distinct(servers.values.flatMap(\.unconvertedShards.collections))
     }
 
     /// Builds the `VolumeList` response without volumes, in the order of ``serversByPlace``.
@@ -163,7 +163,7 @@ extension ServerNode {
 
     /// Returns the matching shards, grouped by disk type and sorted by id.
     func shardsByDisk(_ filter: VolumeFilter) -> [String: [ShardInfo]] {
-        let taken = seaweedFSShards.list.filter { filter.takes($0.id, of: $0.collection) }
+        let taken = unconvertedShards.list.filter { filter.takes($0.id, of: $0.collection) }
         return Dictionary(grouping: taken) { LayoutKey.canonical($0.diskType) }
     }
 }

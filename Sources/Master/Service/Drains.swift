@@ -93,7 +93,7 @@ extension Topology {
         // The catalog does not list shards, so only the server's whole list shows that none is here.
         if server.isLoading { problems.append("the server is still reporting its volumes") }
         let disk = drain.directory.flatMap { server.disks.firstIndex(of: $0.name) }
-        let unconverted = server.seaweedFSShards.list.filter {
+        let unconverted = server.unconvertedShards.list.filter {
             disk == nil || disk == Int($0.diskID)
         }
         if case let ids = Set(unconverted.map(\.id)).sorted(), let first = ids.first {
@@ -131,13 +131,13 @@ extension MasterCore {
     func drainReports(_ view: LeaderView) -> [DrainReport] {
         let drains = DrainHealth.all(view.topology, view.scheduler, view.conditions)
             .filter { $0.server != nil || !$0.volumes.isEmpty }
-        let sizes = drains.map { ($0.marks[0], $0.volumes.count, $0.bytes) }
+        let sizes = drains.map { ($0.keys[0], $0.volumes.count, $0.bytes) }
         let progress = shared.withLock { shared in
-            sizes.map { mark, volumes, bytes in
-                var progress = shared.leader?.drainProgress[mark] ?? DrainProgress(view.conditions)
+            sizes.map { key, volumes, bytes in
+                var progress = shared.leader?.drainProgress[key] ?? DrainProgress(view.conditions)
                 progress.volumes = max(progress.volumes, volumes)
                 progress.bytes = max(progress.bytes, bytes)
-                shared.leader?.drainProgress[mark] = progress
+                shared.leader?.drainProgress[key] = progress
                 return progress
             }
         }
@@ -152,7 +152,7 @@ extension MasterCore {
             return known
         }
         let server = try view.server(named: node)
-        var marks = DrainMark.server(id: server.id, directories: server.directories.map(\.name))
+        var keys = DrainKey.server(id: server.id, directories: server.directories.map(\.name))
         var directories = server.directories
         if !path.isEmpty {
             directories.removeAll { $0.path.withoutTrailingSlash != path.withoutTrailingSlash }
@@ -162,7 +162,7 @@ extension MasterCore {
                     "\(server.url) has no directory \"\(path)\"; it has "
                         + server.directories.map(\.path).joined(separator: ", "))
             }
-            marks = [DrainMark.directory(directory.name)]
+            keys = [DrainKey.directory(directory.name)]
         }
         // Record the totals before the drain starts, because small volumes move immediately.
         var progress = DrainProgress(view.conditions)
@@ -175,8 +175,8 @@ extension MasterCore {
             if !sizes.isEmpty { progress.volumes += 1 }
             progress.bytes = sizes.reduce(progress.bytes, &+)
         }
-        shared.withLock { [progress, marks] in $0.leader?.drainProgress[marks[0]] = progress }
-        try await mark(marks, isDrained: true)
+        shared.withLock { [progress, keys] in $0.leader?.drainProgress[keys[0]] = progress }
+        try await setDrains(keys, isDrained: true)
         let reports = drainReports(try requireLeader())
         guard let report = reports.first(where: { $0.drain.isNamed(server.url, path) }) else {
             throw Refusal(503, "\(server.url) has disconnected: try again")
@@ -194,17 +194,17 @@ extension MasterCore {
             throw Refusal(406, "\(node) \(path) is not being drained")
         }
         var report =
-            drainReports(view).first { $0.drain.marks == place.marks }
+            drainReports(view).first { $0.drain.keys == place.keys }
             ?? DrainReport(place, DrainProgress(view.conditions), view)
-        try await mark(place.marks, isDrained: false)
-        shared.withLock { $0.leader?.drainProgress[place.marks[0]] = nil }
+        try await setDrains(place.keys, isDrained: false)
+        shared.withLock { $0.leader?.drainProgress[place.keys[0]] = nil }
         report.state = .stopped
         return report
     }
 
-    private func mark(_ marks: [DirectoryID], isDrained: Bool) async throws(Refusal) {
+    private func setDrains(_ keys: [DirectoryID], isDrained: Bool) async throws(Refusal) {
         do throws(PeerError) {
-            try await setDrained(marks, isDrained)
+            try await setDrained(keys, isDrained)
         } catch {
             throw Refusal(503, "\(error)")
         }

@@ -128,7 +128,7 @@ extension MasterCore {
         ]
         text.gauge("weed_volumes_encoded", "Number of erasure-coded volumes, by shard format.") {
             $0.add(["format": "weed"], leader.view.topology.encodedVolumes.count)
-            $0.add(["format": "seaweedfs"], leader.seaweedFSVolumes.count)
+            $0.add(["format": "seaweedfs"], leader.unconvertedVolumes.count)
         }
         text.gauge(
             "weed_files_have_all_copies",

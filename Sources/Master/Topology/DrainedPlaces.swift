@@ -9,22 +9,22 @@ struct DrainTarget: Sendable, Hashable {
     let server: String
     /// The index of the directory; `nil` for the whole server.
     let directory: Int?
-    /// The ids (see ``DrainMark``) that can stand for this target in the masters' list of drains.
+    /// The ids (see ``DrainKey``) that can stand for this target in the masters' list of drains.
     ///
     /// There is at least one. The target is being drained if the committed list contains any of
     /// them.
-    let marks: [DirectoryID]
+    let keys: [DirectoryID]
 
-    var mark: DirectoryID { marks[0] }
+    var key: DirectoryID { keys[0] }
 }
 
 extension Topology {
     /// Returns the possible drain targets of a server: the server itself and each usable directory.
     func drainTargets(_ server: ServerNode) -> [DrainTarget] {
-        let marks = DrainMark.server(id: server.id, directories: server.directoryNames)
-        return [DrainTarget(server: server.id, directory: nil, marks: marks)]
+        let keys = DrainKey.server(id: server.id, directories: server.directoryNames)
+        return [DrainTarget(server: server.id, directory: nil, keys: keys)]
             + server.disks.enumerated().filter { !$1.isEmpty }.map {
-                DrainTarget(server: server.id, directory: $0, marks: [DrainMark.directory($1)])
+                DrainTarget(server: server.id, directory: $0, keys: [DrainKey.directory($1)])
             }
     }
 
@@ -32,7 +32,7 @@ extension Topology {
     func activeDrains(_ server: ServerNode) -> [DrainTarget] {
         let drains = drains
         if drains.isEmpty { return [] }
-        return drainTargets(server).filter { $0.marks.contains(where: drains.contains) }
+        return drainTargets(server).filter { $0.keys.contains(where: drains.contains) }
     }
 
     /// Replaces the list of drains, and updates every server to match.

@@ -10,15 +10,15 @@ import Model
 enum KeyMismatch {
     /// Returns one message for each server that would reject tokens.
     ///
-    /// `leaderMark` is the mark of the leader's signing key, or 0 if the leader has no key.
-    static func all(in topology: Topology, leaderMark: UInt32) -> [String] {
-        let servers = topology.sortedServers.filter { !$0.keyMarks.isEmpty }
-        let signers = Dictionary(grouping: servers) { $0.keyMarks[0] }
-        return servers.filter { $0.keyMarks.count > 1 }.compactMap { server in
-            let accepted = server.keyMarks.dropFirst()
-            guard accepted.contains(leaderMark) else {
+    /// `leaderHash` is the mark of the leader's signing key, or 0 if the leader has no key.
+    static func all(in topology: Topology, leaderHash: UInt32) -> [String] {
+        let servers = topology.sortedServers.filter { !$0.keyHashes.isEmpty }
+        let signers = Dictionary(grouping: servers) { $0.keyHashes[0] }
+        return servers.filter { $0.keyHashes.count > 1 }.compactMap { server in
+            let accepted = server.keyHashes.dropFirst()
+            guard accepted.contains(leaderHash) else {
                 return "\(server.url) needs write tokens, and the leader has "
-                    + describe(leaderMark)
+                    + describe(leaderHash)
             }
             for (mark, peers) in signers.sorted(by: { $0.key < $1.key })
             where !accepted.contains(mark) {

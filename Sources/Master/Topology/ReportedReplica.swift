@@ -76,7 +76,7 @@ extension ServerNode {
             changes.significant.formUnion(now.symmetricDifference(held))
             held = now
         }
-        seaweedFSShards.take(heartbeat)
+        unconvertedShards.take(heartbeat)
         return changes
     }
 

@@ -64,7 +64,7 @@ struct ServerNode {
     private(set) var usedBytes: [String: UInt64] = [:]
     private(set) var volumes = ServerReplicas()
     var shards = ShardTotals()
-    var seaweedFSShards = SeaweedFSShards()
+    var unconvertedShards = UnconvertedShards()
     /// The volumes present in more than one directory, with the indexes of those directories.
     var duplicateVolumes: [VolumeID: [UInt32]] = [:]
     /// The problems that the server reports for its directories, keyed as ``ProblemPlace``
@@ -72,8 +72,8 @@ struct ServerNode {
     private(set) var problems: [String: String] = [:]
     /// The errors in replicating to other servers, by peer address.
     private(set) var peerFailures: [String: String] = [:]
-    /// Short hashes of the server's write token keys (`TokenKeys.marks`); empty if not reported.
-    private(set) var keyMarks: [UInt32] = []
+    /// Short hashes of the server's write token keys (`TokenKeys.hashes`); empty if not reported.
+    private(set) var keyHashes: [UInt32] = []
     /// Whether the server's last reload of its security settings failed.
     private(set) var hasFailedReload = false
     private(set) var clock = ClockStatus()
@@ -127,7 +127,7 @@ struct ServerNode {
     /// The volumes of which the server has a replica or a shard, unordered.
     var involvedVolumes: [VolumeID] {
         volumes.keys
-            + shards.volumes.union(seaweedFSShards.volumes.keys).filter { !volumes.contains($0) }
+            + shards.volumes.union(unconvertedShards.volumes.keys).filter { !volumes.contains($0) }
     }
 
     /// The server's addresses for lookup responses.
@@ -167,7 +167,7 @@ struct ServerNode {
         // Heartbeats with another cluster's id were already rejected.
         if !heartbeat.topologyID.isEmpty { isKnown = true }
         if let reported = heartbeat.problems { problems = reported }
-        if let marks = heartbeat.keyMarks { keyMarks = marks }
+        if let hashes = heartbeat.keyHashes { keyHashes = hashes }
         hasFailedReload = heartbeat.hasFailedReload ?? hasFailedReload
         clock = heartbeat.clock ?? clock
         if let reported = heartbeat.peerFailures, reported != peerFailures {
@@ -236,7 +236,7 @@ struct ServerNode {
     /// Returns the number of slots that full replicas and shards take.
     func takenSlots(_ diskType: String) -> Int {
         (used[diskType] ?? 0) - (thin[diskType] ?? 0) + shardUsage(diskType).slots
-            + seaweedFSShards.slots(diskType)
+            + unconvertedShards.slots(diskType)
     }
 
     func shardUsage(_ diskType: String) -> (slots: Int, bytes: UInt64) {

@@ -28,7 +28,7 @@ extension Topology {
             exists = isAwaitingAdoption(id) || !shards(of: id).isEmpty
         }
         // Volume servers and SeaweedFS filers recognize "temporarily unavailable".
-        return exists || isAbsentSeaweedFSVolume(id)
+        return exists || isAbsentUnconvertedVolume(id)
             ? "volume id \(id) is temporarily unavailable: no connected server serves it" : nil
     }
 
@@ -100,7 +100,7 @@ extension Topology {
     /// A snapshot of all volume and shard locations, grouped by server.
     var allLocations: [LocationChange] {
         servers.values.flatMap { server in
-            let shards = server.seaweedFSShards.volumes.keys.filter { !wasConverted($0) }.sorted()
+            let shards = server.unconvertedShards.volumes.keys.filter { !wasConverted($0) }.sorted()
             let listed = server.volumes.keys.filter {
                 self.volumes[$0]?.lookup.contains(server.key) == true
             }

@@ -38,7 +38,7 @@ struct Topology {
     /// The total number of reported shards, without SeaweedFS's.
     private(set) var shardCount = 0
     /// The servers with shards in SeaweedFS's format, by volume.
-    var seaweedFSServers: [VolumeID: Set<ServerKey>] = [:]
+    var unconvertedServers: [VolumeID: Set<ServerKey>] = [:]
     /// Every rack seen so far, by data center, so that a rack is still listed after its servers
     /// leave.
     private(set) var racks: [String: Set<String>] = [:]
@@ -138,7 +138,7 @@ struct Topology {
         let key = register(heartbeat.server, link)
         guard let index = servers.index(forKey: key) else { return }
         let location = servers.values[index].location
-        let shards = servers.values[index].seaweedFSShards.volumes
+        let shards = servers.values[index].unconvertedShards.volumes
 
         let hasMoved = servers.values[index].update(heartbeat)
         let drains = activeDrains(servers.values[index])
@@ -150,9 +150,9 @@ struct Topology {
         }
         let hasNewFacts = updateFacts(of: key)
         takeReplicas(heartbeat, at: index, isFirst: isFirst, updatesAll: hasNewFacts || hasMoved)
-        setSeaweedFSShards(
+        setUnconvertedShards(
             of: key, from: (location, shards),
-            to: (servers.values[index].location, servers.values[index].seaweedFSShards.volumes))
+            to: (servers.values[index].location, servers.values[index].unconvertedShards.volumes))
     }
 
     private mutating func takeReplicas(
@@ -228,8 +228,8 @@ struct Topology {
         guard let server = servers.remove(key) else { return }
         serverKeys[server.id] = nil
         replaceFacts(server.facts, with: nil)
-        setSeaweedFSShards(
-            of: key, from: (server.location, server.seaweedFSShards.volumes),
+        setUnconvertedShards(
+            of: key, from: (server.location, server.unconvertedShards.volumes),
             to: (server.location, [:]))
         replicaCount -= server.volumes.count
         let ids = server.volumes.keys.sorted()
@@ -401,7 +401,9 @@ extension Topology: ClusterMap {
 
     var volumeIDs: [VolumeID] {
         // The lists are sorted, so one pass compares them. Ten million catalog lookups would take a second.
-        let reported = [replicaServers.keys, shardIndex.volumeIDs, seaweedFSServers.keys.sorted()]
+        let reported = [
+            replicaServers.keys, shardIndex.volumeIDs, unconvertedServers.keys.sorted(),
+        ]
         return reported.reduce(catalog.volumeIDs) { listed, ids in
             var next = 0
             let unlisted = ids.filter { id in

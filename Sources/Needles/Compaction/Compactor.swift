@@ -270,25 +270,25 @@ struct Compactor: ~Copyable, Sendable {
             volume.state.withLock { $0.counts.doubtfulEnd } > 0 ? progress.copier.end : 0
         if volume.digest != nil { try progress.copier.catchUpSummaries() }
         progress.copier.builder.counts = counts
-        var mark = try progress.copier.builder.checkpoint(at: progress.copier.end)
-        mark.isComplete = true
+        var checkpoint = try progress.copier.builder.checkpoint(at: progress.copier.end)
+        checkpoint.isComplete = true
         var damaged = try progress.copier.stillDamaged()
         if progress.rebase?.isCompaction == true {
             // The base was not read, so its known damage remains.
             let known = volume.state.withLock { $0.damagedFiles }
             damaged.merge(known.filter { $1.offset < target.data.baseSize }) { own, _ in own }
         }
-        try progress.copier.builder.flush(mark, damaged: damaged)
+        try progress.copier.builder.flush(checkpoint, damaged: damaged)
         let tally = progress.copier.builder.digest.map(DigestTally.init(complete:))
         try disk { () throws(DiskError) in
             try volume.environment.disk.rename(volume.paths.compaction, to: volume.paths.data)
         }
-        let final = mark
+        let final = checkpoint
         let replaced = volume.state.withLock { state in
             let replaced = state.generation.number
             state.generation = target
             state.recent = RecentMap()
-            state.sealed = nil
+            state.flushing = nil
             state.largestIndexedKey = final.counts.maxKey
             state.end = final.watermark
             state.watermark = final.watermark

@@ -158,8 +158,8 @@ private struct FingerprintPass {
             for (key, entry) in summarized {
                 if let recent = state.recent[key] {
                     if recent.isSameRecord(as: entry) { state.recent.set(key, entry) }
-                } else if let sealed = state.sealed?[key] {
-                    if sealed.isSameRecord(as: entry) { state.sealed?.set(key, entry) }
+                } else if let flushing = state.flushing?[key] {
+                    if flushing.isSameRecord(as: entry) { state.flushing?.set(key, entry) }
                 } else {
                     indexed.append((key, entry))
                 }

@@ -44,7 +44,7 @@ extension Volume {
     /// stored.
     func summarizedEntry(_ key: NeedleKey) throws(NeedleError) -> IndexEntry? {
         let (generation, entry, isClosed) = state.withLock {
-            ($0.generation, $0.recent[key] ?? $0.sealed?[key], $0.isClosed)
+            ($0.generation, $0.recent[key] ?? $0.flushing?[key], $0.isClosed)
         }
         if isClosed { throw .closed(id) }
         if let entry { return entry }
@@ -59,15 +59,15 @@ extension Volume {
         _ keys: ClosedRange<NeedleKey>, limit: Int
     ) throws(NeedleError) -> (generation: Generation, entries: [KeyedEntry]) {
         // Read memory first, so that no entry is missed while a checkpoint moves it to the index.
-        let (generation, recent, sealed, isClosed) = state.withLock {
-            ($0.generation, $0.recent, $0.sealed, $0.isClosed)
+        let (generation, recent, flushing, isClosed) = state.withLock {
+            ($0.generation, $0.recent, $0.flushing, $0.isClosed)
         }
         if isClosed { throw .closed(id) }
         let indexed = try generation.index.summarizedPage(keys, limit: limit)
         let last = indexed.count == limit ? indexed[limit - 1].key : keys.upperBound
         let covered = keys.lowerBound...last
         var newer = recent.entries.filter { covered.contains($0.key) }
-        newer += (sealed?.entries ?? []).filter {
+        newer += (flushing?.entries ?? []).filter {
             covered.contains($0.key) && recent[$0.key] == nil
         }
         guard !newer.isEmpty else { return (generation, indexed) }

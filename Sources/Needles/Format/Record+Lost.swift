@@ -26,7 +26,7 @@ extension Record {
         buffer.writeImmutableBuffer(envelope.head)
         buffer.writeImmutableBuffer(data)
         buffer.writeImmutableBuffer(
-            envelope.tail(dataChecksum: CRC32C.checksum(data.readableBytesSpan), time: now))
+            envelope.trailer(dataChecksum: CRC32C.checksum(data.readableBytesSpan), time: now))
         return envelope.header.size
     }
 }

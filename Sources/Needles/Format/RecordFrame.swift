@@ -41,18 +41,18 @@ struct Envelope {
     }
 
     /// Returns the bytes after the data.
-    func tail(dataChecksum right: UInt32, time: UInt64) -> ByteBuffer {
+    func trailer(dataChecksum right: UInt32, time: UInt64) -> ByteBuffer {
         var wrong = ~right
         while Record.isRight(stored: wrong, for: right) { wrong &+= 1 }
-        var tail = ByteBuffer()
-        if version >= 2 { tail.writeInteger(RecordFrame.envelopeFlags) }
-        tail.writeInteger(wrong)
-        if version == 3 { tail.writeInteger(time) }
+        var trailer = ByteBuffer()
+        if version >= 2 { trailer.writeInteger(RecordFrame.envelopeFlags) }
+        trailer.writeInteger(wrong)
+        if version == 3 { trailer.writeInteger(time) }
         let crc = CRC32C.checksum(
-            tail.readableBytesSpan, continuing: CRC32C.checksum(head.readableBytesSpan))
-        tail.writeBytes(
+            trailer.readableBytesSpan, continuing: CRC32C.checksum(head.readableBytesSpan))
+        trailer.writeBytes(
             DataFile.padding(crc: crc, room: Record.padding(size: header.size, version: version)))
-        return tail
+        return trailer
     }
 }
 
@@ -138,10 +138,10 @@ extension DataFile {
                 try unsafe file.write(filler.span.bytes, at: start)
             }
         }
-        let tail = envelope.tail(
+        let trailer = envelope.trailer(
             dataChecksum: try checksum(at: start, length: dataLength), time: time)
         try disk { () throws(DiskError) in
-            try file.write(tail.readableBytesSpan, at: start + dataLength)
+            try file.write(trailer.readableBytesSpan, at: start + dataLength)
         }
         return ScannedRecord(
             offset: offset, header: header, length: length(size: header.size), appendedAt: time)

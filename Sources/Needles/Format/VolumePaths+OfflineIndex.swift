@@ -19,16 +19,18 @@ extension VolumePaths {
         let length = try Needles.disk { () throws(DiskError) in try data.file.length() }
         func current(_ path: String) -> (NeedleIndex, Checkpoint)? {
             guard let index = try? NeedleIndex(volume: name.id, path: path, readOnly: true),
-                let mark = try? index.checkpoint(), mark.revision == data.superBlock.revision
+                let checkpoint = try? index.checkpoint(),
+                checkpoint.revision == data.superBlock.revision
             else { return nil }
-            return (index, mark)
+            return (index, checkpoint)
         }
         guard data.superBlock.revision > 0, !stale.contains(where: { current(index($0)) != nil })
         else { return }
         for number in found {
-            guard let (source, mark) = current(beside.index(number)), mark.isComplete,
-                mark.watermark == length,
-                try mark.fingerprint == Volume.fingerprint(data, record: mark.lastRecord)
+            guard let (source, checkpoint) = current(beside.index(number)), checkpoint.isComplete,
+                checkpoint.watermark == length,
+                try checkpoint.fingerprint
+                    == Volume.fingerprint(data, record: checkpoint.lastRecord)
             else { continue }
             let target = index(max(number, stale.first ?? 0) + 1)
             let incoming = target + VolumePaths.incomingSuffix

@@ -8,15 +8,14 @@ internal import Synchronization
 /// LMDB has no page checksums, and a copy taken during writes mixes pages of several transactions.
 /// Verifying every index at startup would be too slow. Instead, each commit saves the index file's
 /// ctime, which programs cannot set, as the mtime of the lock file. This saved time is the *index
-/// stamp* (unrelated to the stamps of replication). An index that does not match its index stamp is
+/// stamp*. An index that does not match its index stamp is
 /// verified in full, once.
 extension NeedleIndex {
-    /// The key in the `meta` table of the entry digest: the sum of the hashes of all index entries.
+    /// The key in the `meta` table of the entry sum: the sum of the hashes of all index entries.
     ///
-    /// The entry digest is a checksum of the index, unrelated to the volume's ``Digest``. Earlier
-    /// releases write checkpoints without updating it. It is therefore stored with the checkpoint's
-    /// checksum, and ignored if that checksum no longer matches.
-    private static let digestKey: UInt64 = 1
+    /// Earlier releases write checkpoints without updating it. It is therefore stored with the
+    /// checkpoint's checksum, and ignored if that checksum no longer matches.
+    private static let entrySumKey: UInt64 = 1
 
     /// Opens an existing index, and verifies it unless its ctime matches the index stamp.
     static func openVerified(volume: VolumeID, path: String) throws(NeedleError) -> NeedleIndex {
@@ -73,7 +72,7 @@ extension NeedleIndex {
     }
 
     /// Checks every entry against its own checksum, and the sum of all entry hashes against the
-    /// entry digest.
+    /// entry sum.
     private func verifyEntries() throws(NeedleError) {
         var sum: UInt64 = 0
         try forEach { (key, entry) throws(NeedleError) in
@@ -90,7 +89,7 @@ extension NeedleIndex {
             throw .index(
                 volume, "its entries do not match its checkpoint; was it copied while in use?")
         }
-        // An index that an earlier release wrote has no valid entry digest. Add one if the index is
+        // An index that an earlier release wrote has no valid entry sum. Add one if the index is
         // writable.
         try? environment.write { transaction throws(LMDBError) in
             try store(digest: sum, transaction)
@@ -98,25 +97,25 @@ extension NeedleIndex {
         environment.rest()
     }
 
-    /// Returns the stored entry digest, or `nil` if it is missing or belongs to another checkpoint.
+    /// Returns the stored entry sum, or `nil` if it is missing or belongs to another checkpoint.
     func digest(_ transaction: borrowing ReadTransaction) throws(LMDBError) -> UInt64? {
         if try transaction.statistics(of: entries).entries == 0,
             try transaction.value(for: 0, in: meta) == nil
         {
             return 0
         }
-        guard let (sum, owner) = try transaction.value16(for: NeedleIndex.digestKey, in: meta),
+        guard let (sum, owner) = try transaction.value16(for: NeedleIndex.entrySumKey, in: meta),
             try owner == checkpointHash(transaction)
         else { return nil }
         return sum
     }
 
-    /// Stores the entry digest together with the checksum of the stored checkpoint.
+    /// Stores the entry sum together with the checksum of the stored checkpoint.
     ///
     /// Call this after storing the checkpoint.
     func store(digest: UInt64, _ transaction: borrowing WriteTransaction) throws(LMDBError) {
         let owner = try checkpointHash(transaction.reading)
-        try transaction.put16(digest, owner, for: NeedleIndex.digestKey, in: meta)
+        try transaction.put16(digest, owner, for: NeedleIndex.entrySumKey, in: meta)
     }
 
     /// Returns the checksum of the stored checkpoint (its last four bytes), or 0 if there is no
@@ -127,7 +126,7 @@ extension NeedleIndex {
         (try transaction.value(for: 0, in: meta) ?? []).suffix(4).reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    /// Returns an entry's contribution to the entry digest.
+    /// Returns an entry's contribution to the entry sum.
     static func hash(_ key: NeedleKey, _ words: (UInt64, UInt64)) -> UInt64 {
         let mixed = (key ^ words.0) &* 0x9e37_79b9_7f4a_7c15 &+ words.1
         return (mixed ^ mixed >> 32) &* 0x9e37_79b9_7f4a_7c15

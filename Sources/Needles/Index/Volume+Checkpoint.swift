@@ -45,35 +45,36 @@ extension Volume {
 
     /// ``checkpoint()`` for a caller that holds `maintenance`.
     func checkpointLocked() throws(NeedleError) {
-        let (snapshot, sealed) = state.withLock { state in
-            // Move the entries to write into `sealed`, including any left by a failed checkpoint.
+        let (snapshot, flushing) = state.withLock { state in
+            // Move the entries to write into `flushing`, including any left by a failed checkpoint.
             // New writes go to a fresh map meanwhile.
-            let sealed = state.unindexed
-            state.sealed = sealed
+            let flushing = state.unindexed
+            state.flushing = flushing
             state.recent = state.recent.successor
             state.savedDamage = state.damagedFiles.mapValues(\.offset)
-            return (state, sealed)
+            return (state, flushing)
         }
         let generation = snapshot.generation
         if snapshot.isDirty || environment.sync != .always {
             try sync(generation, through: snapshot.end)
         }
-        var mark = try Checkpoint(
+        var checkpoint = try Checkpoint(
             of: generation.data, watermark: snapshot.end, lastRecord: snapshot.lastRecord,
             counts: snapshot.counts)
-        mark.isDamaged = snapshot.isDamaged
-        mark.isComplete = snapshot.preparation?.hasForeignIndex != true
-        let sorted = sealed.ascending
+        checkpoint.isDamaged = snapshot.isDamaged
+        checkpoint.isComplete = snapshot.preparation?.hasForeignIndex != true
+        let sorted = flushing.ascending
         func commit() throws(NeedleError) {
             try generation.index.commit(
-                sorted, mark, volumeDigest: snapshot.tally?.complete, damaged: snapshot.savedDamage)
+                sorted, checkpoint, volumeDigest: snapshot.tally?.complete,
+                damaged: snapshot.savedDamage)
         }
         if let monitor { try monitor.measureLong(commit) } else { try commit() }
         state.withLock { state in
             guard state.generation === generation else { return }
-            state.sealed = nil
+            state.flushing = nil
             state.largestIndexedKey = max(state.largestIndexedKey, sorted.last?.key ?? 0)
-            state.watermark = mark.watermark
+            state.watermark = checkpoint.watermark
         }
     }
 

@@ -39,14 +39,14 @@ extension Volume {
         builder.counts.wasRebuiltOverGap = isIncomplete
         let gapEnd = max(walk.gaps.last?.upperBound ?? 0, state.withLock { $0.counts.doubtfulEnd })
         builder.counts.gapEnd = gapEnd
-        var mark = try builder.checkpoint(at: end)
-        mark.isDamaged = state.withLock { $0.isDamaged }
+        var checkpoint = try builder.checkpoint(at: end)
+        checkpoint.isDamaged = state.withLock { $0.isDamaged }
         let damagedFiles = try walk.stillDamaged(builder)
         // The index must never be durable before the data.
         if environment.sync != .always { try sync(current.data) }
-        try builder.flush(mark, damaged: damagedFiles)
+        try builder.flush(checkpoint, damaged: damagedFiles)
         let generation = Generation(number: number, data: current.data, index: index)
-        let watermark = mark.watermark
+        let watermark = checkpoint.watermark
         let isCurrent = state.withLock { state in
             // A compaction may have installed an intact index meanwhile.
             guard state.generation === current else { return false }

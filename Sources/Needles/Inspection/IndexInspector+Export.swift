@@ -84,7 +84,7 @@ extension IndexInspector {
 
     /// Returns whether the index has `record` as a live file, which is so for an empty one.
     private func isIndexedFile(_ record: ScannedRecord) throws(NeedleError) -> Bool {
-        guard record.offset < mark.watermark else { return false }
+        guard record.offset < checkpoint.watermark else { return false }
         let entry = try readIndex { () throws(NeedleError) in try index.lookup(record.header.id) }
         return entry?.offset == record.offset && entry?.isDeleted == false
     }

@@ -22,7 +22,7 @@ extension IndexInspector {
             case nil: return result
             case .record(let record):
                 result.records += 1
-                if record.offset < mark.watermark { compare(record, &result) }
+                if record.offset < checkpoint.watermark { compare(record, &result) }
             case .damage(let damage):
                 // Avoid duplicates: the call to `list` has already reported damage above the
                 // watermark.

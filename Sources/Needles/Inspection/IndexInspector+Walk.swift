@@ -45,7 +45,7 @@ extension IndexInspector {
     }
 
     /// The changes above the watermark (the data file's tail) for a key range, in key order.
-    private struct Tail {
+    private struct Unindexed {
         var changes: ArraySlice<(key: NeedleKey, value: Change)>
         let keys: ClosedRange<NeedleKey>
     }
@@ -62,28 +62,28 @@ extension IndexInspector {
         let expected = try readIndex { () throws(NeedleError) in try index.statistics().entries }
         var seen = 0
         var next = keys.lowerBound
-        var tail = try readTail(keys: keys, &walk)
+        var unindexed = try readUnindexed(keys: keys, &walk)
         while true {
             let from = next
             let page = try readIndex { () throws(NeedleError) in
                 try index.page(from: from, limit: IndexInspector.batchSize)
             }
-            var last = tail.keys.upperBound
+            var last = unindexed.keys.upperBound
             if page.count == IndexInspector.batchSize { last = min(last, page[page.count - 1].key) }
-            if tail.changes.count > IndexInspector.batchSize {
+            if unindexed.changes.count > IndexInspector.batchSize {
                 last = min(
-                    last, tail.changes.dropFirst(IndexInspector.batchSize).first?.key ?? last)
+                    last, unindexed.changes.dropFirst(IndexInspector.batchSize).first?.key ?? last)
             }
             guard last >= from else { throw .index(data.volume, "\(index.path) is out of order") }
             let entries = page.filter { (from...last).contains($0.key) }
             seen += entries.count
-            let batch = merge(entries, &tail, through: last, &walk)
+            let batch = merge(entries, &unindexed, through: last, &walk)
             guard try body(batch) else { return walk }
             guard last < keys.upperBound else { break }
             next = last + 1
-            if last == tail.keys.upperBound {
+            if last == unindexed.keys.upperBound {
                 var repeated = Walk()
-                tail = try readTail(keys: next...keys.upperBound, &repeated)
+                unindexed = try readUnindexed(keys: next...keys.upperBound, &repeated)
             }
         }
         // LMDB pages have no checksums, so a corrupt branch page could silently hide entries.
@@ -94,22 +94,22 @@ extension IndexInspector {
     }
 
     private func merge(
-        _ entries: [(key: NeedleKey, entry: IndexEntry?)], _ tail: inout Tail,
+        _ entries: [(key: NeedleKey, entry: IndexEntry?)], _ unindexed: inout Unindexed,
         through last: NeedleKey, _ walk: inout Walk
     ) -> [Item] {
         var batch: [Item] = []
         batch.reserveCapacity(entries.count)
         func takeChanges(while isDue: (NeedleKey) -> Bool) {
-            while let (key, change) = tail.changes.first, isDue(key) {
-                tail.changes.removeFirst()
+            while let (key, change) = unindexed.changes.first, isDue(key) {
+                unindexed.changes.removeFirst()
                 if !change.isDeleteOnly { batch.append(change.item(key)) }
             }
         }
         for (key, entry) in entries {
             takeChanges { $0 < key }
             var item = Item(key: key, entry: entry)
-            if tail.changes.first?.key == key {
-                item = tail.changes.removeFirst().value.applied(to: item)
+            if unindexed.changes.first?.key == key {
+                item = unindexed.changes.removeFirst().value.applied(to: item)
             }
             if item.entry == nil { walk.findings.add(IndexInspector.wrongChecksum(key)) }
             batch.append(item)
@@ -120,16 +120,16 @@ extension IndexInspector {
 
     /// Scans the records above the watermark.
     ///
-    /// If more than `tailLimit` keys have changed, the result covers only a prefix of `keys`.
-    private func readTail(
+    /// If more than `unindexedLimit` keys have changed, the result covers only a prefix of `keys`.
+    private func readUnindexed(
         keys: ClosedRange<NeedleKey>, _ walk: inout Walk
-    ) throws(NeedleError) -> Tail {
+    ) throws(NeedleError) -> Unindexed {
         var keys = keys
         var changes: [NeedleKey: Change] = [:]
-        var scanner = try LiveScanner(self, from: mark.watermark)
+        var scanner = try LiveScanner(self, from: checkpoint.watermark)
         while true {
             switch try scanner.next() {
-            case nil: return Tail(changes: changes.sorted { $0.key < $1.key }[...], keys: keys)
+            case nil: return Unindexed(changes: changes.sorted { $0.key < $1.key }[...], keys: keys)
             case .damage(let damage):
                 guard !scanner.isUnfinishedWrite(damage) else { continue }
                 walk.findings.add(scanner.describe(damage))
@@ -148,7 +148,7 @@ extension IndexInspector {
                         offset: record.offset, size: record.header.size, isDeleted: isDelete)
                     changes[key] = Change(entry: entry, isDeleteOnly: isDelete)
                 }
-                guard changes.count > tailLimit else { continue }
+                guard changes.count > unindexedLimit else { continue }
                 let sorted = changes.keys.sorted()
                 let kept = (sorted.count - 1) * 3 / 4
                 keys = keys.lowerBound...sorted[kept]

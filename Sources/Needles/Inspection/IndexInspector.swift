@@ -69,12 +69,12 @@ public struct IndexInspector {
     let paths: VolumePaths
     let data: DataFile
     let index: NeedleIndex
-    let mark: Checkpoint
+    let checkpoint: Checkpoint
     let length: UInt64
     /// The reason why a server would rebuild this index, or `nil` if it matches the data file.
     let mismatch: String?
     /// The maximum number of unindexed keys held in memory; more keys require additional scans.
-    var tailLimit = 1 << 18
+    var unindexedLimit = 1 << 18
 
     /// Opens a volume's data file and newest index for reading.
     public init(directory: String, name: VolumeName) throws(NeedleError) {
@@ -118,13 +118,13 @@ public struct IndexInspector {
         self.paths = paths
         let data = try DataFile.open(file, of: paths.name, bases: nil)
         self.data = data
-        (index, mark) = try IndexInspector.newestIndex(of: data, paths, generations)
+        (index, checkpoint) = try IndexInspector.newestIndex(of: data, paths, generations)
         // Read the length after the checkpoint. Otherwise a running server could move the watermark
         // beyond the length that was read.
         length = try disk { () throws(DiskError) in try data.file.length() }
-        let fingerprint = try Volume.fingerprint(data, record: mark.lastRecord)
+        let fingerprint = try Volume.fingerprint(data, record: checkpoint.lastRecord)
         mismatch =
-            mark.watermark <= length + 8 && mark.fingerprint == fingerprint
+            checkpoint.watermark <= length + 8 && checkpoint.fingerprint == fingerprint
             ? nil : "the last record that \(index.path) covers is not the one in \(paths.data)"
     }
 
@@ -137,8 +137,10 @@ public struct IndexInspector {
             do throws(NeedleError) {
                 let index = try NeedleIndex(
                     volume: data.volume, path: paths.index(number), readOnly: true)
-                if let mark = try index.checkpoint(), mark.revision == data.superBlock.revision {
-                    return (index, mark)
+                if let checkpoint = try index.checkpoint(),
+                    checkpoint.revision == data.superBlock.revision
+                {
+                    return (index, checkpoint)
                 }
             } catch {
                 failure = failure ?? error
@@ -153,18 +155,18 @@ public struct IndexInspector {
 
     /// Returns whether the index knows of records that are missing from the data file.
     func showsLoss() throws(NeedleError) -> Bool {
-        guard mismatch == nil, mark.counts.damagedBytes == 0 else { return true }
+        guard mismatch == nil, checkpoint.counts.damagedBytes == 0 else { return true }
         // Recovery fills a lost end with zeros, which remain after the loss has been accepted.
         let shortest = data.length(size: 0)
-        guard mark.watermark >= data.firstLocalRecord + shortest else { return false }
-        return try data.isZero(from: mark.watermark - shortest, to: mark.watermark)
+        guard checkpoint.watermark >= data.firstLocalRecord + shortest else { return false }
+        return try data.isZero(from: checkpoint.watermark - shortest, to: checkpoint.watermark)
     }
 
     /// Computes statistics from the whole index and the records above the watermark.
     public func statistics() throws(NeedleError) -> Statistics {
         let tree = try index.statistics()
         var (entries, deleted, files) = (0, 0, 0)
-        var (live, maxKey) = (UInt64(0), mark.counts.maxKey)
+        var (live, maxKey) = (UInt64(0), checkpoint.counts.maxKey)
         let walk = try walk(keys: 0...NeedleKey.max) { batch throws(NeedleError) in
             entries += batch.count
             for item in batch {
@@ -181,8 +183,8 @@ public struct IndexInspector {
         }
         return Statistics(
             path: index.path, entries: entries, deleted: deleted, depth: tree.depth,
-            usedBytes: tree.usedBytes, liveBytes: live, watermark: mark.watermark,
-            dataLength: length, revision: mark.revision, maxKey: maxKey, files: files,
+            usedBytes: tree.usedBytes, liveBytes: live, watermark: checkpoint.watermark,
+            dataLength: length, revision: checkpoint.revision, maxKey: maxKey, files: files,
             unindexedRecords: walk.unindexedRecords, problems: walk.findings.problems)
     }
 

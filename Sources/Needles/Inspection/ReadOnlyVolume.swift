@@ -148,7 +148,7 @@ package struct ReadOnlyVolume {
                 guard try body(item) else { return }
             }
         }
-        if let tail = try damagedTail(), try !body(.damage(tail)) { return }
+        if let tail = try damagedEnd(), try !body(.damage(tail)) { return }
         var live = 0
         try forEachLiveEntry { _, _ in
             live += 1
@@ -208,7 +208,7 @@ package struct ReadOnlyVolume {
     }
 
     /// Describes any trailing bytes that an interrupted write does not explain.
-    private func damagedTail() throws(NeedleError) -> String? {
+    private func damagedEnd() throws(NeedleError) -> String? {
         guard state.counts.damagedBytes > 0, try !data.isZero(from: state.end, to: length) else {
             return nil
         }

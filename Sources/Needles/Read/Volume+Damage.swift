@@ -42,7 +42,7 @@ extension Volume {
                 guard state.generation === generation, state.watermark == watermark else {
                     return false
                 }
-                let newest = state.recent[key] ?? state.sealed?[key] ?? entry
+                let newest = state.recent[key] ?? state.flushing?[key] ?? entry
                 if newest.isSameRecord(as: entry) { state.damagedFiles[key] = file }
                 return true
             }

@@ -35,7 +35,7 @@ extension Volume {
     /// May wait for the disk when the index is not in memory.
     public func largestKey(below limit: NeedleKey) throws(NeedleError) -> NeedleKey {
         let (generation, recent) = state.withLock { state in
-            let keys = [state.recent, state.sealed ?? RecentMap()].lazy.map { table in
+            let keys = [state.recent, state.flushing ?? RecentMap()].lazy.map { table in
                 table.entries.lazy.map(\.key).filter { $0 < limit }.max() ?? 0
             }
             return (state.generation, keys.max() ?? 0)

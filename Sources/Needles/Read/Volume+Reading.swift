@@ -116,7 +116,7 @@ extension Volume {
     {
         let (generation, entry, isClosed, mayBeIndexed) = state.withLock { state in
             (
-                state.generation, state.recent[key] ?? state.sealed?[key], state.isClosed,
+                state.generation, state.recent[key] ?? state.flushing?[key], state.isClosed,
                 key <= state.largestIndexedKey
             )
         }

@@ -84,7 +84,7 @@ package struct OfflineReindex {
         let generations = paths.indexGenerations()
         let old = try soundIndex(generations)
         defer { old?.index.close() }
-        try data.checkSuperBlock(length: length, index: old?.mark)
+        try data.checkSuperBlock(length: length, index: old?.checkpoint)
         let number = (generations.first ?? 0) + 1
         var report = Report()
         let index = try NeedleIndex(volume: data.volume, path: paths.index(number))
@@ -98,14 +98,15 @@ package struct OfflineReindex {
         report.damages = walk.damages
         report.hasUnknownDamage = unknown > 0
         guard unknown == 0 || acceptsLoss else { return report }
-        builder.counts.damagedBytes = max(unknown, old?.mark.counts.damagedBytes ?? 0)
-        builder.counts.wasRebuiltOverGap = unknown > 0 || old?.mark.counts.wasRebuiltOverGap == true
-        builder.counts.maxKey = max(builder.counts.maxKey, old?.mark.counts.maxKey ?? 0)
-        var mark = try builder.checkpoint(at: walk.end)
-        mark.isDamaged = unknown > 0 || old?.mark.isDamaged == true
+        builder.counts.damagedBytes = max(unknown, old?.checkpoint.counts.damagedBytes ?? 0)
+        builder.counts.wasRebuiltOverGap =
+            unknown > 0 || old?.checkpoint.counts.wasRebuiltOverGap == true
+        builder.counts.maxKey = max(builder.counts.maxKey, old?.checkpoint.counts.maxKey ?? 0)
+        var checkpoint = try builder.checkpoint(at: walk.end)
+        checkpoint.isDamaged = unknown > 0 || old?.checkpoint.isDamaged == true
         // The index must never be durable ahead of the data.
         try disk { () throws(DiskError) in try data.file.sync() }
-        try builder.flush(mark, damaged: try walk.stillDamaged(builder))
+        try builder.flush(checkpoint, damaged: try walk.stillDamaged(builder))
         try index.forEach { (_, entry) throws(NeedleError) in
             if entry?.isDeleted == false { report.files += 1 }
         }
@@ -116,13 +117,15 @@ package struct OfflineReindex {
     /// The newest index that verifies and belongs to this revision of the data file.
     private func soundIndex(
         _ generations: [UInt64]
-    ) throws(NeedleError) -> (index: NeedleIndex, mark: Checkpoint)? {
+    ) throws(NeedleError) -> (index: NeedleIndex, checkpoint: Checkpoint)? {
         for number in generations {
             do throws(NeedleError) {
                 let index = try NeedleIndex.openVerified(
                     volume: data.volume, path: paths.index(number))
-                if let mark = try index.checkpoint(), mark.revision == data.superBlock.revision {
-                    return (index, mark)
+                if let checkpoint = try index.checkpoint(),
+                    checkpoint.revision == data.superBlock.revision
+                {
+                    return (index, checkpoint)
                 }
             } catch {
                 guard case .index = error else { throw error }
@@ -135,15 +138,15 @@ package struct OfflineReindex {
     ///
     /// - Returns: The number of damaged or missing bytes whose content is still unknown.
     private mutating func recover(
-        from old: (index: NeedleIndex, mark: Checkpoint)?, _ walk: inout Recovery.Walk,
+        from old: (index: NeedleIndex, checkpoint: Checkpoint)?, _ walk: inout Recovery.Walk,
         _ builder: inout IndexBuilder
     ) throws(NeedleError) -> UInt64 {
-        if walk.unexplainedTail > 0 {
+        if walk.unexplainedEnd > 0 {
             walk.damages.append(
                 "volume \(data.volume): at offset \(walk.end) expected a needle, found "
-                    + "\(walk.tailReason); no needle follows")
+                    + "\(walk.endReason); no needle follows")
         }
-        let covered = max(walk.end, old?.mark.watermark ?? 0)
+        let covered = max(walk.end, old?.checkpoint.watermark ?? 0)
         var cutOff: UInt64 = 0
         try legacy?.forEachRow { (row) throws(NeedleError) in
             guard !row.isDelete, row.offset >= covered else { return }
@@ -163,25 +166,25 @@ package struct OfflineReindex {
                 "volume \(data.volume): its .idx names records from offset \(covered) on, which "
                     + "the data file lacks")
         }
-        let unknown = walk.gapBytes() + walk.unexplainedTail + cutOff
-        guard let (index, mark) = old else { return unknown }
-        guard mark.watermark <= length + 8 else {
+        let unknown = walk.gapBytes() + walk.unexplainedEnd + cutOff
+        guard let (index, checkpoint) = old else { return unknown }
+        guard checkpoint.watermark <= length + 8 else {
             walk.damages.append(
                 "volume \(data.volume): the data file has \(length) bytes, and its index shows "
-                    + "that it had \(mark.watermark)")
-            return unknown + mark.watermark - length
+                    + "that it had \(checkpoint.watermark)")
+            return unknown + checkpoint.watermark - length
         }
         guard try recovery.salvage(index, &walk, into: &builder) else { return unknown }
-        guard walk.end < mark.watermark else {
-            return walk.gapBytes(behind: mark.watermark) + walk.unexplainedTail + cutOff
+        guard walk.end < checkpoint.watermark else {
+            return walk.gapBytes(behind: checkpoint.watermark) + walk.unexplainedEnd + cutOff
         }
-        if walk.unexplainedTail == 0 {
+        if walk.unexplainedEnd == 0 {
             walk.damages.append(
-                "volume \(data.volume): the records from offset \(walk.end) to \(mark.watermark) "
+                "volume \(data.volume): the records from offset \(walk.end) to \(checkpoint.watermark) "
                     + "are missing")
         }
         // A new record must not reuse the offset of a lost one.
-        walk.end = mark.watermark
+        walk.end = checkpoint.watermark
         return try cutOff + (data.isZero(from: walk.end, to: length) ? 0 : length - walk.end)
     }
 

@@ -10,14 +10,14 @@ extension Recovery {
         /// The end offset of the last record.
         var end: UInt64
         /// Why the walk ended before the file did.
-        var tailReason = ""
+        var endReason = ""
         /// The number of invalid bytes after the last record.
         ///
         /// It is 0 if the file merely ends in the middle of a record.
-        var unexplainedTail: UInt64 = 0
+        var unexplainedEnd: UInt64 = 0
         /// The number of trailing bytes that a crash cannot explain; they may hide acknowledged
         /// writes.
-        var lostTail: UInt64 = 0
+        var lostEnd: UInt64 = 0
         /// The number of trailing zeros, from preallocation or an append lost in a power failure.
         var zeros: UInt64 = 0
         /// One message for each damaged range.
@@ -102,7 +102,7 @@ extension Recovery {
         else { return nil }
         return DamagedLast(
             file: FileID(volume: data.volume, key: header.id, cookie: header.cookie),
-            offset: walk.end, found: walk.tailReason)
+            offset: walk.end, found: walk.endReason)
     }
 
     /// Adds the whole data file to `builder`; its damaged records count as acknowledged.
@@ -164,13 +164,13 @@ extension Recovery {
             walk.unreadable.append(range)
             noteGap(range, reason, &walk)
         case .gap:
-            (walk.tailReason, walk.unexplainedTail) = (reason, bytes)
+            (walk.endReason, walk.unexplainedEnd) = (reason, bytes)
             guard isOwn else { return }
-            walk.lostTail = bytes
+            walk.lostEnd = bytes
             walk.damages.append(
                 "\(found); no needle follows, and an interrupted write does not explain it")
         case .torn(let isCutShort):
-            (walk.tailReason, walk.unexplainedTail) = (reason, isCutShort ? 0 : bytes)
+            (walk.endReason, walk.unexplainedEnd) = (reason, isCutShort ? 0 : bytes)
         case .zeros:
             walk.zeros = bytes
         }

@@ -25,7 +25,7 @@ struct Recovery {
     /// rebuild.
     ///
     /// The mismatch may mean that the end of the data file was lost or damaged.
-    private var outdated: (number: UInt64, index: NeedleIndex, mark: Checkpoint)?
+    private var outdated: (number: UInt64, index: NeedleIndex, checkpoint: Checkpoint)?
     /// The size of an offset in SeaweedFS's `.idx`, according to the volume's settings file
     /// (`.vif`).
     private(set) var offsetWidth: OffsetWidth?
@@ -59,7 +59,7 @@ struct Recovery {
         if let found = try stateFromIndex(data, length) {
             state = found
         } else {
-            try data.checkSuperBlock(length: length, index: outdated?.mark)
+            try data.checkSuperBlock(length: length, index: outdated?.checkpoint)
             state = try rebuilt(data, length, info)
         }
         apply(info, isWritable: isWritable, to: &state)
@@ -120,10 +120,10 @@ struct Recovery {
         _ data: DataFile, _ length: UInt64
     ) throws(NeedleError) -> Volume.State? {
         for number in generations {
-            guard let (index, mark) = try usableIndex(number, data, length) else { continue }
+            guard let (index, checkpoint) = try usableIndex(number, data, length) else { continue }
             for other in generations where other != number { paths.removeIndex(other) }
             let generation = Volume.Generation(number: number, data: data, index: index)
-            return try scanTail(generation, mark, length)
+            return try scanUnindexed(generation, checkpoint, length)
         }
         return nil
     }
@@ -138,24 +138,25 @@ struct Recovery {
     ) throws(NeedleError) -> (NeedleIndex, Checkpoint)? {
         do throws(NeedleError) {
             let index = try NeedleIndex.openVerified(volume: volume, path: paths.index(number))
-            guard let mark = try index.checkpoint() else {
+            guard let checkpoint = try index.checkpoint() else {
                 report.notes.append("index generation \(number) is incomplete")
                 index.close()
                 return nil
             }
-            let fingerprint = try Volume.fingerprint(data, record: mark.lastRecord)
-            guard mark.revision == data.superBlock.revision, mark.watermark <= length + 8,
-                mark.watermark >= data.baseSize, mark.fingerprint == fingerprint
+            let fingerprint = try Volume.fingerprint(data, record: checkpoint.lastRecord)
+            guard checkpoint.revision == data.superBlock.revision,
+                checkpoint.watermark <= length + 8,
+                checkpoint.watermark >= data.baseSize, checkpoint.fingerprint == fingerprint
             else {
                 report.notes.append("index generation \(number) belongs to a different data file")
-                if outdated == nil, mark.revision == data.superBlock.revision {
-                    outdated = (number, index, mark)
+                if outdated == nil, checkpoint.revision == data.superBlock.revision {
+                    outdated = (number, index, checkpoint)
                 } else {
                     index.close()
                 }
                 return nil
             }
-            return (index, mark)
+            return (index, checkpoint)
         } catch {
             guard case .index = error else { throw error }
             report.notes.append("index generation \(number) cannot be used: \(error)")
@@ -164,28 +165,29 @@ struct Recovery {
     }
 
     /// Reads the records above the watermark.
-    private mutating func scanTail(
-        _ generation: Volume.Generation, _ mark: Checkpoint, _ length: UInt64
+    private mutating func scanUnindexed(
+        _ generation: Volume.Generation, _ checkpoint: Checkpoint, _ length: UInt64
     ) throws(NeedleError) -> Volume.State {
-        var builder = IndexBuilder(index: generation.index, data: generation.data, from: mark)
+        var builder = IndexBuilder(index: generation.index, data: generation.data, from: checkpoint)
         builder.digest = try? generation.index.volumeDigest()
-        let cursor = try RecordCursor(generation.data, to: length, indexedTo: mark, paths, on: disk)
+        let cursor = try RecordCursor(
+            generation.data, to: length, indexedTo: checkpoint, paths, on: disk)
         let walk = try walk(cursor, into: &builder)
         // Set the damage count instead of adding to it. Every startup finds the same unreadable
         // bytes at the end of the file, until a write truncates them.
-        if walk.lostTail > mark.counts.damagedBytes {
-            builder.counts.damagedBytes = walk.lostTail
-            var noted = mark
-            noted.counts.damagedBytes = walk.lostTail
+        if walk.lostEnd > checkpoint.counts.damagedBytes {
+            builder.counts.damagedBytes = walk.lostEnd
+            var noted = checkpoint
+            noted.counts.damagedBytes = walk.lostEnd
             // Persist the loss before the tail is truncated. Errors are ignored, so that the volume
             // still opens on a full or read-only disk.
             try? generation.index.commit([], noted, volumeDigest: generation.index.volumeDigest())
         }
         builder.counts.damagedBytes += walk.gapBytes()
-        if mark.watermark < length { try makeDurable(generation.data, walk) }
-        report.scannedBytes += length - min(mark.watermark, length) - walk.zeros
+        if checkpoint.watermark < length { try makeDurable(generation.data, walk) }
+        report.scannedBytes += length - min(checkpoint.watermark, length) - walk.zeros
         var state = Volume.State(
-            generation: generation, end: walk.end, watermark: mark.watermark,
+            generation: generation, end: walk.end, watermark: checkpoint.watermark,
             counts: builder.counts, replication: generation.data.superBlock.replication,
             nextGeneration: generation.number + 1)
         for (key, entry) in builder.pending { state.recent.set(key, entry) }
@@ -195,11 +197,12 @@ struct Recovery {
         state.restoreDamage(builder)
         // If the data file has not grown since a complete checkpoint, any `.idx` is weed's own
         // export, and does not count as another program's (foreign) file.
-        let isSame = mark.isComplete && walk.end == mark.watermark
+        let isSame = checkpoint.isComplete && walk.end == checkpoint.watermark
         prepare(&state, walk, length, isForeign: !isSame)
-        if mark.isDamaged {
+        if checkpoint.isDamaged {
             state.freezeForDamage(
-                "damage was found when the index was built (\(mark.counts.damagedBytes) bytes)")
+                "damage was found when the index was built (\(checkpoint.counts.damagedBytes) bytes)"
+            )
         }
         return state
     }
@@ -292,19 +295,20 @@ struct Recovery {
         }
         let generation = Volume.Generation(number: number, data: data, index: index)
         report.scannedBytes += length - min(walk.start, length) - walk.zeros
-        builder.counts.damagedBytes = walk.gapBytes() + (isWholeFile ? walk.unexplainedTail : 0)
+        builder.counts.damagedBytes = walk.gapBytes() + (isWholeFile ? walk.unexplainedEnd : 0)
         // Record the damage in the checkpoint, because the next startup will not rescan the file.
         var isDamaged = isWholeFile && !walk.gaps.isEmpty
         builder.counts.wasRebuiltOverGap = builder.counts.damagedBytes > 0 && isWholeFile
         if legacy == nil { builder.counts.gapEnd = walk.gaps.last?.upperBound ?? 0 }
         if let outdated, try salvage(outdated.index, &walk, into: &builder) {
-            isDamaged = try keepExtent(of: outdated.mark, data, length, &walk, &builder)
-            builder.counts.wasRebuiltOverGap = isDamaged || outdated.mark.counts.wasRebuiltOverGap
-            builder.counts.gapEnd = outdated.mark.counts.doubtfulEnd
+            isDamaged = try keepExtent(of: outdated.checkpoint, data, length, &walk, &builder)
+            builder.counts.wasRebuiltOverGap =
+                isDamaged || outdated.checkpoint.counts.wasRebuiltOverGap
+            builder.counts.gapEnd = outdated.checkpoint.counts.doubtfulEnd
         }
         try makeDurable(data, walk)
-        var mark = try builder.checkpoint(at: walk.end)
-        mark.isDamaged = isDamaged
+        var checkpoint = try builder.checkpoint(at: walk.end)
+        checkpoint.isDamaged = isDamaged
         var state = Volume.State(
             generation: generation, end: walk.end, watermark: walk.end, counts: builder.counts,
             replication: data.superBlock.replication, nextGeneration: number + 1)
@@ -315,7 +319,7 @@ struct Recovery {
         // start.
         if builder.counts.files == 0, state.replication != .single { builder.digest = Digest() }
         state.tally = builder.digest.map(DigestTally.init(complete:))
-        try builder.flush(mark, damaged: state.damagedFiles)
+        try builder.flush(checkpoint, damaged: state.damagedFiles)
         if let outdated { paths.removeIndex(outdated.number) }
         // Without an index, a damaged last record cannot be distinguished from a torn write.
         if isWholeFile { state.damagedLast = try damagedLast(data, walk, length) }
@@ -333,23 +337,23 @@ struct Recovery {
     ///
     /// - Returns: Whether the caller must make the volume read-only because of damage.
     private func keepExtent(
-        of mark: Checkpoint, _ data: DataFile, _ length: UInt64, _ walk: inout Walk,
+        of checkpoint: Checkpoint, _ data: DataFile, _ length: UInt64, _ walk: inout Walk,
         _ builder: inout IndexBuilder
     ) throws(NeedleError) -> Bool {
-        let unknown = walk.gapBytes(behind: mark.watermark)
-        builder.counts.damagedBytes = mark.counts.damagedBytes + unknown
-        builder.counts.maxKey = max(builder.counts.maxKey, mark.counts.maxKey)
-        builder.counts.lastAppend = max(builder.counts.lastAppend, mark.counts.lastAppend)
-        guard walk.end < mark.watermark else { return mark.isDamaged || unknown > 0 }
-        (walk.end, walk.zeros) = (mark.watermark, 0)
-        guard length + 8 < mark.watermark else { return mark.isDamaged || unknown > 0 }
-        builder.counts.damagedBytes += mark.watermark - length
+        let unknown = walk.gapBytes(behind: checkpoint.watermark)
+        builder.counts.damagedBytes = checkpoint.counts.damagedBytes + unknown
+        builder.counts.maxKey = max(builder.counts.maxKey, checkpoint.counts.maxKey)
+        builder.counts.lastAppend = max(builder.counts.lastAppend, checkpoint.counts.lastAppend)
+        guard walk.end < checkpoint.watermark else { return checkpoint.isDamaged || unknown > 0 }
+        (walk.end, walk.zeros) = (checkpoint.watermark, 0)
+        guard length + 8 < checkpoint.watermark else { return checkpoint.isDamaged || unknown > 0 }
+        builder.counts.damagedBytes += checkpoint.watermark - length
         walk.damages.insert(
             "volume \(volume): the data file has \(length) bytes, and its index shows that it had "
-                + "\(mark.watermark)", at: 0)
+                + "\(checkpoint.watermark)", at: 0)
         do throws(DiskError) {
             let zero: [UInt8] = [0]
-            try unsafe data.file.write(zero.span.bytes, at: mark.watermark - 1)
+            try unsafe data.file.write(zero.span.bytes, at: checkpoint.watermark - 1)
         } catch {
             guard error.isPermission || error.code == DiskError.badDescriptor else {
                 throw NeedleError(error)
@@ -374,7 +378,7 @@ struct Recovery {
         if walk.end + walk.zeros < length {
             report.notes.append(
                 "\(length - walk.end) trailing bytes after the last complete needle, at offset "
-                    + "\(walk.end): \(walk.tailReason); they are saved to a file and truncated "
+                    + "\(walk.end): \(walk.endReason); they are saved to a file and truncated "
                     + "before the next write")
         }
         for damage in walk.damages { report.damages.append(damage) }

@@ -22,9 +22,9 @@ struct LiveScanner {
         _ volume: IndexInspector, from start: UInt64, waitsForWriter: Bool = false
     ) throws(NeedleError) {
         cursor = try RecordCursor(
-            volume.data, from: start, to: volume.length, indexedTo: volume.mark, volume.paths,
+            volume.data, from: start, to: volume.length, indexedTo: volume.checkpoint, volume.paths,
             on: PosixDisk())
-        watermark = volume.mark.watermark
+        watermark = volume.checkpoint.watermark
         self.waitsForWriter = waitsForWriter
     }
 

@@ -74,7 +74,7 @@ public struct StoreConfiguration: Sendable {
     /// Whether the store keeps an ``Inventory``, which detects a lost or replaced directory.
     package var keepsInventory = false
     /// Whether the store's owner serves SeaweedFS's shards, which are otherwise reported as unserved.
-    package var servesSeaweedFSShards = false
+    package var servesUnconvertedShards = false
     /// How long a disk operation may take before its directory counts as stalled.
     ///
     /// If this is `nil`, stalls are not detected. If it is set, status and capacity queries and

@@ -129,7 +129,7 @@ extension VolumeStore {
                 guard let dot = file.lastIndex(of: ".") else { continue }
                 let (base, ending) = (file[..<dot], file[file.index(after: dot)...])
                 if ending.hasPrefix("ec"), ending.count == 4, UInt8(ending.dropFirst(2)) != nil {
-                    if !configuration.servesSeaweedFSShards { note(base, directory, .shards(1)) }
+                    if !configuration.servesUnconvertedShards { note(base, directory, .shards(1)) }
                 } else if ending == "vif", let name = VolumeName(baseName: String(base)),
                     !served.contains(name.id),
                     let info = VolumeInfoFile(

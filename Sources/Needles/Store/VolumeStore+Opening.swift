@@ -23,7 +23,7 @@ extension VolumeStore {
             }
         }
         space.measureAll()
-        if configuration.servesSeaweedFSShards {
+        if configuration.servesUnconvertedShards {
             found = removingEmptyDataFiles(of: found, files: files)
         }
         noteUnserved(files, served: Set(found.map(\.1.id)))

@@ -252,15 +252,15 @@ struct CopyCheck {
             endsDamaged = true
         }
         if endsDamaged { end = try builder.appendTerminator(at: end, time: time) }
-        var mark = try builder.checkpoint(at: end)
-        mark.isDamaged = isReadOnly
-        mark.isComplete = true
+        var checkpoint = try builder.checkpoint(at: end)
+        checkpoint.isDamaged = isReadOnly
+        checkpoint.isComplete = true
         let (file, length) = (data.file, end)
         try disk { () throws(DiskError) in
             try file.truncate(to: length)
             try file.sync()
         }
-        try builder.flush(mark)
+        try builder.flush(checkpoint)
         builder.index.close()
     }
 

@@ -192,7 +192,7 @@ extension Volume {
             try DataFileWriter.write(file, volume: paths.name.id, now: environment.now(), fill)
             try file.sync()
             try disk.replaceFile(paths.info, in: paths.directory, with: VolumeInfoFile.initial)
-            try VolumeHold.mark(paths, on: disk)
+            try VolumeHold.createHoldFile(paths, on: disk)
             try disk.rename(paths.incoming, to: paths.data)
             try paths.syncDirectories(disk)
             return try open(

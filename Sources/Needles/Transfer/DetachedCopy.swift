@@ -70,7 +70,7 @@ package final class DetachedCopy: Sendable {
     }
 
     /// Returns the last `count` received bytes, or all if there are fewer.
-    package func tail(_ count: Int) throws(NeedleError) -> [UInt8] {
+    package func lastBytes(_ count: Int) throws(NeedleError) -> [UInt8] {
         let length = try end() - start
         let count = min(UInt64(count), length)
         return try DataSnapshot(file, length: length).read(at: length - count, count: Int(count))

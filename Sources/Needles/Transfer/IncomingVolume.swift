@@ -157,7 +157,9 @@ public final class IncomingVolume: Sendable {
             try environment.disk.replaceFile(
                 paths.info, in: paths.directory, with: info ?? VolumeInfoFile.initial)
             try environment.disk.remove(paths.replica)
-            if hold != .none, older == nil { try VolumeHold.mark(paths, on: environment.disk) }
+            if hold != .none, older == nil {
+                try VolumeHold.createHoldFile(paths, on: environment.disk)
+            }
             try environment.disk.rename(paths.incoming, to: paths.data)
             try paths.syncDirectories(environment.disk)
             try check?.installIndex()
@@ -183,7 +185,7 @@ public final class IncomingVolume: Sendable {
             try approve(older, volume)
             guard hold != .none else { return }
             try disk { () throws(DiskError) in
-                try VolumeHold.mark(older.paths, on: environment.disk)
+                try VolumeHold.createHoldFile(older.paths, on: environment.disk)
             }
         }
         isServed.store(true, ordering: .releasing)

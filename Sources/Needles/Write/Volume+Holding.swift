@@ -39,7 +39,7 @@ extension Volume {
         try disk { () throws(DiskError) in
             // A volume on a read-only file system accepts no changes anyway.
             guard !environment.disk.isReadOnly(at: paths.directory) else { return }
-            try VolumeHold.mark(paths, on: environment.disk)
+            try VolumeHold.createHoldFile(paths, on: environment.disk)
         }
         held.store(VolumeHold.sealed.rawValue, ordering: .sequentiallyConsistent)
         changeSignal.raise()
@@ -50,9 +50,9 @@ extension Volume {
     /// Writes the marker file without changing ``hold``, so that the volume next opens sealed.
     ///
     /// Blocks. Does nothing in a directory that cannot be written.
-    package func mark() throws(NeedleError) {
+    package func sealAtNextOpen() throws(NeedleError) {
         do throws(DiskError) {
-            try VolumeHold.mark(paths, on: environment.disk)
+            try VolumeHold.createHoldFile(paths, on: environment.disk)
         } catch {
             guard error.isPermission else { throw NeedleError(error) }
         }
@@ -91,7 +91,7 @@ extension Volume {
 
 extension VolumeHold {
     /// Durably creates the marker file of a sealed volume.
-    static func mark(_ paths: VolumePaths, on disk: any Disk) throws(DiskError) {
+    static func createHoldFile(_ paths: VolumePaths, on disk: any Disk) throws(DiskError) {
         if !disk.exists(paths.held) { try disk.open(paths.held, .createOrTruncate).sync() }
         // Sync even if the file existed, because an earlier attempt may have failed here.
         try disk.syncDirectory(paths.directory)

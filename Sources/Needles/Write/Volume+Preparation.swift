@@ -29,7 +29,7 @@ extension Volume {
         }
         guard let preparation else { return }
         if preparation.fileLength > end {
-            try truncateTail(generation.data, at: end, length: preparation.fileLength)
+            try truncateTornEnd(generation.data, at: end, length: preparation.fileLength)
         }
         if !preparation.staleFiles.isEmpty {
             if preparation.isForeign {
@@ -51,7 +51,7 @@ extension Volume {
     }
 
     /// Truncates the bytes after the last needle, saving them first unless they are all zeros.
-    private func truncateTail(
+    private func truncateTornEnd(
         _ data: DataFile, at end: UInt64, length: UInt64
     ) throws(NeedleError) {
         if try !data.isZero(from: end, to: length) {

@@ -106,7 +106,7 @@ extension Volume {
             if let readOnly = state.restrictions.effective, !readOnly.canDelete {
                 return .readOnly(id, reason: readOnly.reason)
             }
-            let outside = state.recent.count + (state.sealed?.count ?? 0)
+            let outside = state.recent.count + (state.flushing?.count ?? 0)
             if outside > Volume.maximumRecentEntries { return .overloaded(id) }
             return nil
         }

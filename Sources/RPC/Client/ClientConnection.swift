@@ -13,9 +13,6 @@ final class ClientConnection: HTTP2Connection {
     private(set) var lossReason = "the connection was lost"
     private var hasReceived = false
 
-    /// The error that ends long-lived streams after a TLS change, so that their callers reconnect.
-    static let outdatedError = RPCError(code: .unavailable, message: "the TLS settings changed")
-
     init(
         _ connection: Connection, to address: PeerAddress, silence: KeepaliveSettings,
         _ channel: ClientChannel
@@ -52,7 +49,7 @@ final class ClientConnection: HTTP2Connection {
         super.closed(error)
     }
 
-    override func outdated() { replace(because: ClientConnection.outdatedError) }
+    override func outdated() { replace(because: RPCError.outdatedTLS) }
 
     /// Handles a name that no longer has this connection's address.
     ///

@@ -5,7 +5,7 @@ package import WireMessages
 extension ShardOperation {
     private enum Code: UInt32 {
         case write = 1
-        case verify, remove, extract, seal
+        case verify, remove, extract, freeze
     }
 
     /// Decodes an operation, and rejects values that this release does not know.
@@ -45,7 +45,7 @@ extension ShardOperation {
                     volume: volume, diskType: message.diskType,
                     encoding: try known(encoding, "encoding"), sources: sources,
                     acceptsLoss: message.acceptsLoss))
-        case .seal: self = .seal(volume, as: id.encoding)
+        case .freeze: self = .freeze(volume, as: id.encoding)
         }
     }
 
@@ -73,9 +73,9 @@ extension ShardOperation {
             (code, message.acceptsLoss) = (.extract, extraction.acceptsLoss)
             (message.diskType, message.encoding) = (extraction.diskType, extraction.encoding.bytes)
             message.sources = extraction.sources.map(\.message)
-        case .seal(let volume, let encoding):
+        case .freeze(let volume, let encoding):
             name(volume, encoding)
-            code = .seal
+            code = .freeze
         }
         message.action = code.rawValue
         return message

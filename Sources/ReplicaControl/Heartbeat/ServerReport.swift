@@ -49,13 +49,13 @@ public struct ServerReport: Sendable, Equatable {
     /// Whether the server can store shards and thin replicas.
     package var storesShards = false
     package var shards = ShardTable()
-    package var seaweedFSShards: [SeaweedFSShardEntry] = []
+    package var unconvertedShards: [UnconvertedShardEntry] = []
     /// Why each volume that is or was on the server is missing from ``volumes``.
     package var absences: [VolumeID: Absence] = [:]
     /// Why the server cannot replicate writes to other servers, by their `host:port`.
     package var peerFailures: [String: String] = [:]
     /// Short hashes of the server's write-token keys, by which the leader detects mismatched keys.
-    package var keyMarks: [UInt32] = []
+    package var keyHashes: [UInt32] = []
     /// Whether the server's last reload of its security settings failed.
     package var hasFailedReload = false
     package var clock = ClockStatus()

@@ -15,7 +15,7 @@ package enum ShardOperation: Sendable, Hashable {
     /// Durably stops deletes in the server's SeaweedFS shards of a volume, before their conversion.
     ///
     /// The reply and later heartbeats list them as shards of the given encoding.
-    case seal(VolumeName, as: EncodingID)
+    case freeze(VolumeName, as: EncodingID)
 }
 
 /// Specifies which shards to write, and from what.
@@ -69,7 +69,7 @@ package struct ShardExtraction: Sendable, Hashable {
 /// A server's response to a ``ShardOperation``.
 package struct ShardReply: Sendable, Hashable {
     package var encoding: Encoding?
-    /// The server's own shards that were verified or sealed.
+    /// The server's own shards that were verified or frozen.
     package var shards: [ShardStatus] = []
     /// The number of files that an extraction could not restore.
     package var lostFiles: UInt64 = 0

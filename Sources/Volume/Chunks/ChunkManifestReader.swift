@@ -2,6 +2,7 @@ internal import Bytes
 internal import Model
 internal import Needles
 internal import Platform
+import Shards
 import Replication
 internal import Sockets
 
@@ -38,24 +39,24 @@ struct LocalChunkFetcher: ChunkFetcher {
     private let store: VolumeStore
     private let replicas: ReplicaHost
     private let directories: Directories
-    private let seaweedFS: SeaweedFSService
+    private let unconverted: UnconvertedService
     private let remote: PeerReader?
 
     /// Creates a fetcher; without `remote`, only local chunks are found.
     init(
         store: VolumeStore, replicas: ReplicaHost, directories: Directories,
-        seaweedFS: SeaweedFSService, remote: PeerReader?
+        unconverted: UnconvertedService, remote: PeerReader?
     ) {
         self.store = store
         self.replicas = replicas
         self.directories = directories
-        self.seaweedFS = seaweedFS
+        self.unconverted = unconverted
         self.remote = remote
     }
 
     func open(_ chunk: FileID, on loop: Loop, then: @escaping ChunkCompletion) {
         guard let volume = store.volume(chunk.volume) else {
-            if let shards = seaweedFS.host.volume(chunk.volume) {
+            if let shards = unconverted.host.volume(chunk.volume) {
                 return open(chunk, in: shards, loop, then)
             }
             guard let remote else { return then(.failure(absence(of: chunk))) }
@@ -96,10 +97,10 @@ struct LocalChunkFetcher: ChunkFetcher {
     }
 
     private func open(
-        _ chunk: FileID, in shards: SeaweedFSVolume, _ loop: Loop,
+        _ chunk: FileID, in shards: UnconvertedVolume, _ loop: Loop,
         _ then: @escaping ChunkCompletion
     ) {
-        let pool = seaweedFS.pool
+        let pool = unconverted.pool
         let find = { @Sendable in
             try Self.find(chunk) { try shards.read(chunk.key, cookie: chunk.cookie) }
         }
@@ -224,7 +225,8 @@ struct LocalChunkFetcher: ChunkFetcher {
     private func isHere(_ chunk: FileID) -> Bool? {
         switch store.lookup(chunk.volume) {
         case .absent, .outOfReach:
-            return (try? seaweedFS.host.volume(chunk.volume)?.lists(chunk.key)) == true ? true : nil
+            return (try? unconverted.host.volume(chunk.volume)?.lists(chunk.key)) == true
+                ? true : nil
         // The index is unavailable, so leave any error to the read.
         case .opening, .failed: return true
         case .open(let volume):

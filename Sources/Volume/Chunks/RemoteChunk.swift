@@ -50,7 +50,7 @@ final class ChunkServers {
         var request = ClientRequest(
             address: location,
             head: ClientRequest.head(
-                method, "/\(chunk)?\(Forwarding.mark)", to: location, headers: headers))
+                method, "/\(chunk)?\(Forwarding.hopParameter)", to: location, headers: headers))
         (request.isHead, request.isForClient) = (method == "HEAD", true)
         request.timeout = isImpatient ? SilentPeers.timeout : ReplicaUpload.timeout
         reader.client.send(request, on: loop) { [self] result in

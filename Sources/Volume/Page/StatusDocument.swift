@@ -1,7 +1,7 @@
 import Model
 import Needles
 import ReplicaControl
-import Replication
+import Shards
 import Synchronization
 
 /// Produces the `/status` response in pieces, so that its memory does not grow with the volumes.
@@ -71,7 +71,7 @@ struct StatusDocument: Sendable {
         switch part {
         case .head:
             writeHead(of: service.store)
-            let unconverted = service.seaweedFS.host.entries.reduce(0) { $0 + $1.sizes.count }
+            let unconverted = service.unconverted.host.entries.reduce(0) { $0 + $1.sizes.count }
             if unconverted > 0 { json.field("SeaweedFSShardCount", unconverted) }
             if hasShards { beginArray("Shards") }
             part = .shards

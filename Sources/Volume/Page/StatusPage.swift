@@ -20,7 +20,7 @@ enum StatusPage {
             healthIssues: service.missingVolumeIssues + service.healthIssues(directories, volumes)
                 + shards.issues + [scrub.issue].compactMap(\.self),
             verdict: volumes.isEmpty && shards.isEmpty
-                ? (shards.seaweedFSCount > 0
+                ? (shards.unconvertedCount > 0
                     ? "This server has only SeaweedFS's shards" : "No volumes yet")
                 : "The \(volumes.isEmpty ? "shards" : "replicas") on this server are healthy",
             summary: masters(service), sections: [],
@@ -41,8 +41,8 @@ enum StatusPage {
             ("Reads since startup", requests(service.counters.reads)),
             ("Writes since startup", requests(service.counters.writes)),
         ]
-        if shards.seaweedFSCount > 0 {
-            page.facts.append(("SeaweedFS shards", HTML.number(shards.seaweedFSCount)))
+        if shards.unconvertedCount > 0 {
+            page.facts.append(("SeaweedFS shards", HTML.number(shards.unconvertedCount)))
         }
         let phases = service.phases
         let table = Table<VolumeInfo>.volumes(

@@ -2,6 +2,7 @@ import Access
 public import Log
 import Model
 import Platform
+public import MasterClient
 public import RPC
 public import Sockets
 

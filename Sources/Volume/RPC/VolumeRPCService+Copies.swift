@@ -26,7 +26,7 @@ extension VolumeRPCService {
     ) async throws {
         let id = request.volumeID
         if request.isEcVolume {
-            return try await SeaweedFSRPCService(server: self).copyFile(request, to: response)
+            return try await UnconvertedRPCService(server: self).copyFile(request, to: response)
         }
         if context.isSeaweedFS, request.ext == ".idx", service.store.volume(id) == nil {
             throw ToolGuard.unverifiable(id)

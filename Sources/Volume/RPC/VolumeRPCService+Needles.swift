@@ -64,7 +64,7 @@ extension VolumeRPCService {
             }
             if let volume = service.store.volume(id.volume) {
                 result.size = try await delete(id, volume, skipsCookie: skipsCookie)
-            } else if let size = try await deleteInSeaweedFSShards(id, skipsCookie: skipsCookie) {
+            } else if let size = try await deleteInUnconvertedShards(id, skipsCookie: skipsCookie) {
                 result.size = size
             } else {
                 let absence = await service.writePath.forwarder.confirmedAbsence(of: id.volume)
@@ -159,9 +159,11 @@ extension VolumeRPCService {
     }
 
     /// Deletes one file and returns its size, or `nil` unless SeaweedFS's shards serve it here.
-    private func deleteInSeaweedFSShards(_ id: FileID, skipsCookie: Bool) async throws -> UInt32? {
+    private func deleteInUnconvertedShards(_ id: FileID, skipsCookie: Bool) async throws -> UInt32?
+    {
         let mutation = Mutation(.delete, id)
-        let outcome = try await service.seaweedFS.delete(mutation, skipsCookie: skipsCookie) { _ in
+        let outcome = try await service.unconverted.delete(mutation, skipsCookie: skipsCookie) {
+            _ in
             if skipsCookie { return nil }
             throw DeleteRefusal(status: 406, text: WriteHandler.manifestInBatch)
         }

@@ -68,7 +68,7 @@ extension VolumeRPCService {
         let id = info.volumeID
         guard !info.isEcVolume else {
             throw RPCError(
-                code: .unimplemented, message: "volume \(id): \(SeaweedFSRPCService.refusal)")
+                code: .unimplemented, message: "volume \(id): \(UnconvertedRPCService.refusal)")
         }
         let directories = service.configuration.store.directories.count
         guard info.diskID < directories else {

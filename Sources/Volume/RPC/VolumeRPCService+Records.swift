@@ -2,6 +2,7 @@ import Model
 import Needles
 import RPC
 import ReplicaControl
+import Shards
 import Replication
 import WireMessages
 
@@ -82,8 +83,8 @@ extension VolumeRPCService {
     }
 
     private func liveFile(_ key: NeedleKey, in id: VolumeID) async throws -> StoredNeedle? {
-        if let shards = service.seaweedFS.host.volume(id) {
-            return try await SeaweedFSRPCService(server: self).run {
+        if let shards = service.unconverted.host.volume(id) {
+            return try await UnconvertedRPCService(server: self).run {
                 try shards.read(key, cookie: nil)
             }
         }

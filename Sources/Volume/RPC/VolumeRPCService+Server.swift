@@ -4,7 +4,7 @@ import Needles
 import Platform
 import RPC
 import ReplicaControl
-import Replication
+import Shards
 import WireMessages
 
 /// A notification to the master that a local volume is marked read-only or writable.
@@ -95,7 +95,8 @@ extension VolumeRPCService {
         }
         let all =
             service.store.closedVolumes.map { OmittedVolume($0.name, reason: $0.reason) }
-            + service.seaweedFS.host.entries.map { OmittedVolume(unconverted: $0.volume) } + encoded
+            + service.unconverted.host.entries.map { OmittedVolume(unconverted: $0.volume) }
+            + encoded
         return OmittedVolume.distinct(all).filter { service.store.volume($0.name.id) == nil }
     }
 

@@ -86,7 +86,7 @@ struct VolumeRPCService: RPCService {
         routes.unary(VolumeServerPb_ReplicaReads.readReplica, readReplica)
         routes.serverStreaming(Pb.direct, direct)
         ShardRPCService(shards: service.shards).register(in: &routes)
-        SeaweedFSRPCService(server: self).register(in: &routes)
+        UnconvertedRPCService(server: self).register(in: &routes)
     }
 
     /// Runs blocking `work` on `pool`, and converts its errors to the gRPC statuses that SeaweedFS

@@ -26,7 +26,7 @@ final class ReadContext: Sendable {
     let locationCache: LocationCache?
     /// Proxies reads to other servers; if `nil`, a read that needs proxying gets a 404.
     let forwarder: PeerReader?
-    let seaweedFS: SeaweedFSService
+    let unconverted: UnconvertedService
     /// Resizes images; `nil` if that is disabled.
     let images: ImageProcessor?
     let failures: ReadFailureLog
@@ -37,7 +37,7 @@ final class ReadContext: Sendable {
         readMode: ReadMode,
         serverHeader: String, locationCache: LocationCache?, logger: Logger,
         chunks: any ChunkFetcher,
-        forwarder: PeerReader?, seaweedFS: SeaweedFSService, imageWorkers: Int
+        forwarder: PeerReader?, unconverted: UnconvertedService, imageWorkers: Int
     ) {
         self.store = store
         self.replicas = replicas
@@ -51,7 +51,7 @@ final class ReadContext: Sendable {
         self.chunks = chunks
         self.locationCache = locationCache
         self.forwarder = forwarder
-        self.seaweedFS = seaweedFS
+        self.unconverted = unconverted
         images = imageWorkers > 0 ? ImageProcessor(workers: imageWorkers, logger: logger) : nil
         failures = ReadFailureLog(logger)
     }

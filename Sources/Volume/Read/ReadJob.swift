@@ -20,15 +20,15 @@ struct ReadJob: Sendable {
 
     /// Whether the local replica is known to be up to date, so that a miss can be reported as 404.
     var isConfirmed = true
-    var isInSeaweedFSShards = false
+    var isInUnconvertedShards = false
 
     /// Whether the read may be passed to another replica.
     var mayForward: Bool { context.locationCache != nil && !request.isFromServer }
 
     /// The worker threads for blocking reads of the local replica.
     var pool: WorkerPool {
-        isInSeaweedFSShards
-            ? context.seaweedFS.pool : context.directories.readers(of: fileID.volume)
+        isInUnconvertedShards
+            ? context.unconverted.pool : context.directories.readers(of: fileID.volume)
     }
 
     var includesDeleted: Bool { ask.query?.includesDeleted ?? false }

@@ -1,6 +1,7 @@
 import HTTPServer
 internal import Model
 internal import Needles
+import Shards
 import Replication
 internal import Sockets
 
@@ -19,13 +20,13 @@ enum ReadPath {
     ) {
         if request.hasHeader(Forwarding.relayHeader) { exchange.noteRelayed() }
         guard let volume = context.store.volume(fileID.volume) else {
-            guard let shards = context.seaweedFS.host.volume(fileID.volume) else {
+            guard let shards = context.unconverted.host.volume(fileID.volume) else {
                 return RemoteRead.serve(request, exchange, fileID: fileID, context: context)
             }
             let job = ReadJob(
                 request: request, ask: ReadRequest(request, urlName: urlName), exchange: exchange,
-                fileID: fileID, context: context, isInSeaweedFSShards: true)
-            return context.seaweedFS.read(job, from: shards)
+                fileID: fileID, context: context, isInUnconvertedShards: true)
+            return context.unconverted.read(job, from: shards)
         }
         let job = ReadJob(
             request: request, ask: ReadRequest(request, urlName: urlName), exchange: exchange,

@@ -1,6 +1,6 @@
 import Needles
 import Platform
-import Replication
+import Shards
 import Synchronization
 
 /// Periodically reads and verifies all stored data, with one ``Scrubber`` per data directory.

@@ -1,6 +1,6 @@
 import Model
 import Needles
-import Replication
+import Shards
 import Synchronization
 
 /// Gives thin replicas their bases, although the store opens before the ``ShardHost`` exists.

@@ -3,6 +3,7 @@ import Needles
 import Platform
 import RPC
 import ReplicaControl
+import Shards
 import Replication
 import WireMessages
 

@@ -1,7 +1,7 @@
 import Model
 import RPC
 import ReplicaControl
-import Replication
+import Shards
 import WireMessages
 
 /// Reads from the shards of one encoding that travel to a server in one `ReadShards` call.

@@ -3,6 +3,7 @@ import Model
 import Needles
 import Platform
 import ReplicaControl
+import Shards
 import Replication
 import Synchronization
 
@@ -16,7 +17,7 @@ final class ShardService: Sendable {
     static let uploadLimit = 128
 
     let host: ShardHost
-    private let seaweedFS: SeaweedFSHost
+    private let unconverted: UnconvertedHost
     /// Threads for writing, verifying and extracting, which may take hours.
     let operations = WorkerPool(
         name: "shards", upTo: 16, waitingLimit: DirectoryQueues.waitingLimit)
@@ -42,11 +43,11 @@ final class ShardService: Sendable {
     }
 
     init(
-        _ environment: ServerShardEnvironment, bases: BaseSources, seaweedFS: SeaweedFSHost,
+        _ environment: ServerShardEnvironment, bases: BaseSources, unconverted: UnconvertedHost,
         scrubPeriod: Int, logger: Logger
     ) {
         (self.bases, directories) = (bases, environment.directories)
-        self.seaweedFS = seaweedFS
+        self.unconverted = unconverted
         host = ShardHost(
             environment, scrubPeriod: UInt64(clamping: scrubPeriod),
             maintenance: directories.store.maintenance, logger: logger)
@@ -116,7 +117,7 @@ final class ShardService: Sendable {
             for (directory, count) in slots.update(to: shards) {
                 directories.store.setShardSlots(count, inDirectory: directory)
             }
-            return seaweedFS.sealedShards.reduce(into: shards) { $0[$1.id] = $1 }
+            return unconverted.frozenShards.reduce(into: shards) { $0[$1.id] = $1 }
         }
     }
 
@@ -126,10 +127,10 @@ final class ShardService: Sendable {
     ) async -> Result<ShardReply, StepError> {
         let pool = if case .remove = operation { directories.shared } else { operations }
         return await withTaskCancellationHandler {
-            await pool.attempt { [host, seaweedFS] in
+            await pool.attempt { [host, unconverted] in
                 try progress.advance(to: 0)
-                if seaweedFS.handles(operation) {
-                    return try seaweedFS.perform(operation, progress: progress.advance)
+                if unconverted.handles(operation) {
+                    return try unconverted.perform(operation, progress: progress.advance)
                 }
                 return try host.perform(operation, progress: progress.advance)
             }
@@ -147,7 +148,7 @@ final class ShardService: Sendable {
 
     /// Deletes the shards of every volume of a collection; blocks.
     func deleteCollection(_ name: String) throws(StepError) {
-        try seaweedFS.deleteCollection(name)
+        try unconverted.deleteCollection(name)
         for shard in host.shards.all where shard.collection.isExactly(name) {
             _ = try host.perform(.remove(shard.id, token: shard.token))
         }

@@ -3,7 +3,7 @@ import Model
 import Needles
 import Pages
 import ReplicaControl
-import Replication
+import Shards
 import Synchronization
 
 /// A server's shards, for the status page and metrics.
@@ -17,7 +17,7 @@ struct ShardSummary {
     init(_ service: VolumeService) {
         shards = service.shards.host.shards.all
         var sizes = shards.map { (collection: $0.collection, size: $0.size) }
-        for entry in service.seaweedFS.host.entries {
+        for entry in service.unconverted.host.entries {
             for size in entry.sizes { sizes.append((entry.volume.collection, size)) }
         }
         self.sizes = sizes
@@ -26,7 +26,7 @@ struct ShardSummary {
     }
 
     var isEmpty: Bool { shards.isEmpty }
-    var seaweedFSCount: Int { sizes.count - shards.count }
+    var unconvertedCount: Int { sizes.count - shards.count }
     var bytes: UInt64 { sizes.reduce(0) { $0 + $1.size } }
 
     /// The number and size of the shards of each collection that has any.

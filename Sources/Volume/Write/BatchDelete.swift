@@ -62,7 +62,7 @@ extension WriteHandler {
         mutation.client = client
         let outcome: Mutation.Outcome
         do {
-            let inShards = try await path.seaweedFS.delete(mutation) { _ in
+            let inShards = try await path.unconverted.delete(mutation) { _ in
                 throw ChangeError.refused(WriteHandler.manifestInBatch)
             }
             outcome = if let inShards { inShards } else { await path.submit(mutation) }

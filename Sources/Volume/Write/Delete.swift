@@ -3,6 +3,7 @@ import Model
 import Needles
 import Platform
 import ReplicaControl
+import Shards
 import Replication
 import Sockets
 
@@ -13,9 +14,9 @@ extension WriteHandler {
     /// first.
     func delete(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         guard let volume = store.volume(id.volume) else {
-            return path.seaweedFS.host.volume(id.volume) == nil
+            return path.unconverted.host.volume(id.volume) == nil
                 ? forwardDelete(request, exchange, id)
-                : deleteInSeaweedFSShards(request, exchange, id)
+                : deleteInUnconvertedShards(request, exchange, id)
         }
         var mutation = Mutation(.delete, id, request, request.hasQuery ? request.query : nil)
         mutation.keepsChunks =

@@ -41,7 +41,7 @@ struct ReplicaRequest: Sendable {
     init(forwarding mutation: Mutation) {
         id = mutation.id
         file = ReplicaUpload(mutation)
-        let marks = Array(repeating: Forwarding.mark, count: mutation.hops + 1)
+        let hops = Array(repeating: Forwarding.hopParameter, count: mutation.hops + 1)
         let conditions = mutation.conditions
         let headers = [
             ("If-Match", conditions?.ifMatch), ("If-None-Match", conditions?.ifNoneMatch),
@@ -50,7 +50,7 @@ struct ReplicaRequest: Sendable {
             (Mutation.keepsChunksHeader.description, mutation.keepsChunks ? "true" : nil),
         ]
         envelope = Envelope(
-            query: marks.joined(separator: "&"),
+            query: hops.joined(separator: "&"),
             headers: headers.compactMap { name, value in value.map { (name, $0) } },
             timeout: Forwarding.timeout)
     }

@@ -3,6 +3,7 @@ import HTTPClient
 import HTTPServer
 import Model
 import Needles
+import Shards
 import Replication
 import Sockets
 import ReplicaControl
@@ -14,7 +15,7 @@ extension WriteHandler {
     func forwardWrite(_ request: HTTPRequest, _ exchange: Exchange, _ volume: VolumeID) {
         var missing = "volume \(volume) not found on \(url)"
         if case .outOfReach(let reason) = store.lookup(volume) { missing += ": \(reason)" }
-        if path.seaweedFS.host.hasShards(of: volume) {
+        if path.unconverted.host.hasShards(of: volume) {
             missing =
                 "volume \(volume) is read only: it is in SeaweedFS's shards; to convert it, run: "
                 + "weed volume encode \(volume)"

@@ -22,13 +22,13 @@ final class WritePath: Sendable {
     let compatibility: CompatibilityReplicator
     let forwarder: ChangeForwarder
     let peers: PeerClient
-    let seaweedFS: SeaweedFSService
+    let unconverted: UnconvertedService
     let instruments: Instruments
 
     init(
         store: VolumeStore, directories: Directories, replicas: ReplicaHost,
         compatibility: CompatibilityReplicator, forwarder: ChangeForwarder, peers: PeerClient,
-        seaweedFS: SeaweedFSService, instruments: Instruments
+        unconverted: UnconvertedService, instruments: Instruments
     ) {
         self.store = store
         self.directories = directories
@@ -36,7 +36,7 @@ final class WritePath: Sendable {
         self.compatibility = compatibility
         self.forwarder = forwarder
         self.peers = peers
-        self.seaweedFS = seaweedFS
+        self.unconverted = unconverted
         self.instruments = instruments
     }
 
@@ -87,7 +87,7 @@ final class WritePath: Sendable {
                 }
             }
         case .absent where mutation.isFromClient, .outOfReach where mutation.isFromClient:
-            if let outcome = await seaweedFS.delete(mutation, beforeManifest: { _ in nil }) {
+            if let outcome = await unconverted.delete(mutation, beforeManifest: { _ in nil }) {
                 return outcome
             }
             return await forwarder.forward(mutation, to: [])

@@ -5,6 +5,7 @@ internal import Glibc
 internal import Log
 internal import Model
 internal import Platform
+internal import MasterClient
 internal import RPC
 
 /// Persists the cluster's id and known masters in each data directory of a volume server.

@@ -1,3 +1,4 @@
+internal import MasterClient
 internal import RPC
 internal import ReplicaControl
 

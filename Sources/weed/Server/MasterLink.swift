@@ -1,4 +1,5 @@
 internal import Model
+internal import MasterClient
 internal import RPC
 internal import Synchronization
 internal import ReplicaControl
@@ -7,7 +8,7 @@ internal import ReplicaControl
 ///
 /// It suppresses heartbeats (``ServerReport``) until the server's gRPC port is known, and after the
 /// server has left the cluster.
-final class MasterLink: MasterPeer, ShardLocator, SeaweedFSShardLocator, ToolAdvisor {
+final class MasterLink: MasterPeer, ShardLocator, UnconvertedShardLocator, ToolAdvisor {
     let remote: RemoteMaster
     private let state = Mutex(State())
 
@@ -64,8 +65,8 @@ final class MasterLink: MasterPeer, ShardLocator, SeaweedFSShardLocator, ToolAdv
         try await remote.shardLocations(of: volume, encoding: encoding)
     }
 
-    func seaweedFSLocations(of volume: VolumeID) async throws(PeerError) -> [ShardLocation] {
-        try await remote.seaweedFSLocations(of: volume)
+    func unconvertedLocations(of volume: VolumeID) async throws(PeerError) -> [ShardLocation] {
+        try await remote.unconvertedLocations(of: volume)
     }
 
     func requestReplicaChange(_ change: ReplicaChange) async throws(PeerError) {

@@ -5,6 +5,7 @@ internal import Log
 internal import Metrics
 internal import Model
 internal import Needles
+internal import MasterClient
 internal import RPC
 internal import Volume
 

@@ -136,7 +136,7 @@ import WireMessages
             }
             _ = try await rpc.connected(server, channels, address) { send in
                 send.yield(.with { $0.ecShards = [shards(7, 0b1011), shards(8, 1)] })
-                await settled { core.topology.seaweedFSServers.count == 2 }
+                await settled { core.topology.unconvertedServers.count == 2 }
                 #expect(try await holders() == [0, 1, 3])
                 // Its id is in use.
                 #expect(core.topology.acceptedVolumeID == 8)
@@ -150,7 +150,7 @@ import WireMessages
                         $0.newEcShards = [shards(7, 0b10000)]
                         $0.deletedEcShards = [shards(7, 0b1), shards(8, 1)]
                     })
-                await settled { core.topology.seaweedFSServers.count == 1 }
+                await settled { core.topology.unconvertedServers.count == 1 }
                 #expect(try await holders() == [1, 3, 4])
                 let listed = core.topology.listing(VolumeFilter(.init())).topologyInfo
                     .dataCenterInfos[0].rackInfos[0].dataNodeInfos[0].diskInfos[""]
@@ -159,7 +159,7 @@ import WireMessages
                 // A report of volumes says nothing of shards.
                 send.yield(rpc.full(server))
                 send.yield(.with { $0.hasNoEcShards_p = true })
-                await settled { core.topology.seaweedFSServers.isEmpty }
+                await settled { core.topology.unconvertedServers.isEmpty }
             }
             core.shared.withLock { $0.watchers.leaveAll() }
             var told: [[VolumeID]] = []

@@ -2,6 +2,7 @@ import Foundation
 import Log
 import Model
 import Needles
+import MasterClient
 import RPC
 import Sockets
 import TestSupport

@@ -2,7 +2,7 @@ import Model
 import Needles
 import RPC
 import ReplicaControl
-import Replication
+import Shards
 import Testing
 import WireMessages
 

@@ -1,0 +1,262 @@
+internal import RPC
+internal import Model
+internal import ReplicaControl
+internal import WireMessages
+
+/// Builds the messages of one heartbeat stream, and tracks the state already sent on it.
+///
+/// A message has either the full volume list or a *delta*, the changes since the last message. It
+/// may also have a *list checksum* (`replicaDigest`), with which the master checks that its own
+/// copy of the list still matches. An *absence* is the reason why the server is not serving one of
+/// its volumes.
+struct HeartbeatComposer {
+    /// The number of changed volumes above which the full list may replace a delta.
+    static let deltaLimit = 1000
+
+    private let id: String
+    private let isSeaweedFS: Bool
+    /// Whether the master has sent a cluster id (`topologyID`), which SeaweedFS never does.
+    ///
+    /// The leader of a new cluster may first send the id in a heartbeat response.
+    var hasClusterID: Bool
+    private var sentVolumes = ReplicaTable()
+    private var sentSlots: [DirectorySlots] = []
+    private var sentProblems: [String: String] = [:]
+    private var sentPeerFailures: [String: String] = [:]
+    private var sentKeyHashes: [UInt32] = []
+    private var sentFailedReload = false
+    private var sentClock = ClockStatus()
+    private var sentHeld: [VolumeID] = []
+    private var sentState: UInt32 = 0
+    /// The replicas as of the last message that had their statuses and marks.
+    private var sentStatuses = ReplicaTable()
+    private var sentAbsences: [VolumeID: Absence] = [:]
+    private var sentClosed: Set<String> = []
+    private var sentUnconvertedShards: [UnconvertedShardEntry] = []
+    /// The volume list that the next delta is based on; `nil` if `changes` must send a full list.
+    private var list: ReplicaList?
+
+    init(id: String, leader: FoundLeader) {
+        self.id = id
+        isSeaweedFS = leader.topologyID.isEmpty
+        hasClusterID = !isSeaweedFS
+    }
+
+    /// Returns a message with only the fields that identify this server.
+    private func head(_ report: ServerReport) -> MasterPb_Heartbeat {
+        let address = PeerAddress(report.url)
+        return .with {
+            $0.ip = address?.host ?? report.url
+            $0.port = UInt32(clamping: address?.port ?? 0)
+            $0.dataCenter = report.dataCenter
+            $0.rack = report.rack
+            // SeaweedFS tools expect the id `ip:port`, which the master uses if this field is
+            // empty.
+            $0.id = !id.isEmpty ? id : isSeaweedFS ? "" : report.id
+            $0.takesDirectives = report.takesDirectives
+            $0.storesShards = report.storesShards
+        }
+    }
+
+    /// Returns whether to report changes of replica statuses and absences; SeaweedFS ignores both.
+    private func reportsReplicas(_ report: ServerReport) -> Bool {
+        report.takesDirectives && hasClusterID
+    }
+
+    private mutating func noteReplicas(_ report: ServerReport) {
+        (sentVolumes, sentStatuses) = (report.replicas, report.replicas)
+        sentAbsences = report.absences
+    }
+
+    /// Returns a message with all server-wide fields and no volume list.
+    private mutating func summary(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat
+    {
+        sentSlots = report.directorySlots
+        sentProblems = report.directoryProblems
+        sentPeerFailures = report.peerFailures
+        sentKeyHashes = report.keyHashes
+        sentFailedReload = report.hasFailedReload
+        sentClock = report.clock
+        sentHeld = report.heldVolumes
+        sentState = report.stateVersion
+        sentClosed = report.closedDirectories
+        var message = head(report)
+        message.publicURL = report.publicURL
+        message.grpcPort = UInt32(clamping: report.grpcPort)
+        message.maxVolumeCounts = report.maxVolumes.mapValues { UInt32(clamping: $0) }
+        message.diskTags = report.directorySlots.enumerated().map { number, slots in
+            .with {
+                $0.diskID = UInt32(number)
+                $0.type = slots.diskType
+                $0.maxVolumeCount = Int64(slots.maxVolumes)
+            }
+        }
+        // Leave out keys at or above `masterKeyLimit`, which only clients choose. The master
+        // ignores a `maxFileKey` in that range, and would then not learn the largest key that
+        // masters have assigned.
+        message.maxFileKey = report.replicas.largestMasterKey
+        message.diskTotalBytes = report.diskSpace.mapValues(\.total)
+        message.diskFreeBytes = report.diskSpace.mapValues(\.free)
+        message.hasNoEcShards_p = report.unconvertedShards.isEmpty
+        if exchange(&sentUnconvertedShards, with: report.unconvertedShards)
+            != report.unconvertedShards
+        {
+            message.ecShards = report.unconvertedShards.map(\.message)
+        }
+        let directories = report.directoryIDs.isEmpty ? [report.id] : report.directoryIDs
+        // SeaweedFS would treat two empty ids as a duplicate directory.
+        message.locationUuids = isSeaweedFS ? directories.filter { !$0.isEmpty } : directories
+        message.heldVolumes = report.heldVolumes
+        message.closedDirectories = report.closedDirectories.sorted()
+        message.directoryPaths = report.directoryPaths
+        message.state = .with {
+            $0.maintenance = report.isInMaintenance
+            $0.version = report.stateVersion
+        }
+        message.topologyID = topologyID
+        message.directoryProblems = report.directoryProblems
+        message.peerFailures = report.peerFailures
+        message.keyMarks = report.keyHashes
+        message.isReloadFailing = report.hasFailedReload
+        (message.clockLeadSeconds, message.clockJumpSeconds) = (sentClock.lead, sentClock.jump)
+        message.isClockIndependent = sentClock.isIndependent
+        return message
+    }
+
+    private func hasNewSummary(_ report: ServerReport) -> Bool {
+        report.directorySlots != sentSlots || report.directoryProblems != sentProblems
+            || report.stateVersion != sentState || report.heldVolumes != sentHeld
+            || report.closedDirectories != sentClosed || report.peerFailures != sentPeerFailures
+            || report.keyHashes != sentKeyHashes || report.hasFailedReload != sentFailedReload
+            || report.unconvertedShards != sentUnconvertedShards || report.clock != sentClock
+    }
+
+    /// Returns a heartbeat with the full volume list.
+    mutating func full(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat {
+        let replicas = report.replicas.all
+        sentUnconvertedShards = []
+        noteReplicas(report)
+        var message = summary(report, topologyID: topologyID)
+        message.volumes = replicas.map(\.entry)
+        message.absences = sentAbsences.mapValues { UInt32($0.rawValue) }
+        message.hasNoVolumes_p = replicas.isEmpty
+        message.openingVolumes = report.openingVolumes
+        list = reportsReplicas(report) ? ReplicaList() : nil
+        if let delta = list?.update(
+            to: replicas.map(\.decoded), absences: report.absences, shards: report.shards)
+        {
+            message.shards = delta.changedShards.map(\.message)
+            message.replicaDigest = delta.digest
+        }
+        return message
+    }
+
+    /// Returns the next heartbeat for a master that verifies list checksums.
+    ///
+    /// The heartbeat is normally a delta. It has the full list if there is no earlier list to build
+    /// on, or if the delta is too large. Returns `nil` if nothing changed, unless `isDue` asks for
+    /// a periodic heartbeat.
+    mutating func changes(_ report: ServerReport, topologyID: String, isDue: Bool)
+        -> MasterPb_Heartbeat?
+    {
+        let (changed, removed) = report.replicas.changes(since: sentVolumes)
+        let delta = list?.update(
+            changed: changed.map(\.decoded), removed: removed.map(\.info.id),
+            absences: report.absences, shards: report.shards)
+        let entries = report.replicas.count + report.shards.count
+        guard let delta, delta.count <= max(HeartbeatComposer.deltaLimit, entries)
+        else { return full(report, topologyID: topologyID) }
+        noteReplicas(report)
+        guard isDue || delta.count > 0 || hasNewSummary(report) else { return nil }
+        var message = summary(report, topologyID: topologyID)
+        message.changedVolumes = delta.changed.map(\.entry)
+        message.deletedVolumes = delta.removed.map { id in .with { $0.id = id } }
+        message.shards = delta.changedShards.map(\.message)
+        message.removedShards = delta.removedShards.map(\.message)
+        message.absences = delta.absences.mapValues { UInt32($0.rawValue) }
+        message.replicaDigest = delta.digest
+        return message
+    }
+
+    /// Returns whether `report` has a change that ``delta(_:)`` cannot convey, so that the full
+    /// list must be sent.
+    func needsFull(_ report: ServerReport) -> Bool {
+        if hasNewSummary(report) { return true }
+        // A delta clears an absence only by listing the volume, which is impossible if the volume
+        // is gone.
+        let hasEnded = { (id: VolumeID) in report.absences[id] == nil && report.replicas[id] == nil
+        }
+        if reportsReplicas(report), sentAbsences.keys.contains(where: hasEnded) { return true }
+        var new = 0
+        for volume in report.replicas.changes(since: sentVolumes).changed.map(\.info) {
+            guard let before = sentVolumes[volume.id]?.info else {
+                if reportsReplicas(report) { continue }
+                new += 1
+                // A delta omits the file count, so the master would take a copied volume for an
+                // empty one.
+                if volume.fileCount > 0 { return true }
+                continue
+            }
+            if volume.readOnlyReason != before.readOnlyReason
+                || volume.readOnlyCanDelete != before.readOnlyCanDelete
+                || volume.replication != before.replication
+                || volume.compactRevision != before.compactRevision
+            {
+                return true
+            }
+        }
+        return new > HeartbeatComposer.deltaLimit
+    }
+
+    /// Returns a delta for a master that does not verify list checksums, or `nil` if there is no
+    /// change to send.
+    mutating func delta(_ report: ServerReport) -> MasterPb_Heartbeat? {
+        let hasStatuses = reportsReplicas(report)
+        let (different, gone) = report.replicas.changes(since: sentVolumes)
+        var changed = different.filter { sentVolumes[$0.info.id] == nil }
+        if hasStatuses {
+            changed += report.replicas.changes(since: sentStatuses).changed.filter {
+                let sent = sentStatuses[$0.info.id]
+                return sentVolumes[$0.info.id] != nil
+                    && (sent?.status != $0.status || sent?.isMarked != $0.isMarked)
+            }
+        }
+        let absences = hasStatuses ? report.absences.filter { sentAbsences[$0] != $1 } : [:]
+        guard !changed.isEmpty || !gone.isEmpty || !absences.isEmpty else { return nil }
+        (sentVolumes, list) = (report.replicas, nil)
+        var message = head(report)
+        if hasStatuses {
+            noteReplicas(report)
+            message.changedVolumes = changed.map(\.entry)
+        } else {
+            message.newVolumes = changed.map(\.info.shortMessage)
+        }
+        message.absences = absences.mapValues { UInt32($0.rawValue) }
+        message.deletedVolumes = gone.map(\.info.shortMessage)
+        return message
+    }
+
+    /// Returns the heartbeat that announces shutdown and withdraws all volumes.
+    func finalHeartbeat(_ report: ServerReport) -> MasterPb_Heartbeat {
+        var message = head(report)
+        message.hasNoVolumes_p = true
+        message.hasNoEcShards_p = true
+        message.isStopping = true
+        return message
+    }
+}
+
+extension ListedReplica {
+    /// The replica's entry in a heartbeat.
+    fileprivate var entry: MasterPb_VolumeInformationMessage {
+        var message = info.message
+        if let status { message.replicaStatus = status.message }
+        message.isMarkedReadOnly = isMarked
+        return message
+    }
+
+    /// The replica as the master will decode it, so that both sides compute the same list checksum.
+    fileprivate var decoded: ListedReplica {
+        ListedReplica(info: VolumeInfo(info.message), status: status, isMarked: isMarked)
+    }
+}

@@ -1,0 +1,30 @@
+internal import Model
+package import ReplicaControl
+package import WireMessages
+
+extension StatedTime {
+    /// Reads the time of a master that states how far it trusts its clock.
+    package init?(_ response: MasterPb_GetMasterConfigurationResponse) {
+        self.init(
+            wall: response.wallSeconds, trusted: response.trustedSeconds, bootID: response.bootID)
+    }
+
+    /// Reads the time of any other master, which can contradict a clock but not vouch for it.
+    package init?(_ response: MasterPb_PingResponse) {
+        let second = response.startTimeNs / 1_000_000_000
+        self.init(wall: second, trusted: second, bootID: 0)
+    }
+}
+
+extension ClockStatus {
+    /// The largest difference that is accepted from a server, so that sums cannot overflow.
+    private static let limit: Int64 = 1 << 40
+
+    /// Reads the status in a heartbeat.
+    package init(_ message: MasterPb_Heartbeat) {
+        self.init()
+        lead = min(max(message.clockLeadSeconds, -Self.limit), Self.limit)
+        jump = min(max(message.clockJumpSeconds, 0), Self.limit)
+        isIndependent = message.isClockIndependent
+    }
+}

@@ -1,0 +1,119 @@
+internal import Replication
+internal import Erasure
+internal import Model
+internal import Platform
+internal import ReplicaControl
+internal import Synchronization
+
+/// Writes a shard under a temporary name, and installs it once it is whole, checked and synced.
+final class IncomingShard: ShardSink {
+    /// The number of pages after which writeback starts, which keeps the final sync short.
+    private static let writebackPages = 2048
+
+    private struct Progress {
+        let file: any DiskFile
+        var pages = 0
+        var flushedPages = 0
+        var checksum: UInt32 = 0
+    }
+
+    private let format: ShardFormat
+    private let isFirst: Bool
+    private let copy: ShardCopy
+    private let temporary: String
+    private let store: ShardStore
+    private let intake: ShardIntake
+    /// The progress, or `nil` once the shard is finished or discarded.
+    private let progress = Mutex<Progress?>(nil)
+
+    init(
+        _ upload: ShardUpload, among directories: [ShardDirectory], _ store: ShardStore,
+        _ intake: ShardIntake
+    ) throws(StepError) {
+        guard VolumeName.isValid(collection: upload.volume.collection) else {
+            let shown = upload.volume.collection.prefix(200).debugDescription
+            throw StepError(.refused, "the collection \(shown) cannot be part of a file name")
+        }
+        format = try ShardFormat(
+            checking: upload.encoding, of: upload.volume.id, shards: [upload.number])
+        copy = try intake.claim(for: upload, format, among: directories)
+        temporary = "\(copy.directory.path)/\(copy.name.temporaryName(attempt: copy.identity))"
+        isFirst = upload.isFirst
+        self.store = store
+        self.intake = intake
+        do throws(DiskError) {
+            let file = try copy.directory.disk.open(temporary, .create)
+            try file.reserve(at: 0, length: format.fileSize)
+            store.environment.noteReserved(format.fileSize, in: copy.directory.number)
+            progress.withLock { $0 = Progress(file: file) }
+        } catch {
+            discard()
+            throw StepError(error)
+        }
+    }
+
+    deinit { cancel() }
+
+    func append(_ bytes: [UInt8]) throws(StepError) {
+        guard var next = progress.withLock({ $0 }) else { throw refusal("its transfer has ended") }
+        let pages = next.pages..<next.pages + bytes.count / format.stride
+        guard !pages.isEmpty, format.run(from: next.pages)?.count ?? 0 >= pages.count,
+            format.check(bytes, as: pages, of: copy.id.number).isIntact
+        else { throw refusal("the \(bytes.count) bytes at page \(next.pages) are not its pages") }
+        do throws(DiskError) {
+            try unsafe next.file.write(bytes.span.bytes, at: format.offset(ofPage: next.pages))
+        } catch {
+            cancel()
+            throw StepError(error)
+        }
+        next.pages = pages.upperBound
+        next.checksum = format.extend(next.checksum, over: bytes)
+        if next.pages - next.flushedPages >= Self.writebackPages {
+            let start = format.offset(ofPage: next.flushedPages)
+            next.file.startWriteback(at: start, length: format.offset(ofPage: next.pages) - start)
+            next.flushedPages = next.pages
+        }
+        progress.withLock { [next] in $0? = next }
+    }
+
+    func finish(_ encoding: Encoding) throws(StepError) {
+        guard let last = progress.withLock({ $0.take() }) else {
+            throw refusal("its transfer has ended")
+        }
+        do {
+            guard last.pages == format.pageCount else {
+                throw refusal("only \(last.pages) of \(format.pageCount) pages have arrived")
+            }
+            guard let complete = ShardFormat(encoding, of: format.volume),
+                isFirst ? complete.hasPages(like: format) : complete == format,
+                let header = ShardHeader(complete, number: copy.id.number),
+                header.checksum == last.checksum
+            else { throw refusal("its checksum or its sizes are not those of the encoding") }
+            let bytes = header.bytes
+            try unsafe last.file.write(bytes.span.bytes, at: 0)
+            try last.file.sync()
+            var stored = copy
+            (stored.header, stored.size) = (header, format.fileSize)
+            stored.checkedAt = store.wallSeconds
+            try store.install(stored, from: temporary, isFirst: isFirst)
+            intake.release(copy)
+        } catch {
+            discard()
+            throw StepError(error)
+        }
+    }
+
+    func cancel() {
+        if progress.withLock({ $0.take() }) != nil { discard() }
+    }
+
+    private func discard() {
+        // The next start removes a file that cannot be removed now.
+        try? copy.directory.disk.remove(temporary)
+        intake.release(copy)
+    }
+
+    private func refusal(_ reason: String) -> StepError {
+        StepError(.failed, "cannot store \(copy.id): \(reason)")
+    }
+}
