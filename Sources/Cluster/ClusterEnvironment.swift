@@ -51,7 +51,11 @@ package protocol ClusterEnvironment: Sendable {
     func log(_ level: ClusterLogLevel, _ message: String)
 }
 
-package enum ClusterLogLevel: Sendable { case debug, info, warning, error }
+package enum ClusterLogLevel: Sendable {
+    case debug, info, warning, error
+    /// An error that only a bug in this module can cause, and that fails a simulation.
+    case bug
+}
 
 /// An operation that the leader can request even from servers that do not execute directives.
 package enum ServerOperation: Sendable, Hashable {
@@ -115,6 +119,22 @@ package struct CallResult: Sendable, Hashable {
 extension ClusterEnvironment {
     package func sleep(_ duration: Duration) async throws(StepError) {
         _ = try await wait(within: duration) { _, _, _ in Bool?.none }
+    }
+
+    /// Commits a change, unless it breaks a ``RowInvariant``.
+    func propose(_ change: CatalogChange) async throws(StepError) -> CatalogOutcome {
+        if case .put(let row) = change {
+            let old = try withState { _, map, _ in map.catalog[row.id] }
+            // A change of another revision is certain to end in a conflict.
+            if old?.revision ?? 0 == row.revision, let broken = RowInvariant.check(old, row) {
+                let text =
+                    "volume \(row.id) was left unchanged, because the leader's plan breaks the rule "
+                    + "that \(broken.rawValue): please report this bug"
+                log(.bug, text)
+                throw StepError(.refused, text)
+            }
+        }
+        return try await commit(change)
     }
 
     /// Waits until `body` returns a value; returns `nil` after `limit`.

@@ -34,10 +34,12 @@ package struct ReplicationRequest: Sendable {
             if (try? environment.withState { _, map, _ in map.catalog[id] }) == row {
                 return row.replication
             }
-            guard let outcome = try? await environment.commit(.put(row)) else {
-                throw Executor.lostLeadership
+            do throws(StepError) {
+                if try await environment.propose(.put(row)) == .applied { return row.replication }
+            } catch {
+                throw error.kind == .refused
+                    ? Obstacle(.refused, error.description) : Executor.lostLeadership
             }
-            if case .applied = outcome { return row.replication }
         }
         throw Obstacle(.busy, "volume \(id) keeps changing: try again")
     }

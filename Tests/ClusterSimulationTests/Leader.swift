@@ -419,6 +419,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
 
     func log(_ level: ClusterLogLevel, _ message: String) {
         world.tell("leader \(term): \(message)")
+        if level == .bug, world.plant == nil { world.fail(2, message) }
     }
 
     /// What this leader has to show for deleting a replica of a volume now.

@@ -40,8 +40,8 @@ final class LossChecker {
         // An attempt that fails commits only a new epoch, which decides nothing yet.
         var before = leader.catalog[id]
         let after = world.register.catalog[id]
-        if let after {
-            before?.epoch = after.epoch
+        if let after, let epoch = before?.epoch, epoch <= after.epoch {
+            before?.beginEpoch(count: after.epoch - epoch)
             before?.revision = after.revision
         }
         if before != after { changedSinceRestore.insert(id) }

@@ -332,7 +332,7 @@ extension World {
             let current = row.members.first.flatMap(machine(with:))?.server?.contents(row.id)
             for machine in machines where row[machine.directory] == .joining {
                 guard let own = machine.server?.contents(row.id), own != current else { continue }
-                row[machine.directory] = .member
+                row.moveMember(from: machine.directory, to: machine.directory)
             }
         }
         if plant == .singleMark {

@@ -61,13 +61,13 @@ extension World {
     /// A row with one entry for each machine, which has at most one replica: that of its strongest role.
     func folded(_ row: VolumeRow) -> VolumeRow {
         guard machines[0].directories.count > 1 else { return row }
-        var folded = row
-        folded.replicas = []
+        var folded: [CatalogReplica] = []
         for replica in row.replicas.sorted(by: { $0.role.rawValue < $1.role.rawValue }) {
             let directory = machine(with: replica.directory)?.directory ?? replica.directory
-            if folded[directory] == nil { folded[directory] = replica.role }
+            guard !folded.contains(where: { $0.directory == directory }) else { continue }
+            folded.append(CatalogReplica(directory, replica.role))
         }
-        return folded
+        return row.with(folded)
     }
 
     func noteCommit(of id: VolumeID) {

@@ -308,6 +308,16 @@ final class World: @unchecked Sendable {
 }
 
 extension VolumeRow {
+    /// Returns the row with other replicas, whether or not a transition leads there.
+    func with(_ replicas: [CatalogReplica]) -> VolumeRow {
+        var row = VolumeRow(
+            id: id, collection: collection, replication: replication, ttl: ttl, diskType: diskType,
+            stage: stage, mode: mode, epoch: epoch, memberEpoch: memberEpoch,
+            isResizing: isResizing, hasDiverged: hasDiverged, replicas: replicas)
+        (row.revision, row.encodings) = (revision, encodings)
+        return row
+    }
+
     func text(_ world: World) -> String {
         let roles = replicas.map {
             "\(world.machine(with: $0.directory)?.address.host ?? "gone") \($0.role)"

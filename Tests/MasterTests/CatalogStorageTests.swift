@@ -13,26 +13,28 @@ import Testing
     private typealias VolumeRow = Allocation.VolumeRow
 
     private static func row(_ id: VolumeID, _ directories: [String]) -> VolumeRow {
-        var row = VolumeRow(VolumeInfo(id: id), stage: .established, mode: .epochs)
-        row.replicas = directories.map { CatalogReplica(DirectoryID($0), .member) }
-        return row
+        VolumeRow(
+            VolumeInfo(id: id), stage: .established, mode: .epochs,
+            members: directories.map { DirectoryID($0) })
     }
 
     private static func randomRow(_ id: VolumeID, _ random: inout Seed) -> VolumeRow {
-        var row = row(id, [])
-        row.collection = ["", "é", String(repeating: "c", count: 200)][Int(random.next() % 3)]
-        row.diskType = random.next() % 2 == 0 ? "" : "ssd"
-        row.replication = ReplicaPlacement(stored: UInt8(random.next() % 256))
-        row.ttl = TimeToLive(stored: UInt8(random.next() % 256), UInt8(random.next() % 7))
-        row.stage = VolumeRow.Stage.allCases[Int(random.next() % 5)]
-        row.mode = VolumeMode.allCases[Int(random.next() % 3)]
-        (row.epoch, row.memberEpoch) = (random.next() >> (random.next() % 64), random.next())
-        (row.isResizing, row.hasDiverged) = (random.next() % 2 == 0, random.next() % 2 == 0)
-        row.replicas = (0..<random.next() % 5).map { _ in
+        let replicas = (0..<random.next() % 5).map { _ in
             CatalogReplica(
                 DirectoryID(bits: random.next()),
                 CatalogReplica.Role.allCases[Int(random.next() % 5)])
         }
+        let replication = ReplicaPlacement(stored: UInt8(random.next() % 256))
+        let stage = VolumeRow.Stage.allCases[Int(random.next() % 5)]
+        let mode = VolumeMode.allCases[Int(random.next() % 3)]
+        let epoch = random.next() >> (random.next() % 64)
+        var row = VolumeRow(
+            id: id, replication: replication, stage: stage, mode: mode, epoch: epoch,
+            memberEpoch: random.next(), isResizing: random.next().isMultiple(of: 2),
+            hasDiverged: random.next().isMultiple(of: 2), replicas: replicas)
+        row.collection = ["", "é", String(repeating: "c", count: 200)][Int(random.next() % 3)]
+        row.diskType = random.next() % 2 == 0 ? "" : "ssd"
+        row.ttl = TimeToLive(stored: UInt8(random.next() % 256), UInt8(random.next() % 7))
         guard id.isMultiple(of: 2) else { return row }
         for _ in 0..<random.next() % 3 {
             row.encodings.list(.sample(random.next() | 1), isReady: random.next() % 2 == 0)
@@ -126,16 +128,17 @@ import Testing
 
     @Test func aNewAuthorityVoidsWhatMayBeOutOfDate() throws {
         var (kept, deleted) = (Self.row(1, ["a", "b"]), Self.row(999, ["a"]))
-        kept[DirectoryID("c")] = .redundant
-        deleted.stage = .deleted
+        kept.force(.redundant, for: DirectoryID("c"))
+        deleted.force(.deleted)
         var state = MasterState()
         _ = state.apply(.enableCatalog(authority: 7))
         _ = state.apply(.changeCatalog([.put(kept), .put(deleted)]))
         let before = state
         #expect(state.apply(.enableCatalog(authority: 7)) == .catalogEnabled && state == before)
         _ = state.apply(.enableCatalog(authority: 8))
-        var expected = Self.row(1, ["a", "b"])
-        (expected.stage, expected.mode, expected.revision) = (.adopting, .compatibility, 2)
+        var expected = VolumeRow(
+            VolumeInfo(id: 1), stage: .adopting, mode: .compatibility, members: kept.members)
+        expected.revision = 2
         #expect(state.catalog.rows() == [expected] && state.catalog.replicaCount == 2)
         #expect(try MasterState(decoding: state.encoded, pages: state.pages) == state)
     }
@@ -193,12 +196,15 @@ import Testing
         var expected = Self.row(300, ["a", "b"])
         expected.revision = 1
         #expect(catalog[300] == expected && catalog[2] == nil)
-        expected = Self.row(70_000, ["a", "b"])
-        (expected.collection, expected.diskType) = ("photos", "ssd")
-        (expected.replication, expected.ttl) = (try .init(parsing: "010"), try .init(parsing: "3d"))
-        (expected.revision, expected.epoch, expected.memberEpoch) = (1, 500, 499)
-        expected.isResizing = true
-        (expected[DirectoryID("c")], expected[DirectoryID("d")]) = (.joining, .retired)
+        let roles: [(String, CatalogReplica.Role)] = [
+            ("a", .member), ("b", .member), ("c", .joining), ("d", .retired),
+        ]
+        expected = VolumeRow(
+            id: 70_000, collection: "photos", replication: try .init(parsing: "010"),
+            ttl: try .init(parsing: "3d"), diskType: "ssd", stage: .established, mode: .epochs,
+            epoch: 500, memberEpoch: 499, isResizing: true,
+            replicas: roles.map { CatalogReplica(DirectoryID($0), $1) })
+        expected.revision = 1
         #expect(catalog[70_000] == expected)
         var directory = DirectoryRow(name: "a", serverID: "s", url: "10.0.0.5:8080")
         (directory.path, directory.dataCenter, directory.rack) = ("/data", "dc1", "rack1")

@@ -40,7 +40,7 @@ private struct FixedMap: ClusterMap {
         for server in connectedServers {
             catalog.apply(.putDirectory(server.directories[0]))
             guard server.key < 2 else { continue }
-            row[server.directories[0].id] = .member
+            row.force(.member, for: server.directories[0].id)
             open.append(
                 ObservedReplica(
                     server: server, directory: server.directories[0].id, info: info, status: status)
@@ -82,7 +82,7 @@ private struct FixedMap: ClusterMap {
         var replica = open[0]
         (replica.server, replica.directory) = (FixedMap.server(2), DirectoryID("c"))
         open.append(replica)
-        try edit { $0[DirectoryID("c")] = role }
+        try edit { $0.force(role, for: DirectoryID("c")) }
     }
 
     mutating func drain(_ name: String) {
@@ -96,7 +96,7 @@ private struct FixedMap: ClusterMap {
         var map = try FixedMap()
         let away = map.open[1].directory
         map.disconnect(1)
-        try map.edit { $0[away] = .excluded }
+        try map.edit { $0.force(.excluded, for: away) }
         #expect(map.health.absentServers.map(\.members) == [1])
     }
 
@@ -108,7 +108,7 @@ private struct FixedMap: ClusterMap {
         map.disconnect(1)
         #expect(map.issues == [.lost] && !map.health.isHealthy)
         #expect(map.health.absentServers.map(\.members) == [1, 1])
-        try map.edit { $0.stage = .deleted }
+        try map.edit { $0.force(.deleted) }
         #expect(map.health.isHealthy && map.health.absentServers.map(\.url) == ["a:1", "b:1"])
     }
 
@@ -137,13 +137,13 @@ private struct FixedMap: ClusterMap {
         map.open[0].info.readOnlyReason = "marked read only by an operator"
         #expect(map.issues == [.readOnly])
         map.open[0].isMarkedReadOnly = true
-        try map.edit { $0.mode = .compatibility }
+        try map.edit { $0.enterCompatibility() }
         (map.open[0].status, map.open[1].status) = (nil, nil)
         #expect(map.issues.contains(.inactive))
         for key in 0..<2 { map.open[key].server = FixedMap.server(key, isLegacy: true) }
         #expect(map.issues == [.marked, .compatibility] && map.health.isHealthy)
         #expect(map.health.compatibility == [.legacyServer: 1])
-        try map.edit { $0.hasDiverged = true }
+        try map.edit { $0.recordDivergence() }
         #expect(!map.health.isHealthy)
     }
 

@@ -51,10 +51,10 @@ import Testing
             }
         }
         for role in CatalogReplica.Role.allCases where role != .member {
-            #expect(lookUp { $0[DirectoryID("id-s1:1")] = role } == ["s0:1"])
+            #expect(lookUp { $0.force(role, for: DirectoryID("id-s1:1")) } == ["s0:1"])
         }
         for stage in Allocation.VolumeRow.Stage.allCases where stage != .established {
-            #expect(lookUp { $0.stage = stage }.isEmpty)
+            #expect(lookUp { $0.force(stage) }.isEmpty)
         }
         // One has a new disk, and the other has lost the volume.
         var wiped = cluster.servers[0].report

@@ -53,7 +53,7 @@ extension Encoding {
         row.encodings.list(encoding, isReady: true)
         row.encodings.plainReplication = .single
         for server in servers.prefix(3) {
-            row[DirectoryID(server.id)] = .member
+            row.force(.member, for: DirectoryID(server.id))
             server.add(info)
             server.update { $0.statuses[3]?.base = encoding }
             server.update { $0.statuses[3]?.localSize = 500 }
@@ -218,7 +218,8 @@ extension Encoding {
         let core = try await makeCore()
         try await report(0x3FFF, on: 1, core)
         var row = VolumeRow(VolumeInfo(id: 3, collection: "c"), stage: stage, mode: .single)
-        (row[DirectoryID("away")], row.encodings.wasConverted) = (.member, stage != .converting)
+        row.force(.member, for: DirectoryID("away"))
+        row.encodings.wasConverted = stage != .converting
         var topology = core.topology
         topology.catalog.apply(.put(row))
         #expect(topology.places(of: 3).map(\.url) == (stage == .converting ? ["s1:1"] : []))

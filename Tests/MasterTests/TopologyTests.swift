@@ -192,8 +192,7 @@ import Testing
         try topology.take(heartbeat, from: ServerLink(connection: 0, peer: servers[1]))
         let set = try #require(ReplicaSet(1, in: topology))
         var row = set.row
-        row[try #require(set.missing.first).directory] = nil
-        row.stage = .established
+        row.completeAdoption(without: [try #require(set.missing.first).directory])
 
         topology.report(servers[1].report, from: servers[1])
         topology.catalog.apply(.put(row))

@@ -231,15 +231,3 @@ extension Catalog {
         return UInt64(row.id)
     }
 }
-
-extension VolumeRow {
-    /// Treats the volume as newly discovered, so that its replicas are compared before being
-    /// trusted.
-    ///
-    /// Only members and retired replicas stay listed, and no encoding does.
-    package mutating func restartAdoption() {
-        encodings.forget()
-        replicas.removeAll { $0.role != .member && $0.role != .retired }
-        (stage, mode, isResizing, hasDiverged) = (.adopting, .compatibility, false, false)
-    }
-}

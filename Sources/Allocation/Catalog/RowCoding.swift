@@ -178,19 +178,20 @@ struct RowReader {
         let ttl = TimeToLive(stored: try byte(), try byte())
         let (epoch, memberEpoch) = (try number(), try number())
         let (collection, diskType) = (try text(), try text())
+        let count = try count()
+        var replicas: [CatalogReplica] = []
+        replicas.reserveCapacity(count)
+        while replicas.count < count {
+            let (directory, role) = (try place(), try byte())
+            replicas.append(
+                CatalogReplica(directory, try checked(CatalogReplica.Role(rawValue: role))))
+        }
         var row = VolumeRow(
             id: id, collection: collection, replication: replication, ttl: ttl, diskType: diskType,
             stage: try checked(VolumeRow.Stage(rawValue: stage)),
-            mode: try checked(VolumeMode(rawValue: mode)))
-        (row.revision, row.epoch, row.memberEpoch) = (revision, epoch, memberEpoch)
-        (row.isResizing, row.hasDiverged) = (flags & 1 != 0, flags & 2 != 0)
-        let count = try count()
-        row.replicas.reserveCapacity(count)
-        while row.replicas.count < count {
-            let (directory, role) = (try place(), try byte())
-            row.replicas.append(
-                CatalogReplica(directory, try checked(CatalogReplica.Role(rawValue: role))))
-        }
+            mode: try checked(VolumeMode(rawValue: mode)), epoch: epoch, memberEpoch: memberEpoch,
+            isResizing: flags & 1 != 0, hasDiverged: flags & 2 != 0, replicas: replicas)
+        row.revision = revision
         if flags & 4 != 0 { row.encodings = try encodings() }
         return row
     }
@@ -237,21 +238,6 @@ struct RowReader {
         case 4: return .dropDirectory(try place())
         default: throw .invalidRow(at: position)
         }
-    }
-}
-
-extension VolumeRow {
-    fileprivate init(
-        id: VolumeID, collection: String, replication: ReplicaPlacement, ttl: TimeToLive,
-        diskType: String, stage: Stage, mode: VolumeMode
-    ) {
-        self.id = id
-        self.collection = collection
-        self.replication = replication
-        self.ttl = ttl
-        self.diskType = diskType
-        self.stage = stage
-        self.mode = mode
     }
 }
 

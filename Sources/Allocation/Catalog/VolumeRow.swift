@@ -26,6 +26,9 @@ package struct CatalogReplica: Sendable, Hashable {
 }
 
 /// The catalog's entry for one volume: its settings, epochs and replicas.
+///
+/// Stage, mode, epochs and roles change only through the transitions in this file. A commit may
+/// combine several, so ``RowInvariant`` checks the result before the leader proposes it.
 package struct VolumeRow: Sendable, Hashable {
     /// The volume's place in its life cycle.
     package enum Stage: UInt8, Sendable, CaseIterable {
@@ -47,34 +50,49 @@ package struct VolumeRow: Sendable, Hashable {
     /// The version for compare-and-swap updates; 0 for a row that is not in the catalog.
     package var revision: UInt64 = 0
     package var collection: String
-    package var replication: ReplicaPlacement
+    package private(set) var replication: ReplicaPlacement
     package var ttl: TimeToLive
     /// The disk type, which is empty for `hdd`.
     package var diskType: String
-    package var stage: Stage
-    package var mode: VolumeMode
+    package private(set) var stage: Stage
+    package private(set) var mode: VolumeMode
     /// The newest epoch that a leader has started.
-    package var epoch: Epoch = 0
+    package private(set) var epoch: Epoch
     /// The epoch in which the current set of members was committed.
-    package var memberEpoch: Epoch = 0
+    package private(set) var memberEpoch: Epoch
     /// Whether the replica count is being adjusted to a new replication setting.
     ///
     /// Missing replicas are then added at once, without the delay that precedes a repair.
-    package var isResizing = false
+    package private(set) var isResizing: Bool
     /// Whether the members' contents differ, which forces compatibility mode until they are merged.
-    package var hasDiverged = false
+    package private(set) var hasDiverged: Bool
     /// The listed replicas, at most one per directory.
-    package var replicas: [CatalogReplica] = []
+    package private(set) var replicas: [CatalogReplica]
     package var encodings = VolumeEncodings()
 
-    package init(_ info: VolumeInfo, stage: Stage, mode: VolumeMode) {
-        id = info.id
-        collection = info.collection
-        replication = info.replication
-        ttl = info.ttl
-        diskType = DiskTypeName.inner(info.diskType)
-        self.stage = stage
-        self.mode = mode
+    /// Creates a row in any state, as it is stored.
+    package init(
+        id: VolumeID, collection: String = "", replication: ReplicaPlacement = .single,
+        ttl: TimeToLive = .none, diskType: String = "", stage: Stage, mode: VolumeMode,
+        epoch: Epoch = 0, memberEpoch: Epoch = 0, isResizing: Bool = false,
+        hasDiverged: Bool = false, replicas: [CatalogReplica] = []
+    ) {
+        (self.id, self.collection, self.diskType) = (id, collection, diskType)
+        (self.replication, self.ttl, self.replicas) = (replication, ttl, replicas)
+        (self.stage, self.mode, self.epoch, self.memberEpoch) = (stage, mode, epoch, memberEpoch)
+        (self.isResizing, self.hasDiverged) = (isResizing, hasDiverged)
+    }
+
+    package init(_ info: VolumeInfo, stage: Stage, mode: VolumeMode, members: [DirectoryID] = []) {
+        self.init(
+            id: info.id, collection: info.collection, replication: info.replication, ttl: info.ttl,
+            diskType: DiskTypeName.inner(info.diskType), stage: stage, mode: mode)
+        for directory in members { self[directory] = .member }
+    }
+
+    /// The directories of former members, whose changes the current members are presumed to have.
+    package var formerMembers: [DirectoryID] {
+        replicas.filter { [.excluded, .redundant, .retired].contains($0.role) }.map(\.directory)
     }
 
     package var members: [DirectoryID] { directories(.member) }
@@ -84,7 +102,7 @@ package struct VolumeRow: Sendable, Hashable {
     }
 
     /// The role of a directory's replica; `nil` if the row does not list it.
-    package subscript(directory: DirectoryID) -> CatalogReplica.Role? {
+    package private(set) subscript(directory: DirectoryID) -> CatalogReplica.Role? {
         get { replicas.first { $0.directory == directory }?.role }
         set {
             guard self[directory] != newValue else { return }
@@ -100,34 +118,250 @@ package struct VolumeRow: Sendable, Hashable {
     }
 }
 
-/// The catalog's entry for a data directory.
-///
-/// If a server reports no persistent directory ids, one entry stands for the whole server.
-package struct DirectoryRow: Sendable, Hashable {
-    package var id: DirectoryID
-    /// The persistent id that the server reports for the directory; `id` is a hash of this string.
-    package var name: String
-    /// The server's persistent id.
-    package var serverID: String
-    /// The server's `host:port`.
-    package var url: String
-    /// The server's public URL and gRPC port; empty and 0 if the stored row lacks them.
-    package var publicURL = ""
-    package var grpcPort: UInt16 = 0
-    package var path = ""
-    package var dataCenter = ""
-    package var rack = ""
-    /// When a leader last saw the directory, in Unix seconds; 0 while it is connected.
-    package var lastSeen: UInt64 = 0
-    /// The volumes of which the directory has shards in SeaweedFS's format.
-    ///
-    /// These volumes have no row until they are converted, because release 0.2 could not read one.
-    package var unconvertedVolumes: [VolumeID] = []
+// MARK: - Stages
 
-    package init(name: String, serverID: String, url: String) {
-        id = DirectoryID(name)
-        self.name = name
-        self.serverID = serverID
-        self.url = url
+extension VolumeRow {
+    /// Begins a creation; each server will choose one of its `directories` for its replica.
+    package init(creating info: VolumeInfo, in directories: [[DirectoryID]]) {
+        self.init(info, stage: .creating, mode: directories.count > 1 ? .compatibility : .single)
+        expectCopy(in: Array(directories.joined()))
     }
+
+    /// Ends a creation. The replicas are empty and so equal, which lets them begin with epochs.
+    package mutating func completeCreation(members: [DirectoryID], canFence: Bool) {
+        (replicas, stage) = (members.map { CatalogReplica($0, .member) }, .established)
+        if canFence, members.count > 1 { mode = .epochs }
+    }
+
+    /// Gives up an interrupted creation whose replicas have no files.
+    package mutating func abandonCreation() { stage = .deleted }
+
+    /// Begins the adoption of a volume that servers report; a lone replica needs no wait for others.
+    package init(discovered info: VolumeInfo, members: [DirectoryID], epoch: Epoch) {
+        self.init(info, stage: .adopting, mode: .compatibility, members: members)
+        self.epoch = epoch
+        if replication.copies == 1, self.members.count == 1 {
+            (stage, mode) = (.established, .single)
+        }
+    }
+
+    /// Treats the volume as newly discovered, so that its replicas are compared before being
+    /// trusted.
+    ///
+    /// Only members and retired replicas stay listed, and no encoding does.
+    package mutating func restartAdoption() {
+        encodings.forget()
+        replicas.removeAll { $0.role != .member && $0.role != .retired }
+        (stage, mode, isResizing, hasDiverged) = (.adopting, .compatibility, false, false)
+    }
+
+    /// Stops making every reported replica a member, and unlists those that appear to be `stale`.
+    package mutating func completeAdoption(without stale: [DirectoryID] = []) {
+        for directory in stale { self[directory] = nil }
+        stage = .established
+    }
+
+    /// Begins to build a replica from SeaweedFS's shards, for which `encoding` stands.
+    package mutating func beginConversion(from encoding: Encoding) {
+        (stage, replicas, encodings.wasConverted) = (.converting, [], true)
+        encodings.list(encoding, isReady: false)
+    }
+
+    /// Makes the converted replica the only member; it could have been in any of `directories`.
+    package mutating func completeConversion(
+        member: DirectoryID, among directories: [DirectoryID], replication: ReplicaPlacement
+    ) {
+        for directory in directories { self[directory] = nil }
+        self[member] = .member
+        (self.replication, stage, mode, hasDiverged) = (replication, .established, .single, false)
+        isResizing = replication.copies > 1
+        endEpoch()
+    }
+
+    /// Deletes the volume, which condemns its shards, its listed replicas and those in `others`.
+    package mutating func delete(including others: [DirectoryID] = []) {
+        stage = .deleted
+        endEpoch()
+        encodings.retire(encodings.listed.map(\.encoding.id))
+        for directory in others where self[directory] != .member { self[directory] = .redundant }
+    }
+}
+
+// MARK: - Epochs and modes
+
+extension VolumeRow {
+    /// Reserves new epochs for fences, while the members go on in theirs.
+    package mutating func beginEpoch(count: Epoch = 1) { epoch += count }
+
+    /// Invalidates the members' current epoch, which triggers a reconfiguration.
+    package mutating func endEpoch() {
+        epoch += 1
+        memberEpoch = epoch
+    }
+
+    /// Moves a row from a backup past the `newest` epoch that replicas know.
+    package mutating func catchUp(past newest: Epoch) {
+        (epoch, memberEpoch) = (newest + 1, newest + 1)
+        encodings.forget()
+    }
+
+    /// Stops relying on epochs, because a replica that cannot be fenced is about to join.
+    package mutating func enterCompatibility() { mode = .compatibility }
+
+    /// Records that the members differ for no known reason, so that none is overwritten.
+    package mutating func recordDivergence() {
+        (mode, hasDiverged) = (.compatibility, true)
+        endEpoch()
+    }
+
+    /// Simplifies a volume in compatibility mode of which one member is left.
+    ///
+    /// If that member can be fenced, a reconfiguration changes the mode instead.
+    package mutating func settleLoneMember(canFence: Bool) {
+        guard mode == .compatibility, stage == .established, members.count == 1 else { return }
+        hasDiverged = false
+        guard replication.copies == 1, !canFence else { return }
+        mode = .single
+        unlistFormerMembers()
+    }
+}
+
+// MARK: - Members
+
+extension VolumeRow {
+    /// Ends a reconfiguration: the replicas that were reconciled in ``epoch`` become the members.
+    ///
+    /// Other members are excluded, or unlisted if they are `unproven`. The `absorbed` non-members
+    /// were merged into the members, and so are known to be stale.
+    package mutating func commitMembers(
+        _ new: [DirectoryID], unproven: [DirectoryID], absorbed: [DirectoryID], mode: VolumeMode,
+        replication setting: ReplicaPlacement?
+    ) {
+        // In compatibility mode, former members may have changes that the members lack, and the
+        // new mode would treat them as stale.
+        if self.mode == .compatibility { unlistFormerMembers() }
+        for member in members where !new.contains(member) {
+            self[member] = unproven.contains(member) ? nil : .excluded
+        }
+        for directory in new { self[directory] = .member }
+        for directory in absorbed { self[directory] = .excluded }
+        replication = setting ?? replication
+        isResizing = (isResizing || setting != nil) && new.count < replication.copies
+        (self.mode, memberEpoch, stage, hasDiverged) = (mode, epoch, .established, false)
+    }
+
+    /// Changes the members or their setting in compatibility mode.
+    package mutating func changeMembersWithoutFence(
+        adding added: DirectoryID?, dropping dropped: [DirectoryID],
+        replication setting: ReplicaPlacement?, hasDiverged: Bool
+    ) {
+        // A dropped member may have files that the others lack, so it becomes unlisted. Adoption
+        // would make it a member again.
+        if !dropped.isEmpty { completeAdoption(without: dropped) }
+        if let added { self[added] = .member }
+        if let setting { (replication, isResizing) = (setting, members.count < setting.copies) }
+        (mode, self.hasDiverged) = (.compatibility, self.hasDiverged || hasDiverged)
+        endEpoch()
+    }
+
+    /// Makes a replica a member without reconciling it, which only compatibility mode allows.
+    package mutating func admit(_ directory: DirectoryID) {
+        (self[directory], mode) = (.member, .compatibility)
+    }
+
+    /// Follows a member whose files were moved to another directory of its server.
+    package mutating func moveMember(from old: DirectoryID, to new: DirectoryID) {
+        (self[old], self[new]) = (nil, .member)
+    }
+
+    /// Goes on without some members.
+    ///
+    /// Unless the remaining members `areCurrent`, all former members become unlisted, because they
+    /// may have changes that the remaining ones lack.
+    package mutating func abandon(_ missing: [DirectoryID], othersAreCurrent areCurrent: Bool) {
+        for directory in missing { self[directory] = .excluded }
+        if !areCurrent { unlistFormerMembers() }
+        stage = .established
+        endEpoch()
+    }
+
+    /// Drops a member that cannot come back, so that its replacement needs no repair delay.
+    package mutating func expel(_ member: DirectoryID, isStale: Bool) {
+        (self[member], isResizing) = (isStale ? .excluded : nil, true)
+        endEpoch()
+    }
+
+    /// Makes a replica the only member.
+    ///
+    /// The other replicas may be newer. They become unlisted, and so are kept while they have
+    /// changes that this one lacks.
+    package mutating func accept(_ directory: DirectoryID, replication: ReplicaPlacement) {
+        (replicas, stage) = ([CatalogReplica(directory, .member)], .established)
+        (mode, hasDiverged) = (replication.copies == 1 ? .single : .compatibility, false)
+        (self.replication, isResizing) = (replication, replication.copies > 1)
+        endEpoch()
+    }
+
+    /// Prepares to replace the lost members with a replica that is built from shards.
+    ///
+    /// The lost members are newer than the shards. One that returns must not be reconciled with
+    /// the new replica, and it needs its base for a merge.
+    package mutating func beginSalvage() {
+        unlistFormerMembers()
+        (encodings.listed, mode) = ([], .compatibility)
+        endEpoch()
+    }
+
+    /// Takes over a replication setting without changing the members.
+    package mutating func configure(_ setting: ReplicaPlacement) {
+        isResizing = setting.copies > max(replication.copies, members.count)
+        replication = setting
+        if mode == .single { mode = .compatibility }
+    }
+
+    /// Has the missing replicas added without the repair delay, or ends that once none is missing.
+    package mutating func resizeAtOnce() { isResizing = members.count < replication.copies }
+}
+
+// MARK: - Other replicas
+
+extension VolumeRow {
+    /// Lists the directories in which a copy may appear, so that no leader takes it for a member.
+    ///
+    /// The copy replaces a member whose files have vanished from one of them.
+    package mutating func expectCopy(in directories: [DirectoryID]) {
+        if members.contains(where: directories.contains) { endEpoch() }
+        for directory in directories { self[directory] = .joining }
+    }
+
+    /// Forgets what is known about a replica, which is then kept unless a comparison shows it stale.
+    package mutating func unlist(_ directory: DirectoryID) { self[directory] = nil }
+
+    package mutating func unlistFormerMembers() {
+        for directory in formerMembers { self[directory] = nil }
+    }
+
+    /// Records that a comparison found all changes of a non-member on the members.
+    package mutating func recordStale(_ directory: DirectoryID) { self[directory] = .excluded }
+
+    /// Records that the members were verified, so that a former member can be deleted.
+    ///
+    /// An unlisted or joining replica keeps its role, in case the deletion fails. The joining role
+    /// alone proves a replica stale, whereas the redundant role also needs evidence from a member.
+    package mutating func beginRemoval(of directory: DirectoryID) {
+        if formerMembers.contains(directory) { self[directory] = .redundant }
+    }
+
+    /// Begins an epoch for the deletion of any replica, and unlists it in case the deletion fails.
+    ///
+    /// The last member stays listed, because the whole row is dropped afterwards.
+    package mutating func beginForcedRemoval(of directory: DirectoryID) {
+        let isMember = self[directory] == .member
+        if isMember { endEpoch() } else { beginEpoch() }
+        guard members != [directory], stage != .adopting || isMember else { return }
+        self[directory] = stage == .adopting ? .retired : nil
+    }
+
+    /// Records that a replica's files are gone.
+    package mutating func retire(_ directory: DirectoryID) { self[directory] = .retired }
 }

@@ -159,11 +159,7 @@ struct EncodingBookkeeping {
         let hasWitness = members.contains { $0.isWitness && !row.isStranded($0) }
         for member in stranded where !isLagging(member, row) {
             let isOlder = row.encodings.retired.contains { $0 == member.base?.id }
-            row[member.directory] =
-                isOlder || hasWitness || row.stage == .adopting ? .excluded : nil
-            // Waiting cannot bring this replica back, so its replacement needs no repair delay.
-            row.isResizing = true
-            row.endEpoch()
+            row.expel(member.directory, isStale: isOlder || hasWitness || row.stage == .adopting)
         }
     }
 }

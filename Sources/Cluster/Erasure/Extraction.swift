@@ -22,8 +22,7 @@ struct Extraction {
         } else if converts {
             guard set.row.mayBeginConversion || set.row.stage == .converting else { throw changed }
             var row = set.row
-            (row.stage, row.replicas, row.encodings.wasConverted) = (.converting, [], true)
-            row.encodings.list(encoding, isReady: false)
+            row.beginConversion(from: encoding)
             try await job.record(.put(row))
         }
         let label = encoding.id
@@ -61,7 +60,7 @@ struct Extraction {
         if set.replica(on: key).flatMap({ set.row[$0.directory] }) == nil {
             try await job.update { row throws(StepError) in
                 guard row.stage == .converting else { throw changed }
-                for directory in target.directories { row[directory.id] = .joining }
+                row.expectCopy(in: target.directories.map(\.id))
             }
             try await build(encoding, from: job.frozen, set, on: target, acceptsLoss: acceptsLoss)
         }
@@ -107,12 +106,10 @@ struct Extraction {
         let replication = original.raised(to: 2, members: [target.location], others: others).first
         try await job.update { row throws(StepError) in
             guard row.stage == .converting else { throw changed }
-            for directory in target.directories { row[directory.id] = nil }
-            row[replica.directory] = .member
-            (row.replication, row.ttl) = (replication ?? original, replica.info.ttl)
-            (row.stage, row.mode) = (.established, .single)
-            row.isResizing = row.replication.copies > 1
-            row.endEpoch()
+            row.ttl = replica.info.ttl
+            row.completeConversion(
+                member: replica.directory, among: target.directories.map(\.id),
+                replication: replication ?? original)
         }
     }
 
@@ -120,14 +117,9 @@ struct Extraction {
         guard set.hasOnlyShards || set.isLive else { throw changed }
         let shards = try await newestShards(of: set)
         if set.isLive {
-            // The lost members are newer than the shards. If one returns, it must not be
-            // reconciled with the new replica, and it needs its base for a merge.
             try await job.update { row throws(StepError) in
                 guard row.revision == set.row.revision else { throw changed }
-                row.unlistFormerMembers()
-                row.encodings.listed = []
-                row.mode = .compatibility
-                row.endEpoch()
+                row.beginSalvage()
             }
         }
         try await build(shards.encoding, from: shards.sources, set, on: target, acceptsLoss: true)
@@ -138,9 +130,8 @@ struct Extraction {
         try await job.update { row throws(StepError) in
             guard row.stage != .deleted, now.members.allSatisfy({ $0.server.key == target.key })
             else { throw changed }
-            row.replication = row.encodings.plainReplication ?? row.replication
+            row.accept(replica, as: row.encodings.plainReplication)
             row.encodings.plainReplication = nil
-            row.accept(replica)
         }
     }
 

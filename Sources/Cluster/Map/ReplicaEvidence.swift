@@ -87,53 +87,17 @@ extension ReplicaStatus {
 }
 
 extension VolumeRow {
-    /// Invalidates the members' current epoch, which triggers a reconfiguration.
-    mutating func endEpoch() {
-        epoch += 1
-        memberEpoch = epoch
-    }
-
-    /// The directories of former members, whose changes the current members are presumed to have.
-    var formerMembers: [DirectoryID] {
-        replicas.filter { [.excluded, .redundant, .retired].contains($0.role) }.map(\.directory)
-    }
-
-    mutating func unlistFormerMembers() {
-        for directory in formerMembers { self[directory] = nil }
-    }
-
-    /// Drops the missing members, so that the volume can continue without them.
-    ///
-    /// If no witness remains, the dropped members and all former members become unlisted, because
-    /// they may have changes that the remaining members lack.
+    /// Drops the missing members; only a witness shows that the others have all their changes.
     mutating func abandonMissing(of set: ReplicaSet) {
         let hasWitness = mode == .epochs && set.responsive.contains(where: \.isWitness)
-        for member in set.missing { self[member.directory] = .excluded }
-        if !hasWitness {
-            unlistFormerMembers()
-            forgetEncodings(unusedBy: set.members)
-        }
-        stage = .established
-        endEpoch()
+        abandon(set.missing.map(\.directory), othersAreCurrent: hasWitness)
+        if !hasWitness { forgetEncodings(unusedBy: set.members) }
     }
 
-    /// Makes a replica the only member.
-    ///
-    /// The other replicas may be newer. They become unlisted, and so are kept while they have
-    /// changes that this one lacks.
-    mutating func accept(_ replica: ObservedReplica) {
-        (replicas, stage) = ([CatalogReplica(replica.directory, .member)], .established)
-        endEpoch()
-        (mode, hasDiverged) = (replication.copies == 1 ? .single : .compatibility, false)
-        isResizing = replication.copies > 1
+    /// Makes a replica the only member, and its base the only ready encoding.
+    mutating func accept(_ replica: ObservedReplica, as setting: ReplicaPlacement? = nil) {
+        accept(replica.directory, replication: setting ?? replication)
         forgetEncodings(unusedBy: [replica])
         if let base = replica.base { encodings.list(base, isReady: true) }
-    }
-
-    /// Marks the volume as deleted, which also condemns its shards.
-    mutating func markDeleted() {
-        stage = .deleted
-        endEpoch()
-        encodings.retire(encodings.listed.map(\.encoding.id))
     }
 }

@@ -108,15 +108,13 @@ package struct ReplicaSet: Sendable {
                 $0.replication.copies < $1.replication.copies
             })
         else { return nil }
-        var row = VolumeRow(info, stage: .adopting, mode: .compatibility)
-        for directory in legacyMembership.members[info.id] ?? [] { row[directory] = .member }
-        admit(observed, to: &row, legacyMembership)
-        row.epoch =
-            observed.map { ReplicaEvidence.newestEpoch($0, authority: authority) }.max() ?? 0
-        if row.replication.copies == 1, row.members.count == 1 {
-            (row.stage, row.mode) = (.established, .single)
+        let admitted = observed.map(\.directory).filter {
+            legacyMembership.include($0, of: info.id)
         }
-        return row
+        return VolumeRow(
+            discovered: info, members: (legacyMembership.members[info.id] ?? []) + admitted,
+            epoch: observed.map { ReplicaEvidence.newestEpoch($0, authority: authority) }.max() ?? 0
+        )
     }
 
     /// Adds replicas as members in the two cases that need no reconciliation.
@@ -131,13 +129,12 @@ package struct ReplicaSet: Sendable {
             if row.stage == .adopting, role == nil,
                 legacyMembership.include(replica.directory, of: row.id)
             {
-                row[replica.directory] = .member
+                row.admit(replica.directory)
             } else if row.stage == .established, role == nil || role == .retired,
                 replica.status == nil, replica.isNew,
                 observed.contains(where: { row[$0.directory] == .member })
             {
-                row[replica.directory] = .member
-                row.mode = .compatibility
+                row.admit(replica.directory)
             }
         }
     }

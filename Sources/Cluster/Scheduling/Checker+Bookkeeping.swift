@@ -29,7 +29,7 @@ extension Checker {
             if hasExpired, !row.encodings.isEmpty,
                 set.missing.allSatisfy({ $0.absence == .expired })
             {
-                row.markDeleted()
+                row.delete()
                 return .put(row)
             }
             if row.members.isEmpty || hasExpired {
@@ -57,15 +57,16 @@ extension Checker {
         where evidence.newestEpoch(of: replica) > row.epoch
             && (row[replica.directory] != .member || row.stage == .deleted)
         {
-            row[replica.directory] = nil
+            row.unlist(replica.directory)
         }
-        (row.epoch, row.memberEpoch) = (newest + 1, newest + 1)
-        row.encodings.forget()
+        row.catchUp(past: newest)
         guard self.set.isLive else { return row }
         if row.mode == .epochs, !self.set.hasUnreportedMember, !witnesses.isEmpty,
             witnesses.allSatisfy({ $0.status?.epoch == newest })
         {
-            row.replicas.removeAll { $0.role != .member }
+            for replica in row.replicas where replica.role != .member {
+                row.unlist(replica.directory)
+            }
         } else {
             row.restartAdoption()
         }
@@ -86,13 +87,13 @@ extension Checker {
                 ? running == nil && !observed.info.collection.isExactly(row.collection)
                 : row.stage == .established && replica.role != .member
                     && observed.status.map { $0.isOutsideCatalog && !note.isOutdated($0) } == true
-            if isForeign { row[replica.directory] = nil }
+            if isForeign { row.unlist(replica.directory) }
         }
         // Unlist a member whose files came from another server, so that they are not overwritten.
         guard row.mode == .epochs, row.stage == .established else { return }
         let foreignReplicas = set.members.filter(hasFilesOfAnotherServer)
         guard !foreignReplicas.isEmpty, foreignReplicas.count < row.members.count else { return }
-        for foreignReplica in foreignReplicas { row[foreignReplica.directory] = nil }
+        for foreignReplica in foreignReplicas { row.unlist(foreignReplica.directory) }
         row.endEpoch()
     }
 
@@ -109,9 +110,9 @@ extension Checker {
         guard row.stage == .creating else { return }
         if set.replicas.contains(where: { $0.observed?.info.fileCount ?? 0 > 0 }) {
             row.restartAdoption()
-            for replica in set.leftovers { row[replica.directory] = .member }
+            for replica in set.leftovers { row.admit(replica.directory) }
         } else {
-            row.stage = .deleted
+            row.abandonCreation()
         }
     }
 
@@ -122,9 +123,9 @@ extension Checker {
         for replica in gone {
             if replica.role == .joining {
                 let due = (note.abandonedSince ?? now) + Checker.joiningTime
-                if note.hasReached(due, now: now) { row[replica.directory] = .retired }
+                if note.hasReached(due, now: now) { row.retire(replica.directory) }
             } else if replica.role != .member || row.stage == .deleted {
-                row[replica.directory] = .retired
+                row.retire(replica.directory)
             }
         }
     }
@@ -149,12 +150,12 @@ extension Checker {
                 return row[replica.directory] != .member && isSuccessor(replica, of: member)
             }
             if let successor {
-                (row[member.directory], row[successor.directory]) = (nil, .member)
+                row.moveMember(from: member.directory, to: successor.directory)
             } else if set.members.contains(where: { $0.server.key == member.server?.key }) {
                 // Adoption has already admitted the replica under its new directory.
-                row[member.directory] = nil
+                row.unlist(member.directory)
             } else if member.absence == .removed, running == nil {
-                row[member.directory] = nil
+                row.unlist(member.directory)
             }
         }
         // An operator may have renamed the volume's files to another collection.
@@ -167,13 +168,7 @@ extension Checker {
         let types = Set(set.members.map { DiskTypeName.inner($0.info.diskType) })
         if types.count == 1, let type = types.first { row.diskType = type }
         if row.members != set.row.members, row.mode == .epochs { row.endEpoch() }
-        if row.mode == .compatibility, row.stage == .established, row.members.count == 1 {
-            row.hasDiverged = false
-            if row.replication.copies == 1, !set.takesDirectives {
-                row.mode = .single
-                row.unlistFormerMembers()
-            }
-        }
+        row.settleLoneMember(canFence: set.takesDirectives)
     }
 
     /// Whether every member has expired or has been disconnected for longer than the TTL.
@@ -200,7 +195,7 @@ extension Checker {
         }
         // The next activation undoes a setting that is refused.
         if let setting { try? ToolRules(set: set).configure(&row, as: setting) }
-        if row.members.count >= row.replication.copies { row.isResizing = false }
+        if row.isResizing { row.resizeAtOnce() }
     }
 
     /// Completes an adoption and drops missing members, once their timeouts have passed.
@@ -210,10 +205,9 @@ extension Checker {
             if let since = note.completeSince,
                 note.hasReached(since + Checker.adoptionTime, now: now)
             {
-                for stale in LegacyEvidence.stale(in: set) { row[stale.directory] = nil }
-                row.stage = .established
+                row.completeAdoption(without: LegacyEvidence.stale(in: set).map(\.directory))
             } else if !set.members.isEmpty, isOverdue() {
-                row.stage = .established
+                row.completeAdoption()
             }
         } else {
             note.completeSince = nil

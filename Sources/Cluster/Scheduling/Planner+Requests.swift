@@ -136,20 +136,16 @@ extension Planner {
                 + "server is eligible for that, go on without them (weed volume accept \(set.id))")
     }
 
-    /// Plans the creation of a volume.
-    ///
-    /// Each server chooses the data directory for its replica. The leader cannot know that choice
-    /// yet, so the new row lists every directory of these servers as joining.
     private func create(_ info: VolumeInfo, _ keys: [ServerKey], _ step: Step) throws(Obstacle)
         -> Job
     {
         guard ReplicaSet(info.id, in: map) == nil else {
             throw Obstacle(.refused, "volume \(info.id) exists already")
         }
-        var row = VolumeRow(info, stage: .creating, mode: keys.count > 1 ? .compatibility : .single)
-        for key in keys {
-            for directory in try connected(key).directories { row[directory.id] = .joining }
+        let directories = try keys.map { key throws(Obstacle) in
+            try connected(key).directories.map(\.id)
         }
+        let row = VolumeRow(creating: info, in: directories)
         var job = Job(.create, volume: info.id)
         (job.collection, job.diskType) = (row.collection, row.diskType)
         job.steps = [.record(.put(row)), step]
@@ -231,7 +227,7 @@ extension Planner {
         }
         try ToolRules(set: set).checkJoin(of: replica)
         var row = set.row
-        row[replica.directory] = .joining
+        row.expectCopy(in: [replica.directory])
         let isFenced = set.takesDirectives && row.mode != .compatibility && replica.status != nil
         let change = MemberChange(
             add: key, drop: set.isWhole ? [] : set.missing.prefix(1).map(\.directory))
@@ -300,11 +296,10 @@ extension Planner {
 
     private func delete(_ set: ReplicaSet) -> Job {
         var row = set.row
-        row.markDeleted()
         let here = set.replicas.filter {
             $0.observed != nil || [.failed, .unmounted].contains($0.absence)
         }
-        for replica in here where replica.role != .member { row[replica.directory] = .redundant }
+        row.delete(including: here.map(\.directory))
         var job = Job(
             .delete, set, [.record(.put(row))] + here.map { .remove($0.directory, .force) })
         let freezing = ExtractionPlanner(planner: self, set: set).freezingOfLateHolders
@@ -364,7 +359,7 @@ extension Planner {
             }
             row.abandonMissing(of: set)
         }
-        row.isResizing = row.members.count < set.wanted
+        row.resizeAtOnce()
         var job = Job(.accept, set, [.record(.put(row))])
         if row.members.count < min(2, set.wanted) {
             job.remark =

@@ -125,8 +125,8 @@ struct Planner<Map: ClusterMap> {
         // Without a fence, the copy would miss concurrent writes. Copying is then safe only because
         // an under-replicated volume rejects writes.
         if !isFenced || !set.hasSource, !set.missing.isEmpty { row.abandonMissing(of: set) }
-        row.stage = .established
-        if !isFenced { row.mode = .compatibility }
+        row.completeAdoption()
+        if !isFenced { row.enterCompatibility() }
         if row != set.row { steps.append(.record(.put(row))) }
         if row.mode != set.row.mode {
             steps.append(.reconfigure(MemberChange(replication: row.replication)))

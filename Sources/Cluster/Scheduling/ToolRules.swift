@@ -70,9 +70,7 @@ struct ToolRules {
             row.encodings.plainReplication = setting
             if row.replication.covers(setting) { return }
         }
-        row.isResizing = setting.copies > max(row.replication.copies, row.members.count)
-        row.replication = setting
-        if row.mode == .single { row.mode = .compatibility }
+        row.configure(setting)
     }
 }
 

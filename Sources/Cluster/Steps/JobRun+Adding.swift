@@ -36,16 +36,12 @@ extension JobRun {
         let set = try currentReplicas()
         var directories: [DirectoryID] = []
         for key in keys { directories.append(try set.require(on: key).directory) }
-        // New replicas are empty and so already equal. If all take directives, switch to epochs in
-        // this same commit, so that an interrupted job cannot leave them in compatibility mode.
-        let areManaged = directories.allSatisfy { set.replica(in: $0)?.status != nil }
+        let canFence = directories.allSatisfy { set.replica(in: $0)?.status != nil }
         try await update { row throws(StepError) in
             guard row.stage == .creating else {
                 throw StepError(.stale, "volume \(id) was deleted")
             }
-            row.replicas = directories.map { CatalogReplica($0, .member) }
-            row.stage = .established
-            if areManaged, directories.count > 1 { row.mode = .epochs }
+            row.completeCreation(members: directories, canFence: canFence)
         }
     }
 
@@ -62,7 +58,6 @@ extension JobRun {
         guard let source = ordered.min(by: { $0.sourceRank < $1.sourceRank }) else {
             throw StepError(.unreachable, "no member of volume \(id) is connected")
         }
-        // List the target as `joining` first, so that no later leader mistakes it for a member.
         try await update { row throws(StepError) in
             guard row.stage == .established else {
                 throw StepError(.stale, "volume \(id) has changed")
@@ -74,8 +69,7 @@ extension JobRun {
             else {
                 throw StepError(.stale, "\(target.url) has a member of volume \(id)")
             }
-            for directory in target.directories { row[directory.id] = .joining }
-            if !lost.isEmpty { row.endEpoch() }
+            row.expectCopy(in: target.directories.map(\.id))
         }
         let isJoining = target.takesDirectives
         do throws(StepError) {
@@ -94,7 +88,7 @@ extension JobRun {
         try await update { row in
             for directory in target.directories
             where directory.id != made && row[directory.id] == .joining {
-                row[directory.id] = nil
+                row.unlist(directory.id)
             }
         }
     }

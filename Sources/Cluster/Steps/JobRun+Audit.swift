@@ -15,8 +15,7 @@ extension JobRun {
                 guard row.mode == .epochs, row.epoch == set.row.epoch else {
                     throw StepError(.stale, "volume \(id) has a newer epoch")
                 }
-                (row.mode, row.hasDiverged) = (.compatibility, true)
-                row.endEpoch()
+                row.recordDivergence()
             }
         } catch {
             // The epoch changed, and the reconfiguration compares the members anyway.

@@ -162,7 +162,7 @@ extension JobRun {
         }
         try await update { row in
             if row[directory] == .member { row.endEpoch() }
-            row[directory] = .retired
+            row.retire(directory)
         }
     }
 
@@ -193,10 +193,7 @@ extension JobRun {
                 throw StepError(
                     .stale, "the replicas of volume \(id) changed after they were verified")
             }
-            // Leave an unlisted or joining replica as it is, in case the deletion fails. On a
-            // retry, the joining role alone proves a replica stale, whereas the redundant role also
-            // needs evidence from a member; see `ReplicaEvidence`.
-            if ![nil, .joining].contains(row[directory]) { row[directory] = .redundant }
+            row.beginRemoval(of: directory)
         }
         guard let replica = victim.observed, let epoch else {
             // A replica that was opened in the meantime has not been checked by the gate.
@@ -212,14 +209,7 @@ extension JobRun {
         async throws(StepError)
     {
         let directory = victim.directory
-        let epoch = try await update { row in
-            if row[directory] == .member { row.endEpoch() } else { row.epoch += 1 }
-            // Unlist the replica first, in case the deletion fails. The last member stays listed,
-            // because the whole row is dropped afterwards.
-            if row.members != [directory], row.stage != .adopting || row[directory] == .member {
-                row[directory] = row.stage == .adopting ? .retired : nil
-            }
-        }.epoch
+        let epoch = try await update { $0.beginForcedRemoval(of: directory) }.epoch
         guard let replica = victim.observed, replica.status != nil else {
             return try await delete(on: server, .replica)
         }

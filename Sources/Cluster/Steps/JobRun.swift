@@ -153,7 +153,7 @@ struct JobRun: Sendable {
     }
 
     func record(_ change: CatalogChange) async throws(StepError) {
-        switch try await environment.commit(change) {
+        switch try await environment.propose(change) {
         case .applied: return
         case .conflict: throw StepError(.stale, "volume \(id) changed meanwhile: try again")
         case .full:

@@ -60,23 +60,10 @@ extension Reconfiguration {
         let added = change.add == nil ? nil : added
         let row = try await job.update { row throws(StepError) in
             try requireSameMembers(row)
-            // A dropped member may have files that the others lack. Make it an unlisted replica, so
-            // that it is not overwritten.
-            for directory in change.drop { row[directory] = nil }
-            // Leave the adopting stage, in which the dropped replica would be made a member again.
-            if !change.drop.isEmpty, row.stage == .adopting { row.stage = .established }
-            if let added {
-                try requireReadyBases([added], in: row)
-                row[added.directory] = .member
-            }
-            if let replication = change.replication {
-                (row.replication, row.isResizing) = (
-                    replication, row.members.count < replication.copies
-                )
-            }
-            row.hasDiverged = row.hasDiverged || hasDiverged
-            row.mode = .compatibility
-            row.endEpoch()
+            if let added { try requireReadyBases([added], in: row) }
+            row.changeMembersWithoutFence(
+                adding: added?.directory, dropping: change.drop, replication: change.replication,
+                hasDiverged: hasDiverged)
         }
         let members = (set.responsive + [added].compactMap(\.self))
             .filter { $0.status != nil && row[$0.directory] == .member }

@@ -236,7 +236,7 @@ struct Reconfiguration: Sendable {
                 // If the members have never changed, no other replica can have been encoded.
                 if row.memberEpoch > 0 { row.forgetEncodings(unusedBy: set.members) }
             }
-            row.epoch += isFanningOut ? 2 : 1
+            row.beginEpoch(count: isFanningOut ? 2 : 1)
         }.epoch
         // Compatibility-mode writes carry no epoch, so a fenced replica still accepts them from
         // peers. An extra fence first stops every member from sending such writes.
@@ -545,15 +545,6 @@ struct Reconfiguration: Sendable {
             guard row.epoch == epoch else {
                 throw StepError(.stale, "volume \(id) has a newer epoch")
             }
-            // In compatibility mode, former members may have changes that the members lack. Make
-            // them unlisted replicas, because the new mode would treat listed former members as
-            // stale.
-            if row.mode == .compatibility { row.unlistFormerMembers() }
-            for member in row.members where !directories.contains(member) {
-                row[member] = unlisted.contains(member) ? nil : .excluded
-            }
-            for directory in directories { row[directory] = .member }
-            for outsider in absorbed { row[outsider.directory] = .excluded }
             switch change.transition {
             case .toEncoded: row.encodings.plainReplication = row.replication
             case .toPlain:
@@ -562,13 +553,9 @@ struct Reconfiguration: Sendable {
             case nil: break
             }
             row.encodings.retire(change.retire.filter { row.encodings[$0] != nil })
-            if change.replication != nil { row.replication = replication }
-            row.isResizing =
-                (row.isResizing || change.replication != nil)
-                && directories.count < row.replication.copies
-            (row.mode, row.memberEpoch, row.stage, row.hasDiverged) = (
-                mode, epoch, .established, false
-            )
+            row.commitMembers(
+                directories, unproven: unlisted, absorbed: absorbed.map(\.directory), mode: mode,
+                replication: change.replication)
         }
         job.updateNote { note in
             note.failing = []

@@ -67,7 +67,7 @@ struct ReplicaGate {
             guard row.members == set.row.members else {
                 throw StepError(.stale, "the members of volume \(id) have changed")
             }
-            row[directory] = .excluded
+            row.recordStale(directory)
         }
         return epoch
     }
@@ -120,10 +120,10 @@ struct ReplicaGate {
             guard row[directory] != .member else {
                 throw StepError(.stale, "the members of volume \(id) have changed")
             }
-            row.epoch += 1
+            row.beginEpoch()
             // Do not unlist while the volume is being adopted into the catalog, because adoption
             // makes every unlisted replica a member. Roles prove nothing at that stage anyway.
-            if unlisting, row.stage != .adopting { row[directory] = nil }
+            if unlisting, row.stage != .adopting { row.unlist(directory) }
         }.epoch
     }
 

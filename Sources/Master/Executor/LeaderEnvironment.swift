@@ -152,7 +152,7 @@ final class LeaderEnvironment: ClusterEnvironment {
         case .debug: logger.debug("\(message)")
         case .info: logger.info("\(message)")
         case .warning: logger.warning("\(message)")
-        case .error: logger.error("\(message)")
+        case .error, .bug: logger.error("\(message)")
         }
     }
 }

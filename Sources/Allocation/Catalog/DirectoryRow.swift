@@ -1,0 +1,33 @@
+package import Model
+
+/// The catalog's entry for a data directory.
+///
+/// If a server reports no persistent directory ids, one entry stands for the whole server.
+package struct DirectoryRow: Sendable, Hashable {
+    package var id: DirectoryID
+    /// The persistent id that the server reports for the directory; `id` is a hash of this string.
+    package var name: String
+    /// The server's persistent id.
+    package var serverID: String
+    /// The server's `host:port`.
+    package var url: String
+    /// The server's public URL and gRPC port; empty and 0 if the stored row lacks them.
+    package var publicURL = ""
+    package var grpcPort: UInt16 = 0
+    package var path = ""
+    package var dataCenter = ""
+    package var rack = ""
+    /// When a leader last saw the directory, in Unix seconds; 0 while it is connected.
+    package var lastSeen: UInt64 = 0
+    /// The volumes of which the directory has shards in SeaweedFS's format.
+    ///
+    /// These volumes have no row until they are converted, because release 0.2 could not read one.
+    package var unconvertedVolumes: [VolumeID] = []
+
+    package init(name: String, serverID: String, url: String) {
+        id = DirectoryID(name)
+        self.name = name
+        self.serverID = serverID
+        self.url = url
+    }
+}
