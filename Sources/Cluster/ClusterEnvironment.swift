@@ -74,7 +74,7 @@ package enum ServerOperation: Sendable, Hashable {
     case compact(VolumeID)
     case commitCompaction(VolumeID)
     case discardCompaction(VolumeID)
-    /// An operation that requires ``ConnectedServer/storesShards``; progress is in bytes of the base.
+    /// An operation that requires ``ProtocolLevel/shards``; progress is in bytes of the base.
     case shards(ShardOperation)
 }
 

@@ -53,14 +53,13 @@ struct HeartbeatComposer {
             // SeaweedFS tools expect the id `ip:port`, which the master uses if this field is
             // empty.
             $0.id = !id.isEmpty ? id : isSeaweedFS ? "" : report.id
-            $0.takesDirectives = report.takesDirectives
-            $0.storesShards = report.storesShards
+            $0.level = report.level
         }
     }
 
     /// Returns whether to report changes of replica statuses and absences; SeaweedFS ignores both.
     private func reportsReplicas(_ report: ServerReport) -> Bool {
-        report.takesDirectives && hasClusterID
+        report.level >= .directives && hasClusterID
     }
 
     private mutating func noteReplicas(_ report: ServerReport) {

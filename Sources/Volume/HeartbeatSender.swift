@@ -136,8 +136,7 @@ extension VolumeService {
         {
             report.absences[id] = .expired
         }
-        report.takesDirectives = true
-        (report.storesShards, report.shards) = (true, storedShards)
+        (report.level, report.shards) = (.current, storedShards)
         report.unconvertedShards = unconverted.host.entries
         report.peerFailures = replicas.peerFailures
         report.keyHashes = policy.writeTokens.hashes

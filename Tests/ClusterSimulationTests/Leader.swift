@@ -71,8 +71,7 @@ final class Connection: @unchecked Sendable {
     ) -> ConnectedServer {
         ConnectedServer(
             key: key, id: directories[0].name, address: machine.address, location: machine.location,
-            directories: directories.map { ($0.name, $0.path) }, takesDirectives: true,
-            storesShards: machine.world.hasErasure,
+            directories: directories.map { ($0.name, $0.path) }, level: .current,
             isSilent: isSilent, peerFailures: peerFailures)
     }
 

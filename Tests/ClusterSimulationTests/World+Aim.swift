@@ -109,7 +109,7 @@ extension World {
                 && set.members.count > 1
         case .resume:
             // What an interrupted move of the first release leaves, whose masters have no catalog.
-            return set.isManaged || (try? machine.server?.volumes[id]?.seal()) != nil
+            return set.isCatalogEnabled || (try? machine.server?.volumes[id]?.seal()) != nil
         case .heal:
             guard set.members.count > 1, let server = machine.server, server.isAlive else {
                 return false

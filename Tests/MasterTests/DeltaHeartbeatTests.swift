@@ -69,7 +69,7 @@ import WireMessages
 
     private func emptyReport() -> ServerReport {
         var report = FakeServer("a:1").report
-        report.takesDirectives = true
+        report.level = .directives
         return report
     }
 

@@ -76,11 +76,10 @@ final class FakeServer: VolumeServerPeer {
         report.directoryPaths = slots.keys.sorted().map { "/data\($0)" }
         report.directoryIDs = slots.keys.sorted().map { "\(id)\($0)" }
         report.diskSpace = state.space
-        report.takesDirectives = state.takesDirectives
         if state.takesDirectives {
             for (id, status) in state.statuses { report.replicas[id]?.status = status }
             report.absences = state.absences
-            (report.shards, report.storesShards) = (state.shards, true)
+            (report.shards, report.level) = (state.shards, .shards)
         }
         return report
     }

@@ -25,7 +25,7 @@ private struct FixedMap: ClusterMap {
         ConnectedServer(
             key: key, id: names[key], address: PeerAddress(host: names[key], port: 1, grpcPort: 2),
             location: Location(dataCenter: "dc", rack: "r"), directories: [(names[key], "/data")],
-            takesDirectives: !isLegacy, isSilent: isSilent)
+            level: isLegacy ? .basic : .current, isSilent: isSilent)
     }
 
     init(replication: String = "001", ttl: String = "") throws {

@@ -85,12 +85,10 @@ extension Heartbeat {
         (volumes, problems, diskSpace) = (
             report.volumes, report.directoryProblems, report.diskSpace
         )
-        (takesDirectives, statuses, absences) = (
-            report.takesDirectives, report.statuses, report.absences
+        (level, statuses, absences) = (
+            report.level, report.statuses, report.absences
         )
-        (shards, storesShards) = (
-            ShardUpdate.group(report.shards.all, removed: nil), report.storesShards
-        )
+        shards = ShardUpdate.group(report.shards.all, removed: nil)
         markedReadOnly = Set(report.replicas.all.filter(\.isMarked).map(\.info.id))
         largestKey =
             report.volumes.map(\.maxKey).filter { $0 < ServerReport.masterKeyLimit }.max() ?? 0

@@ -68,7 +68,7 @@ import WireMessages
         empty.directoryProblems = [:]
         let shard = ShardID(volume: 1, encoding: 1, number: 0)
         if hasShard { empty.shards[shard] = ShardStatus(shard) }
-        empty.takesDirectives = true
+        empty.level = .directives
         pair.client.update(empty)
         let first = await hearing.heartbeat()
         #expect((first.topologyID == "mine") == hasShard && first.isOrphaned == hasShard)

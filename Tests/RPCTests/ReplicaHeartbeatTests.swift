@@ -11,7 +11,7 @@ import WireMessages
         _ ids: [VolumeID], absences: [VolumeID: Absence] = [:]
     ) -> ServerReport {
         var result = report(ids.map { VolumeInfo(id: $0, size: 800, fileCount: 3) })
-        result.takesDirectives = true
+        result.level = .directives
         for id in ids { result.replicas[id]?.status = ReplicaStatus(openID: OpenID(id) + 100) }
         result.absences = absences
         return result

@@ -52,7 +52,7 @@ import WireMessages
         let pair = try await HeartbeatPair(topologyID: "cluster")
         pair.master.react(.member(.with { ($0.topologyID, $0.acceptsDeltas) = ("cluster", true) }))
         var (hearing, current) = (Hearing(pair.master), report([]))
-        (current.takesDirectives, current.storesShards) = (true, true)
+        current.level = .shards
         for shard in [1, 2, 252].map(shard) { current.shards[shard.id] = shard }
         pair.client.update(current)
         let full = await hearing.heartbeat()

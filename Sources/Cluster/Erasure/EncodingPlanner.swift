@@ -17,7 +17,7 @@ struct EncodingPlanner<Map: ClusterMap> {
 
     /// Whether all members are serving, and the protocol keeps them equal.
     var isSettled: Bool {
-        row.mode != .compatibility && self.set.takesDirectives && self.set.isActive
+        self.set.canFence && self.set.isActive
             && !self.set.members.contains { $0.server.isSilent || row.isStranded($0) }
     }
 
@@ -27,7 +27,7 @@ struct EncodingPlanner<Map: ClusterMap> {
         if set.members.count < set.quorum { try planner.requireWhole(set) }
         try planner.requireCompactable(set)
         guard isSettled else {
-            let older = set.members.first { !$0.server.takesDirectives }
+            let older = set.members.first { !$0.server.supports(.directives) }
             throw older.map { Obstacle(.refused, "\($0.server.lacksErasureCoding): upgrade it") }
                 ?? Obstacle(.busy, "its replicas are being compared")
         }
@@ -99,7 +99,7 @@ struct EncodingPlanner<Map: ClusterMap> {
     }
 
     private func requireEncodable(_ member: ObservedReplica) throws(Obstacle) {
-        guard member.server.storesShards else {
+        guard member.server.supports(.shards) else {
             throw Obstacle(.refused, "\(member.server.lacksErasureCoding): upgrade it")
         }
         guard member.info.version >= 3 else {
@@ -224,7 +224,7 @@ struct EncodingPlanner<Map: ClusterMap> {
         guard let base = set.base else { return nil }
         let id = base.encoding.id
         let behind = set.members.filter {
-            $0.base?.id != id && $0.server.storesShards && $0.status?.isIncomplete == false
+            $0.base?.id != id && $0.server.supports(.shards) && $0.status?.isIncomplete == false
                 && $0.directory != leaving
         }
         guard !behind.isEmpty, set.isWhole, base.isComplete,

@@ -126,7 +126,7 @@ struct EncodingBookkeeping {
         excludeStranded(members, from: &row)
         // No replica was told to use a pending encoding, so it needs no fence. The members must
         // confirm that, because the row may come from a backup.
-        guard isIdle, set.missing.isEmpty, set.takesDirectives else { return }
+        guard isIdle, set.missing.isEmpty, set.supports(.directives) else { return }
         let unfinished = row.encodings.listed.filter { !$0.isReady && $0.encoding.kind == .shards }
         row.encodings.retire(unfinished.map(\.encoding.id))
     }

@@ -73,7 +73,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
     }
 
     private func requireCurrentHolders() throws(Obstacle) {
-        guard let older = holders.first(where: { !$0.server.storesShards }) else { return }
+        guard let older = holders.first(where: { !$0.server.supports(.shards) }) else { return }
         throw Obstacle(.refused, "\(older.server.lacksErasureCoding): upgrade it")
     }
 
@@ -86,7 +86,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
         let (encodings, shards) = (self.set.row.encodings, self.set.shards)
         return freezing(
             holders.filter { holder in
-                encodings.wasConverted && holder.server.storesShards
+                encodings.wasConverted && holder.server.supports(.shards)
                     && !shards.contains {
                         $0.server.key == holder.server.key
                             && encodings[$0.encoding]?.encoding.kind != .shards
@@ -173,7 +173,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
         // SeaweedFS may have left an empty data file behind, which only a holder knows to replace.
         let servers = kind == .convert ? holders.map(\.server) : map.connectedServers
         func objection(to server: ConnectedServer) -> String? {
-            guard server.storesShards else { return server.lacksErasureCoding }
+            guard server.supports(.shards) else { return server.lacksErasureCoding }
             let fits = map.capacity(of: server.key, diskType: type).freeBytes ?? .max > bytes
             return planner.whyIneligible(server, for: set)
                 ?? (fits ? nil : "\(server.url) has less than \(Quantity.size(bytes)) free")

@@ -27,7 +27,7 @@ struct ShardPlanner<Map: ClusterMap> {
         throws(Obstacle) -> Int
     {
         func refusal(_ text: String) -> Obstacle { Obstacle(.refused, "\(server.url) \(text)") }
-        guard server.storesShards else { throw Obstacle(.refused, server.lacksErasureCoding) }
+        guard server.supports(.shards) else { throw Obstacle(.refused, server.lacksErasureCoding) }
         guard !server.isSilent else { throw refusal("is not responding") }
         guard !map.isDrained(server) else { throw refusal("is being drained") }
         let capacity = map.capacity(of: server.key, diskType: set.row.diskType)
@@ -232,7 +232,7 @@ struct ShardPlanner<Map: ClusterMap> {
 }
 
 extension ConnectedServer {
-    /// The reason to give if ``storesShards`` is false.
+    /// The reason to give if the server is below ``ProtocolLevel/shards``.
     var lacksErasureCoding: String {
         "\(url) runs SeaweedFS or a release without erasure coding"
     }

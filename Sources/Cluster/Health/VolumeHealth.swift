@@ -71,8 +71,8 @@ package struct VolumeHealth: Sendable {
     package var compatibilityCause: CompatibilityCause? {
         guard set.isLive, set.row.mode == .compatibility, max(set.wanted, set.members.count) > 1
         else { return nil }
-        if !set.isManaged { return .catalogOff }
-        if !set.takesDirectives { return .legacyServer }
+        if !set.isCatalogEnabled { return .catalogOff }
+        if !set.supports(.directives) { return .legacyServer }
         if set.row.hasDiverged { return .diverged }
         if set.canLeaveCompatibility { return .comparison }
         if !set.isWhole || set.responsive.count < set.members.count { return .missingMember }
@@ -113,9 +113,6 @@ package struct VolumeHealth: Sendable {
 
     private mutating func checkMember(_ member: ObservedReplica) {
         let (info, row) = (member.info, set.row)
-        // A managed server, one that executes directives, must report a status for each replica.
-        // Until it does, the replica counts as inactive.
-        let isManaged = set.isManaged && member.server.takesDirectives
         if let status = member.status {
             if status.damagedFiles > 0 { add(.damaged, member, count: UInt64(status.damagedFiles)) }
             if status.isIncomplete { add(.incomplete, member) }
@@ -127,7 +124,8 @@ package struct VolumeHealth: Sendable {
         } else if row.mode == .epochs, member.status?.hasUnreplicatedChanges == true {
             add(.unreplicatedChanges, member)
         } else if !set.isActive(member) || ReplicaEvidence(set).newestEpoch(of: member) > row.epoch
-            || member.status == nil && (member.isHeld || isManaged) || row.isStranded(member)
+            || !member.supports(.directives) && member.isHeld || set.awaitsStatus(of: member)
+            || row.isStranded(member)
         {
             add(note?.failing.contains(member.directory) == true ? .failing : .inactive, member)
         } else if info.collection != row.collection || info.ttl != row.ttl

@@ -51,7 +51,7 @@ package protocol ClusterMap {
 /// An immutable description of a connected volume server.
 ///
 /// This is a class so that each replica on the server stores only a reference.
-package final class ConnectedServer: Sendable {
+package final class ConnectedServer: ProtocolPeer, Sendable {
     package let key: ServerKey
     /// The server's persistent id.
     package let id: String
@@ -65,10 +65,7 @@ package final class ConnectedServer: Sendable {
     package let directories: [DirectoryRow]
     /// The server's disk types, sorted; `hdd` is the empty string.
     package let diskTypes: [String]
-    /// Whether the server accepts directives and reports a ``ReplicaStatus`` for each volume.
-    package let takesDirectives: Bool
-    /// Whether the server can hold shards and thin replicas.
-    package let storesShards: Bool
+    package let level: ProtocolLevel
     /// Whether the server has sent no heartbeat for 15 s.
     package let isSilent: Bool
     /// The error for each peer that the server cannot replicate to, keyed by `host:port`.
@@ -78,7 +75,7 @@ package final class ConnectedServer: Sendable {
         key: ServerKey, id: String, address: PeerAddress, publicURL: String = "",
         location: Location,
         directories: [(name: String, path: String)], diskTypes: [String] = [""],
-        takesDirectives: Bool, storesShards: Bool = false, isSilent: Bool = false,
+        level: ProtocolLevel, isSilent: Bool = false,
         peerFailures: [String: String] = [:]
     ) {
         self.key = key
@@ -93,8 +90,7 @@ package final class ConnectedServer: Sendable {
             return row
         }
         self.diskTypes = diskTypes
-        self.takesDirectives = takesDirectives
-        self.storesShards = storesShards
+        self.level = level
         self.isSilent = isSilent
         self.peerFailures = peerFailures
     }
@@ -121,7 +117,7 @@ package struct Capacity: Sendable, Hashable {
 }
 
 /// A replica as its server last reported it.
-package struct ObservedReplica: Sendable {
+package struct ObservedReplica: ProtocolPeer, Sendable {
     package var server: ConnectedServer
     package var directory: DirectoryID
     package var info: VolumeInfo
@@ -142,6 +138,9 @@ package struct ObservedReplica: Sendable {
         self.info = info
         self.status = status
     }
+
+    /// Its server's level, once the catalog is enabled and the server has reported a status.
+    package var level: ProtocolLevel { status == nil ? .basic : server.level }
 
     /// Whether the replica is known to have every acknowledged change.
     package var isWitness: Bool { status.map { $0.isWitness && !$0.isIncomplete } ?? false }

@@ -79,10 +79,13 @@ extension ReplicaStatus {
     /// Whether the replica's catalog role is unreliable, because it accepted unreplicated changes
     /// or its files came from another directory.
     var isOutsideCatalog: Bool { hasUnreplicatedChanges || movedFrom != 0 }
+}
 
+extension ObservedReplica {
     /// Whether a member's files may have been swapped for others since its last activation.
     var mayBeForeign: Bool {
-        !isWitness && !isEarlierRelease && (movedFrom != 0 || storedEpoch == 0)
+        guard let status, supports(.shards) else { return false }
+        return !status.isWitness && (status.movedFrom != 0 || status.storedEpoch == 0)
     }
 }
 

@@ -7,7 +7,7 @@ package import ReplicaControl
 /// Lookups, assigns, the scheduler and the health report all use this view. A member is a replica
 /// that the catalog lists as in sync. A witness is a member that was activated since it was opened,
 /// so its disk cannot have been rolled back.
-package struct ReplicaSet: Sendable {
+package struct ReplicaSet: ProtocolPeer, Sendable {
     /// A directory that holds the volume, or that the catalog expects to hold it.
     package struct Replica: Sendable {
         package var directory: DirectoryID
@@ -30,7 +30,7 @@ package struct ReplicaSet: Sendable {
     /// Whether ``row`` differs from the committed row.
     let isProvisional: Bool
     /// Whether the catalog is enabled; the leader sends directives only if it is.
-    package let isManaged: Bool
+    package let isCatalogEnabled: Bool
     /// The id of the catalog, which replicas add to the epochs that they store.
     let authority: UInt64
     /// The open replicas, sorted by address, followed by the absent ones.
@@ -42,9 +42,9 @@ package struct ReplicaSet: Sendable {
 
     /// Returns `nil` if neither the catalog nor any server knows the volume.
     package init?(_ id: VolumeID, in map: some ClusterMap) {
-        let (isManaged, authority) = (map.catalog.isEnabled, map.catalog.authority)
+        let (isCatalogEnabled, authority) = (map.catalog.isEnabled, map.catalog.authority)
         var observed = map.replicas(of: id)
-        if !isManaged { for index in observed.indices { observed[index].status = nil } }
+        if !isCatalogEnabled { for index in observed.indices { observed[index].status = nil } }
         let stored = map.catalog[id]
         guard var row = stored ?? ReplicaSet.firstRow(observed, map.legacyMembership, authority)
         else {
@@ -66,7 +66,7 @@ package struct ReplicaSet: Sendable {
                     absence: server.flatMap { map.absence(of: id, on: $0.key) }))
         }
         self.row = row
-        self.isManaged = isManaged
+        self.isCatalogEnabled = isCatalogEnabled
         self.authority = authority
         self.replicas = replicas
         isProvisional = row != stored
@@ -90,7 +90,7 @@ package struct ReplicaSet: Sendable {
         let diskType = holder?.diskType ?? shards.first?.server.diskTypes.first ?? ""
         let info = VolumeInfo(id: id, collection: collection, diskType: diskType)
         row = VolumeRow(info, stage: .deleted, mode: .single)
-        (isManaged, authority) = (map.catalog.isEnabled, map.catalog.authority)
+        (isCatalogEnabled, authority) = (map.catalog.isEnabled, map.catalog.authority)
         (isProvisional, replicas, members, self.shards) = (false, [], [], shards)
     }
 
@@ -131,7 +131,7 @@ package struct ReplicaSet: Sendable {
             {
                 row.admit(replica.directory)
             } else if row.stage == .established, role == nil || role == .retired,
-                replica.status == nil, replica.isNew,
+                !replica.supports(.directives), replica.isNew,
                 observed.contains(where: { row[$0.directory] == .member })
             {
                 row.admit(replica.directory)
@@ -195,8 +195,23 @@ package struct ReplicaSet: Sendable {
     /// The members whose servers are sending heartbeats.
     var responsive: [ObservedReplica] { members.filter { !$0.server.isSilent } }
 
-    /// Whether every connected member can take part in the epoch protocol.
-    package var takesDirectives: Bool { isManaged && members.allSatisfy { $0.status != nil } }
+    /// The level that every connected member supports.
+    package var level: ProtocolLevel {
+        isCatalogEnabled ? members.reduce(.current) { min($0, $1.level) } : .basic
+    }
+
+    /// Whether a fence stops the writes of all members, so that the protocol keeps them equal.
+    var canFence: Bool { supports(.directives) && row.mode != .compatibility }
+
+    /// Returns whether ``canFence`` would still hold with a new member.
+    func canFence(with newcomer: some ProtocolPeer) -> Bool {
+        canFence && newcomer.supports(.directives)
+    }
+
+    /// Returns whether a replica will take directives once its server has reported its status.
+    func awaitsStatus(of replica: ObservedReplica) -> Bool {
+        isCatalogEnabled && replica.level < replica.server.level
+    }
 
     /// Whether the responsive members together have every acknowledged change, and so can be the
     /// source for other replicas.
@@ -262,7 +277,7 @@ package struct ReplicaSet: Sendable {
                 ? responsive + members.filter(\.server.isSilent) : members
         }
         let serving = replicas.filter { $0.role == nil }.compactMap(\.observed)
-            .filter { $0.status == nil }
+            .filter { !$0.supports(.directives) }
         return Array(
             serving.sorted {
                 ($0.info.modifiedAtSecond, $0.info.size) > ($1.info.modifiedAtSecond, $1.info.size)

@@ -182,7 +182,7 @@ package struct Balance: Sendable {
         {
             if rank != search.source { (search.source, search.target) = (rank, 0) }
             let targets = ordered.reversed().enumerated().dropFirst(search.target).filter {
-                $1.excess < 0 && $1.server.takesDirectives
+                $1.excess < 0 && $1.server.supports(.directives)
                     && $1.server.location.dataCenter == source.server.location.dataCenter
             }
             // Filtering the servers takes time too, so every 64 servers count as one candidate move

@@ -134,7 +134,7 @@ extension Checker {
     private func isSuccessor(_ replica: ObservedReplica, of member: ReplicaSet.Replica) -> Bool {
         let url = member.server?.url ?? map.catalog.directories[member.directory]?.url
         guard url == replica.server.url else { return false }
-        if let status = replica.status, !status.isEarlierRelease {
+        if let status = replica.status, replica.supports(.shards) {
             return status.movedFrom == member.directory.bits
         }
         // This server does not report where a replica came from. Assume a move only if the member's
@@ -168,7 +168,7 @@ extension Checker {
         let types = Set(set.members.map { DiskTypeName.inner($0.info.diskType) })
         if types.count == 1, let type = types.first { row.diskType = type }
         if row.members != set.row.members, row.mode == .epochs { row.endEpoch() }
-        row.settleLoneMember(canFence: set.takesDirectives)
+        row.settleLoneMember(canFence: set.supports(.directives))
     }
 
     /// Whether every member has expired or has been disconnected for longer than the TTL.
@@ -187,7 +187,7 @@ extension Checker {
     /// Records a replication setting that a tool has configured directly on the replicas.
     private func followReplication(_ row: inout VolumeRow) {
         var setting = set.members.compactMap(\.status?.configured).first
-        if setting == nil, row.mode != .epochs, !set.takesDirectives, set.missing.isEmpty,
+        if setting == nil, row.mode != .epochs, !set.supports(.directives), set.missing.isEmpty,
             let first = set.members.first?.info.replication,
             set.members.allSatisfy({ $0.info.replication == first })
         {

@@ -107,10 +107,10 @@ struct Checker<Map: ClusterMap> {
     // MARK: Availability
 
     private mutating func needsReconfiguration() -> Bool {
-        guard set.isManaged, set.isLive, !set.responsive.isEmpty else { return false }
+        guard set.isCatalogEnabled, set.isLive, !set.responsive.isEmpty else { return false }
         let isActive = set.responsive.allSatisfy(set.isActive)
         guard set.row.mode != .compatibility else { return !isActive || isAdoptionDue() }
-        guard set.takesDirectives else { return !isActive }
+        guard set.supports(.directives) else { return !isActive }
         guard !isActive, set.hasSource, set.responsive.count >= set.quorum else { return false }
         return set.missing.isEmpty || note.hasReached(Checker.reconnectTime, now: now)
     }
@@ -128,7 +128,7 @@ struct Checker<Map: ClusterMap> {
 
     /// Returns the ``Standby`` notices still to send, which tell replicas why they are inactive.
     private mutating func notices() -> [DirectoryID: Standby] {
-        guard set.isManaged, set.isLive || set.row.stage == .deleted else { return [:] }
+        guard set.isCatalogEnabled, set.isLive || set.row.stage == .deleted else { return [:] }
         var notices: [DirectoryID: Standby] = [:]
         for replica in set.replicas {
             // Skip a replica that is being removed. A notice could advance the replica to the epoch
@@ -206,13 +206,13 @@ struct Checker<Map: ClusterMap> {
     }
 
     private mutating func maintenanceJob() -> Job? {
-        if let held = set.members.first(where: { $0.isHeld && $0.status == nil }),
+        if let held = set.members.first(where: { $0.isHeld && !$0.supports(.directives) }),
             let job = job(.cleanup, [.resume(held.directory)])
         {
             return job
         }
-        guard set.isManaged else { return comparison() ?? expiry() }
-        if set.row.mode == .compatibility, set.takesDirectives, set.members.count > 1,
+        guard set.isCatalogEnabled else { return comparison() ?? expiry() }
+        if set.row.mode == .compatibility, set.supports(.directives), set.members.count > 1,
             set.members.contains(where: { $0.status?.hasFingerprints == false }),
             let job = job(.prepare, [.prepare, .heal], load: .scan)
         {
@@ -282,7 +282,7 @@ struct Checker<Map: ClusterMap> {
 extension ReplicaSet {
     /// Whether the volume can leave compatibility mode as soon as its members compare equal.
     var canLeaveCompatibility: Bool {
-        takesDirectives && missing.isEmpty && responsive.count == members.count
+        supports(.directives) && missing.isEmpty && responsive.count == members.count
             && (members.count >= wanted || row.stage == .established && !members.isEmpty)
             && members.allSatisfy { member in
                 members.count == 1

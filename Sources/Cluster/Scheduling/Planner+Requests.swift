@@ -173,11 +173,13 @@ extension Planner {
         guard let wanted else {
             let target = try target(
                 for: set, staying: others, near: member.server.location.dataCenter,
-                mustComplete: false, requiresDirectives: true)
+                mustComplete: false, level: .directives)
             return move(.move, member, of: set, to: target)
         }
         let target = try connected(wanted)
-        guard target.takesDirectives else { throw Obstacle(.refused, Planner.cannotMove(target)) }
+        guard target.supports(.directives) else {
+            throw Obstacle(.refused, Planner.cannotMove(target))
+        }
         if let why = whyIneligible(target, for: set) { throw Obstacle(.refused, why) }
         let replication = set.row.replication
         let staying = others.filter { !map.isDrained($0) }.map(\.server.location)
@@ -216,19 +218,19 @@ extension Planner {
         var steps: [Step] = drop.isEmpty ? [] : [.verify(without: drop)]
         steps.append(.reconfigure(MemberChange(drop: drop, replication: replication)))
         steps += drop.map { .remove($0, .proof) }
-        if !set.takesDirectives { steps.append(.configure(replication)) }
+        if !set.supports(.directives) { steps.append(.configure(replication)) }
         return Job(.replication, set, steps, load: drop.isEmpty ? .light : .scan)
     }
 
     private func join(_ key: ServerKey, _ set: ReplicaSet) throws(Obstacle) -> Job {
         let replica = try replica(on: key, of: set)
         guard set.row[replica.directory] != .member else {
-            return Job(.join, set, set.isManaged ? [.reconfigure(MemberChange())] : [])
+            return Job(.join, set, set.isCatalogEnabled ? [.reconfigure(MemberChange())] : [])
         }
         try ToolRules(set: set).checkJoin(of: replica)
         var row = set.row
         row.expectCopy(in: [replica.directory])
-        let isFenced = set.takesDirectives && row.mode != .compatibility && replica.status != nil
+        let isFenced = set.canFence(with: replica)
         let change = MemberChange(
             add: key, drop: set.isWhole ? [] : set.missing.prefix(1).map(\.directory))
         let steps: [Step] =
@@ -249,7 +251,7 @@ extension Planner {
         // Members on servers that take no directives, such as SeaweedFS, do not count as remaining.
         // An admin tool deletes them without asking the leader, so they may already be gone.
         let isLast = set.replicas.allSatisfy {
-            $0.role != .member || $0.directory == id || $0.server?.takesDirectives == false
+            $0.role != .member || $0.directory == id || $0.server?.supports(.directives) == false
         }
         var steps = [Step.remove(id, rule)]
         if rule == .proof, !set.isLive || isTool && isLast {
@@ -314,7 +316,7 @@ extension Planner {
         if !away.isEmpty {
             job.remark =
                 "the replicas on \(away.listed(8)) are deleted when those servers return"
-                + (set.isManaged ? "" : ", if this master still leads then")
+                + (set.isCatalogEnabled ? "" : ", if this master still leads then")
         }
         return job
     }
@@ -324,7 +326,7 @@ extension Planner {
         try requireAllMembers(set)
         var all = set.members
         if let key { all.append(try replica(on: key, of: set)) }
-        if let legacy = all.first(where: { $0.status == nil }) {
+        if let legacy = all.first(where: { !$0.supports(.directives) }) {
             throw Obstacle(
                 .refused,
                 "\(legacy.server.url) runs SeaweedFS or an earlier release: upgrade it, or use "
@@ -388,7 +390,7 @@ extension Planner {
                 "the replica on \(other.server.url) may differ from the members: see weed cluster status"
             )
         }
-        if set.row.mode == .compatibility, set.takesDirectives, set.members.count > 1 {
+        if set.row.mode == .compatibility, set.supports(.directives), set.members.count > 1 {
             throw set.row.hasDiverged
                 ? Obstacle(.refused, "its replicas differ: see weed volume merge \(set.id)")
                 : Obstacle(.busy, "its replicas are being compared")

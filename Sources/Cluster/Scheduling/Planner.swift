@@ -15,7 +15,7 @@ struct Planner<Map: ClusterMap> {
     /// A leftover is a former member or an unfinished copy. If the volume is moving to another rack
     /// (`relocation`), the leftover must fit the new placement. Returns `nil` if none is suitable.
     func rejoin(_ set: ReplicaSet, toward relocation: Relocation? = nil) -> Job? {
-        guard set.takesDirectives, set.row.mode != .compatibility, set.hasSource else { return nil }
+        guard set.canFence, set.hasSource else { return nil }
         guard let candidate = leftover(of: set, toward: relocation) else { return nil }
         let key = candidate.server.key
         let change = MemberChange(add: key, drop: replaced(in: set))
@@ -34,27 +34,23 @@ struct Planner<Map: ClusterMap> {
             let isWanted =
                 relocation?.wants(place, beside: staying)
                 ?? (replication.fit(staying + [place]) > replication.fit(staying))
-            return isWanted && replica.status != nil && !replica.server.isSilent
+            return isWanted && replica.supports(.directives) && !replica.server.isSilent
                 && !set.row.isStranded(replica)
         }
     }
 
     /// Plans a job that makes an unlisted replica a member, if the members have all its changes.
     func readmission(_ set: ReplicaSet) -> Job? {
-        guard set.isManaged, set.hasSource || set.row.mode == .compatibility,
+        guard set.isCatalogEnabled, set.hasSource || set.row.mode == .compatibility,
             let candidate = readmissible(in: set)
         else { return nil }
         let key = candidate.server.key
         let change = MemberChange(add: key, drop: replaced(in: set))
         let steps: [Step] =
-            (canCatchUp(candidate, set) ? [.catchUp(key)] : []) + [.reconfigure(change)]
+            (set.canFence(with: candidate) ? [.catchUp(key)] : []) + [.reconfigure(change)]
         var job = Job(.join, set, steps, load: .scan)
         job.target = candidate.server
         return job
-    }
-
-    private func canCatchUp(_ replica: ObservedReplica, _ set: ReplicaSet) -> Bool {
-        set.takesDirectives && set.row.mode != .compatibility && replica.status != nil
     }
 
     private func readmissible(in set: ReplicaSet) -> ObservedReplica? {
@@ -67,7 +63,7 @@ struct Planner<Map: ClusterMap> {
                 replica.info.collection.isExactly(set.row.collection),
                 replica.info.ttl == set.row.ttl
             else { return false }
-            guard canCatchUp(replica, set) else {
+            guard set.canFence(with: replica) else {
                 return set.members.contains { LegacyEvidence.areAlike($0.info, replica.info) }
             }
             return !map.isDrained(replica)
@@ -99,7 +95,7 @@ struct Planner<Map: ClusterMap> {
         do {
             target = try self.target(
                 for: set, staying: staying, near: lost.first ?? source.server.location.dataCenter,
-                mustComplete: false, requiresDirectives: false, toward: relocation)
+                mustComplete: false, level: .basic, toward: relocation)
         } catch {
             guard error.kind == .refused else { throw error }
             let note = scheduler.notes[set.id]
@@ -112,7 +108,7 @@ struct Planner<Map: ClusterMap> {
             }
             // Non-member replicas may occupy every eligible server, and they cannot rejoin while
             // the volume waits for a missing member. Drop that member to unblock them.
-            guard set.takesDirectives,
+            guard set.supports(.directives),
                 !set.hasSource && !set.missing.isEmpty || row.stage == .adopting,
                 leftover(of: set, toward: relocation) ?? readmissible(in: set) != nil
             else { throw error }
@@ -121,7 +117,7 @@ struct Planner<Map: ClusterMap> {
         }
         let key = target.key
         var steps: [Step] = []
-        let isFenced = set.takesDirectives && target.takesDirectives && row.mode != .compatibility
+        let isFenced = set.canFence(with: target)
         // Without a fence, the copy would miss concurrent writes. Copying is then safe only because
         // an under-replicated volume rejects writes.
         if !isFenced || !set.hasSource, !set.missing.isEmpty { row.abandonMissing(of: set) }
@@ -149,12 +145,13 @@ struct Planner<Map: ClusterMap> {
     /// It is needed when the replication setting cannot be met while `members` stay where they are.
     private func relocation(of set: ReplicaSet, members: [ObservedReplica]) -> Relocation? {
         // A relocation ends with moves, which require directives.
-        guard set.takesDirectives else { return nil }
+        guard set.supports(.directives) else { return nil }
         let pool = map.connectedServers.filter { server in
             let isReusable = set.leftovers.contains {
                 $0.server.key == server.key && !server.isSilent && !map.isDrained($0)
             }
-            return server.takesDirectives && (isReusable || whyIneligible(server, for: set) == nil)
+            return server.supports(.directives)
+                && (isReusable || whyIneligible(server, for: set) == nil)
         }
         return Relocation(
             set.row.replication, members: members.map(\.server.location),
@@ -193,7 +190,7 @@ struct Planner<Map: ClusterMap> {
         let center = member.server.location.dataCenter
         let target = try target(
             for: set, staying: staying, near: center, mustComplete: set.isWellPlaced,
-            requiresDirectives: true)
+            level: .directives)
         var job = move(.drain, member, of: set, to: target)
         if target.location.dataCenter != center {
             job.remark =
@@ -215,7 +212,7 @@ struct Planner<Map: ClusterMap> {
         func move(_ member: ObservedReplica, mustComplete: Bool) throws(Obstacle) -> Job {
             let target = try target(
                 for: set, staying: others(member), near: member.server.location.dataCenter,
-                mustComplete: mustComplete, requiresDirectives: true, toward: relocation)
+                mustComplete: mustComplete, level: .directives, toward: relocation)
             return self.move(.placement, member, of: set, to: target)
         }
         let least = leastUseful(set.members, replication)
@@ -246,7 +243,7 @@ struct Planner<Map: ClusterMap> {
 
     func checkMovable(_ set: ReplicaSet) throws(Obstacle) {
         try requireCatalog(set)
-        if let legacy = set.members.first(where: { $0.status == nil }) {
+        if let legacy = set.members.first(where: { !$0.supports(.directives) }) {
             throw Obstacle(.refused, Planner.cannotMove(legacy.server))
         }
         try requireWhole(set)
@@ -278,7 +275,7 @@ struct Planner<Map: ClusterMap> {
     }
 
     func requireCatalog(_ set: ReplicaSet) throws(Obstacle) {
-        guard !set.isManaged else { return }
+        guard !set.isCatalogEnabled else { return }
         throw Obstacle(
             .refused,
             "replicas are not added or moved until every master runs this release without "
@@ -309,17 +306,17 @@ struct Planner<Map: ClusterMap> {
     /// The server must be in a location that the replication setting, or `relocation` if given,
     /// still needs. Servers in the data center `center` are preferred, and then emptier ones.
     ///
-    /// With `mustComplete`, this throws unless all other missing replicas could be placed too. With
-    /// `requiresDirectives`, only servers that support directives are eligible.
+    /// With `mustComplete`, this throws unless all other missing replicas could be placed too. Only
+    /// servers that support `level` are eligible.
     func target(
         for set: ReplicaSet, staying: [ObservedReplica], near center: String, mustComplete: Bool,
-        requiresDirectives: Bool, toward relocation: Relocation? = nil
+        level: ProtocolLevel, toward relocation: Relocation? = nil
     ) throws(Obstacle) -> ConnectedServer {
         let replication = set.row.replication
         let places = staying.map(\.server.location)
         let fit = replication.fit(places)
         let pool = map.connectedServers.filter {
-            whyIneligible($0, for: set) == nil && ($0.takesDirectives || !requiresDirectives)
+            whyIneligible($0, for: set) == nil && $0.supports(level)
         }
         let wanted = pool.filter {
             relocation?.wants($0.location, beside: places)
@@ -331,7 +328,7 @@ struct Planner<Map: ClusterMap> {
                 relocation != nil || fit + 1 == replication.copies
                 || replication.canComplete(places + [server.location], from: rest)
             let rank = (
-                completes ? 0 : 1, server.takesDirectives ? 0 : 1,
+                completes ? 0 : 1, server.supports(.directives) ? 0 : 1,
                 server.location.dataCenter == center ? 0 : 1,
                 // Rank failed targets last. A server that lost a disk looks empty but may refuse
                 // every copy.
@@ -347,7 +344,7 @@ struct Planner<Map: ClusterMap> {
                 !set.members.contains { $0.server.key == server.key }
             }.map { server in
                 whyIneligible(server, for: set)
-                    ?? (server.takesDirectives || !requiresDirectives
+                    ?? (server.supports(level)
                         ? Planner.misplaced(server) : Planner.cannotMove(server))
             }
             throw Obstacle(
@@ -382,13 +379,13 @@ struct Planner<Map: ClusterMap> {
         let (url, type) = (server.url, set.row.diskType)
         if server.isSilent { return "\(url) is not responding" }
         if map.isDrained(server) { return "\(url) is being drained" }
-        if !server.storesShards, set.isEncoded { return server.lacksErasureCoding }
+        if !server.supports(.shards), set.isEncoded { return server.lacksErasureCoding }
         if let member = set.members.first(where: { server.failsWith($0.server) }) {
             return "changes fail between \(url) and \(member.server.url)"
         }
         if let replica = set.replica(on: server.key) {
             let isReusable =
-                replica.status != nil && set.isWhole && !map.isDrained(replica)
+                replica.supports(.directives) && set.isWhole && !map.isDrained(replica)
                 && !set.row.isStranded(replica)
                 && set.leftovers.contains { $0.directory == replica.directory }
             return isReusable ? nil : "\(url) already has a replica"

@@ -28,15 +28,13 @@ extension JobRun {
         }
         try await awaitReport { set in
             keys.allSatisfy { key in
-                set.replica(on: key).map {
-                    $0.status != nil || !set.isManaged || !$0.server.takesDirectives
-                } ?? false
+                set.replica(on: key).map { !set.awaitsStatus(of: $0) } ?? false
             }
         }
         let set = try currentReplicas()
         var directories: [DirectoryID] = []
         for key in keys { directories.append(try set.require(on: key).directory) }
-        let canFence = directories.allSatisfy { set.replica(in: $0)?.status != nil }
+        let canFence = directories.allSatisfy { set.replica(in: $0)?.supports(.directives) == true }
         try await update { row throws(StepError) in
             guard row.stage == .creating else {
                 throw StepError(.stale, "volume \(id) was deleted")
@@ -71,7 +69,7 @@ extension JobRun {
             }
             row.expectCopy(in: target.directories.map(\.id))
         }
-        let isJoining = target.takesDirectives
+        let isJoining = target.supports(.directives)
         do throws(StepError) {
             try await call(.copy(id, from: source.server.address, isJoining: isJoining), on: target)
             {
@@ -82,7 +80,7 @@ extension JobRun {
             throw error
         }
         try await awaitReport { set in
-            set.replica(on: key).map { $0.status != nil || !isJoining } ?? false
+            set.replica(on: key).map { !set.awaitsStatus(of: $0) } ?? false
         }
         let made = try currentReplicas().require(on: key).directory
         try await update { row in
@@ -144,7 +142,7 @@ extension JobRun {
 
     func configure(_ replication: ReplicaPlacement) async throws(StepError) {
         for member in try currentReplicas().members
-        where member.info.replication != replication && member.status == nil {
+        where member.info.replication != replication && !member.supports(.directives) {
             try await call(.configure(id, replication), on: member.server)
         }
         try await awaitReport { $0.members.allSatisfy { $0.info.replication == replication } }

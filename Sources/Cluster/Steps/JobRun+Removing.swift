@@ -76,13 +76,13 @@ extension JobRun {
                 .refused, "the other replicas of volume \(id) have lost part of their data")
         }
         try await verifyBases(of: staying, replacing: directories, in: set)
-        let verified = staying.filter { $0.status != nil }
+        let verified = staying.filter { $0.supports(.directives) }
         let results = await verified.inParallel { [self] member throws(StepError) -> UInt32 in
             let reply = try await heal(member, in: set, readsAll: true)
             // A replica to be deleted may hold the only intact copy of a damaged file.
             // `ReplicaGate` can check that only if the replica is open and takes directives.
             let cannotCheckLeaving =
-                leaving.count < directories.count || leaving.contains { $0.status == nil }
+                leaving.count < directories.count || leaving.contains { !$0.supports(.directives) }
             guard reply.unresolved == 0, reply.status.damagedFiles == 0 || !cannotCheckLeaving
             else {
                 throw StepError(
@@ -102,7 +102,7 @@ extension JobRun {
         }
         // Outside the epoch protocol, members may differ. Compare now, so that a replica with
         // unique files fails the job before it loses its membership.
-        for replica in leaving where set.row[replica.directory] == .member && !set.isInSync {
+        for replica in leaving where set.row[replica.directory] == .member && !set.canFence {
             try await ReplicaGate(self).requireNothingUnique(on: replica, beside: staying, set)
             comparedSizes[replica.directory] = replica.info.size
         }
@@ -197,7 +197,7 @@ extension JobRun {
         }
         guard let replica = victim.observed, let epoch else {
             // A replica that was opened in the meantime has not been checked by the gate.
-            guard set.replica(in: directory)?.status == nil else {
+            guard set.replica(in: directory)?.supports(.directives) != true else {
                 throw StepError(.stale, "the replica on \(server.url) was opened again")
             }
             return try await delete(on: server, .replica)
@@ -210,7 +210,7 @@ extension JobRun {
     {
         let directory = victim.directory
         let epoch = try await update { $0.beginForcedRemoval(of: directory) }.epoch
-        guard let replica = victim.observed, replica.status != nil else {
+        guard let replica = victim.observed, replica.supports(.directives) else {
             return try await delete(on: server, .replica)
         }
         do throws(StepError) {
@@ -284,7 +284,4 @@ extension ReplicaSet {
     fileprivate func mayHeal(_ member: ObservedReplica) -> Bool {
         row.mode != .epochs || row.members.count == 1 || member.status?.isWitness == true
     }
-
-    /// Whether the protocol keeps the members equal.
-    fileprivate var isInSync: Bool { takesDirectives && row.mode != .compatibility }
 }

@@ -66,7 +66,7 @@ extension Reconfiguration {
                 hasDiverged: hasDiverged)
         }
         let members = (set.responsive + [added].compactMap(\.self))
-            .filter { $0.status != nil && row[$0.directory] == .member }
+            .filter { $0.supports(.directives) && row[$0.directory] == .member }
         try await activate(members, in: row.epoch) { member in
             let isSet =
                 change.replication != nil || member.status?.configured != nil

@@ -93,7 +93,7 @@ struct Reconfiguration: Sendable {
     }
 
     private var procedure: Procedure {
-        guard self.set.takesDirectives, added.map({ $0.status != nil }) ?? true else {
+        guard self.set.supports(.directives), added.map({ $0.supports(.directives) }) ?? true else {
             return .editWithoutFence
         }
         if change.merges { return .merge }
@@ -460,10 +460,9 @@ struct Reconfiguration: Sendable {
                 isMember: true, witnesses: source.isWitness ? [source.server.url] : [])
             try await job.direct(replica, .standBy(notice), epoch: epoch)
         }
-        let mayBeForeign = replica.status?.mayBeForeign == true
         let mirror = Reconciliation(
             .mirror, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
-            savesDisplaced: isMember && (isMerged || !source.isWitness || mayBeForeign))
+            savesDisplaced: isMember && (isMerged || !source.isWitness || replica.mayBeForeign))
         report(try await job.direct(replica, .reconcile(mirror), epoch: epoch), of: target)
     }
 

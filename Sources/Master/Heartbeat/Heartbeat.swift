@@ -68,14 +68,11 @@ struct Heartbeat: Sendable {
     var removed: [VolumeID] = []
     /// The server's shards; all of them if ``volumes`` is set, otherwise the changes.
     var shards: [ShardUpdate] = []
-    /// Whether the server supports shards and thin replicas.
-    var storesShards = false
     /// The full list of shards in SeaweedFS's format; `nil` in a delta.
     var ecShards: [ShardInfo]?
     var addedEcShards: [ShardInfo] = []
     var removedEcShards: [ShardInfo] = []
-    /// Whether the server carries out directives.
-    var takesDirectives = false
+    var level = ProtocolLevel.basic
     /// The statuses of the volumes in ``volumes`` and ``changed``.
     var statuses: [VolumeID: ReplicaStatus] = [:]
     /// The volumes that are read-only solely because an operator or a tool marked them so.

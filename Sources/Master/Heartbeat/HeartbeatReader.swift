@@ -39,7 +39,6 @@ struct HeartbeatReader {
         // Within one message, an addition overrides a removal of the same volume.
         let added = Set((heartbeat.added + heartbeat.changed).map(\.id))
         heartbeat.removed = message.deletedVolumes.map(\.id).filter { !added.contains($0) }
-        heartbeat.storesShards = message.storesShards
         heartbeat.shards = ShardUpdate.group(
             message.shardStatuses, removed: heartbeat.volumes == nil ? message.removedShardIDs : nil
         )
@@ -57,8 +56,8 @@ struct HeartbeatReader {
             heartbeat.hasFailedReload = message.isReloadFailing
             heartbeat.clock = ClockStatus(message)
         }
-        (heartbeat.takesDirectives, heartbeat.isStopping) = (
-            message.takesDirectives, message.isStopping
+        (heartbeat.level, heartbeat.isStopping) = (
+            message.level, message.isStopping
         )
         (heartbeat.statuses, heartbeat.absences) = (message.replicaStatuses, message.volumeAbsences)
         heartbeat.markedReadOnly = Set(

@@ -31,9 +31,11 @@ extension ServerNode {
     /// The first heartbeat of a stream (`isFirst`) is a baseline, so its replicas count as neither
     /// new nor removed.
     ///
-    /// `isManaged` is whether the catalog is enabled. A server that supports directives then
+    /// `isCatalogEnabled` is whether the catalog is enabled. A server that supports directives then
     /// reports removals explicitly, so none is inferred from a volume's absence.
-    mutating func take(_ heartbeat: Heartbeat, isFirst: Bool, isManaged: Bool) -> ReplicaChanges {
+    mutating func take(_ heartbeat: Heartbeat, isFirst: Bool, isCatalogEnabled: Bool)
+        -> ReplicaChanges
+    {
         let isFirst = isFirst || isLoading
         switch heartbeat.part {
         case .first(let count): beginList(of: count ?? 0, isFirst: isFirst)
@@ -63,7 +65,7 @@ extension ServerNode {
             }
             gone += endList(index, &changes)
         }
-        let infersRemoval = !isFirst && !isLeaving && !(takesDirectives && isManaged)
+        let infersRemoval = !isFirst && !isLeaving && !(supports(.directives) && isCatalogEnabled)
         for id in gone {
             if setAbsence(nil, of: id) != nil { changes.significant.insert(id) }
             guard let disk = volumes[id].map({ Int($0.info.diskID) }) else { continue }
@@ -138,7 +140,7 @@ extension ServerNode {
     /// Returns whether a replica is read-only solely because an operator or a tool marked it so.
     func isMarkedReadOnly(_ replica: ReportedReplica) -> Bool {
         guard let reason = replica.info.readOnlyReason else { return false }
-        guard !takesDirectives else { return replica.isMarked }
+        guard !supports(.directives) else { return replica.isMarked }
         return LegacyError.isReadOnlyMark(reason)
     }
 

@@ -4,7 +4,7 @@ import Model
 import ReplicaControl
 
 /// The leader's view of a connected volume server, built from its heartbeats.
-struct ServerNode {
+struct ServerNode: ProtocolPeer {
     let key: ServerKey
     let id: String
     private(set) var url: String
@@ -28,9 +28,7 @@ struct ServerNode {
     var isLoading = false
     /// Whether the server is shutting down; it then reports no volumes.
     private(set) var isLeaving = false
-    /// Whether the server executes directives from the leader.
-    private(set) var takesDirectives = false
-    private var storesShards = false
+    private(set) var level = ProtocolLevel.basic
     /// Seconds since its last heartbeat.
     var silentSeconds = 0
     /// Whether a heartbeat is queued on the master; that wait does not count as silence.
@@ -157,11 +155,9 @@ struct ServerNode {
         }
         areFactsStale =
             areFactsStale || changed || disks != server.disks
-            || takesDirectives != heartbeat.takesDirectives
-            || storesShards != heartbeat.storesShards
+            || level != heartbeat.level
             || !heartbeat.paths.isEmpty && paths != heartbeat.paths
-        (takesDirectives, silentSeconds) = (heartbeat.takesDirectives, 0)
-        storesShards = heartbeat.storesShards
+        (level, silentSeconds) = (heartbeat.level, 0)
         directories = server.directories
         disks = server.disks
         // Heartbeats with another cluster's id were already rejected.
@@ -196,7 +192,7 @@ struct ServerNode {
         for (type, count) in reported {
             let type = LayoutKey.canonical(type)
             let counted =
-                count > 0 || isKnown || takesDirectives
+                count > 0 || isKnown || supports(.directives)
                 ? min(max(0, count), ServerNode.slotLimit) : (maxVolumes[type] ?? 0)
             slots[type] = min((slots[type] ?? 0) + counted, ServerNode.slotLimit)
         }
@@ -218,8 +214,8 @@ struct ServerNode {
             key: key, id: id, address: location.address.expecting(directories: disks),
             publicURL: publicURL,
             location: Location(dataCenter: dataCenter, rack: rack), directories: usable,
-            diskTypes: maxVolumes.keys.sorted(), takesDirectives: takesDirectives,
-            storesShards: storesShards, isSilent: isSilent, peerFailures: peerFailures)
+            diskTypes: maxVolumes.keys.sorted(), level: level,
+            isSilent: isSilent, peerFailures: peerFailures)
     }
 
     // MARK: Slots

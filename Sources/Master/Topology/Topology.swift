@@ -160,7 +160,7 @@ struct Topology {
     ) {
         let (key, count) = (servers.values[position].key, servers.values[position].volumes.count)
         var changed = servers.values[position].take(
-            heartbeat, isFirst: isFirst, isManaged: catalog.isEnabled)
+            heartbeat, isFirst: isFirst, isCatalogEnabled: catalog.isEnabled)
         replicaCount += servers.values[position].volumes.count - count
         changed.significant.formUnion(takeShards(heartbeat, at: position))
         var ids = changed.significant.sorted()

@@ -21,7 +21,6 @@ extension ReplicaStatus {
         if !message.base.isEmpty {
             (base, localSize) = (Encoding(bytes: message.base), message.localSize)
         }
-        isEarlierRelease = !message.keepsReplicaFile
         (scrubbedAt, isScrubOverdue) = (message.scrubbedAt, message.scrubOverdue)
         (wasActive, storedEpoch, movedFrom) = (
             message.wasActive, message.storedEpoch, message.movedFrom
@@ -43,7 +42,7 @@ extension ReplicaStatus {
             $0.standby = standby
             $0.scrubbedAt = scrubbedAt
             $0.scrubOverdue = isScrubOverdue
-            $0.keepsReplicaFile = !isEarlierRelease
+            $0.keepsReplicaFile = true
             $0.wasActive = wasActive
             $0.storedEpoch = storedEpoch
             $0.movedFrom = movedFrom
@@ -53,6 +52,12 @@ extension ReplicaStatus {
 }
 
 extension MasterPb_Heartbeat {
+    /// The sender's level, of which each release reads the flags that it knows.
+    package var level: ProtocolLevel {
+        get { !takesDirectives ? .basic : storesShards ? .shards : .directives }
+        set { (takesDirectives, storesShards) = (newValue >= .directives, newValue >= .shards) }
+    }
+
     /// The replica statuses from the heartbeat's full volume list and its list of changed volumes.
     package var replicaStatuses: [VolumeID: ReplicaStatus] {
         var statuses: [VolumeID: ReplicaStatus] = [:]

@@ -82,9 +82,6 @@ package struct ReplicaStatus: Sendable, Hashable {
     package var storedEpoch: UInt64 = 0
     /// The hashed id of the directory that the replica's files were moved from; 0 if not moved.
     package var movedFrom: UInt64 = 0
-    /// Whether the server runs release 0.2, which has no replica file and ignores deletes in
-    /// comparisons.
-    package var isEarlierRelease = false
 
     package init(openID: OpenID) { self.openID = openID }
 }

@@ -44,10 +44,7 @@ public struct ServerReport: Sendable, Equatable {
     public var isInMaintenance = false
     /// The number of times that an operator has changed ``isInMaintenance``.
     public var stateVersion: UInt32 = 0
-    /// Whether the server executes directives, and so reports ``statuses`` and ``absences``.
-    package var takesDirectives = false
-    /// Whether the server can store shards and thin replicas.
-    package var storesShards = false
+    package var level = ProtocolLevel.basic
     package var shards = ShardTable()
     package var unconvertedShards: [UnconvertedShardEntry] = []
     /// Why each volume that is or was on the server is missing from ``volumes``.

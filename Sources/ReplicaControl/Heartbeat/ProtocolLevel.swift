@@ -1,0 +1,25 @@
+/// What the leader can ask of a volume server; each level includes the lower ones.
+package enum ProtocolLevel: UInt8, Sendable, Comparable {
+    /// SeaweedFS's own calls, which are all that it and release 0.1 understand.
+    case basic
+    /// Release 0.2: the server executes directives, and reports a ``ReplicaStatus`` for each volume.
+    case directives
+    /// Release 0.3: the server holds shards and thin replicas, and keeps `.replica` files.
+    case shards
+
+    /// The level of this release.
+    package static let current = ProtocolLevel.shards
+
+    package static func < (one: ProtocolLevel, other: ProtocolLevel) -> Bool {
+        one.rawValue < other.rawValue
+    }
+}
+
+/// A server, a replica or a group of replicas, as far as its ``ProtocolLevel`` is concerned.
+package protocol ProtocolPeer {
+    var level: ProtocolLevel { get }
+}
+
+extension ProtocolPeer {
+    package func supports(_ wanted: ProtocolLevel) -> Bool { level >= wanted }
+}
