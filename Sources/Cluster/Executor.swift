@@ -1,4 +1,4 @@
-package import Allocation
+internal import Allocation
 package import Model
 internal import ReplicaControl
 

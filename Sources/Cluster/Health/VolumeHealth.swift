@@ -1,5 +1,5 @@
-package import Allocation
-internal import Model
+internal import Allocation
+package import Model
 internal import ReplicaControl
 
 /// The health issues of one volume: how its reported replicas differ from the catalog.

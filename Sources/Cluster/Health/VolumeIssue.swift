@@ -1,4 +1,4 @@
-package import Allocation
+package import Model
 
 /// The impact of an issue on stored files, in ascending order.
 package enum Severity: Sendable, Comparable {

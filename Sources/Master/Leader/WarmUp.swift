@@ -1,4 +1,5 @@
 import Allocation
+import Model
 
 /// The period after an election in which the leader waits for known volume servers to reconnect.
 struct WarmUp {
