@@ -119,6 +119,8 @@ public final class Volume: Sendable {
         /// Whether the data file has writes that are not synced yet.
         var isDirty = false { didSet { signal?.raise() } }
         var isClosed = false
+        /// The volume that a ``VolumeMove`` has put in this one's place, and that may share its index.
+        var successor: Volume?
         var checkpointQueued = false
         /// Number of the next index file; see `VolumePaths.index(_:)`.
         var nextGeneration: UInt64

@@ -10,9 +10,9 @@ internal import Synchronization
 /// `isCompacting` flag admits one compaction at a time.
 struct Compactor: ~Copyable, Sendable {
     /// The backlog in bytes that is small enough to copy while writes are paused.
-    private static let switchBytes: UInt64 = 256 << 10
+    static let switchBytes: UInt64 = 256 << 10
     /// The maximum number of passes over newly appended records, in case writes outpace the copy.
-    private static let catchUpRounds = 8
+    static let catchUpRounds = 8
 
     /// The compaction that waits to be committed or discarded.
     let prepared = Mutex(CompactionProgress?.none)

@@ -46,7 +46,10 @@ extension Volume {
         let (generation, entry, isClosed) = state.withLock {
             ($0.generation, $0.recent[key] ?? $0.flushing?[key], $0.isClosed)
         }
-        if isClosed { throw .closed(id) }
+        if isClosed {
+            guard let successor else { throw .closed(id) }
+            return try successor.summarizedEntry(key)
+        }
         if let entry { return entry }
         return try generation.index.summarizedEntry(key)
     }

@@ -79,7 +79,7 @@ package struct ReplicaFile: Sendable, Equatable {
 /// The cached content and the write lock of one open volume's replica file.
 final class ReplicaFileStore: Sendable {
     let content = Mutex<ReplicaFile?>(nil)
-    /// Serializes writes to the file.
+    /// Serializes writes to the file, and keeps all small files from changing during a move's switch.
     ///
     /// This is a separate lock, so that readers of ``content`` never wait for the disk.
     let writing = Mutex(())
@@ -93,7 +93,7 @@ extension Volume {
     ///
     /// Blocks. ``replicaFile`` shows the change even if the write to disk fails.
     package func updateReplicaFile(_ edit: (inout ReplicaFile?) -> Bool) throws(NeedleError) {
-        try replicaFileStore.writing.withLock { _ throws(NeedleError) in
+        try unlessMoved { () throws(NeedleError) in
             let old = replicaFile
             var edited = old
             let isDurable = edit(&edited)

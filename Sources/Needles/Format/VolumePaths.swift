@@ -92,13 +92,17 @@ struct VolumePaths: Sendable, Equatable {
         return found.mapValues { $0.sorted(by: >) }
     }
 
+    /// Returns whether there are SeaweedFS shards of the volume, which share its settings file.
+    func sharesInfoWithShards(_ disk: any Disk) -> Bool {
+        disk.exists(base + ".ecx") || disk.exists(indexBase + ".ecx")
+    }
+
     /// Removes the volume's files, except for saved torn tails and displaced records.
     ///
     /// Blocks. If `keepingNote` is true, ``unfinishedCopyNote`` is kept too.
     func removeFiles(_ disk: any Disk, keepingNote: Bool = false) throws(NeedleError) {
         do throws(DiskError) {
-            // SeaweedFS's shards of the volume share its settings file.
-            let keepsInfo = disk.exists(base + ".ecx") || disk.exists(indexBase + ".ecx")
+            let keepsInfo = sharesInfoWithShards(disk)
             // Remove the data file first: without it, leftover files are not loaded as a volume.
             for file in [data, info, compaction, held, replica, unavailable] + derived
             where file != info || !keepsInfo {

@@ -64,6 +64,7 @@ extension NeedleIndex {
 
     /// Durably stores summaries, skipping entries that have changed since the caller read them.
     func storeSummaries(_ summarized: [KeyedEntry]) throws(NeedleError) {
+        defer { noteChanged(summarized) }
         defer { stamp() }
         try attempt { () throws(LMDBError) in
             try environment.write { transaction throws(LMDBError) in
@@ -82,6 +83,7 @@ extension NeedleIndex {
 
     /// Keeps summaries in memory until the index is closed.
     func keepSummaries(_ summarized: [KeyedEntry]) throws(NeedleError) {
+        defer { noteChanged(summarized) }
         let fit = unsavedSummaries.withLock { unsaved in
             guard unsaved.count + summarized.count <= NeedleIndex.maximumUnsavedSummaries else {
                 return false

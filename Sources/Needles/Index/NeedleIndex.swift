@@ -27,6 +27,8 @@ final class NeedleIndex: Sendable {
     let stamped = Mutex<FileTime?>(nil)
     /// Entries whose ``RecordSummary`` is kept in memory, because the index could not be written.
     let unsavedSummaries = Mutex<[NeedleKey: IndexEntry]>([:])
+    /// The keys that an ``IndexMirror`` has to copy again; `nil` without a mirror.
+    let changedKeys = Mutex<Set<NeedleKey>?>(nil)
     /// A key range that is known to have no entries, cached for ``lookup(new:)``.
     ///
     /// Every commit clears `keys` and increments `commits`, so that a lookup does not cache a range
@@ -160,6 +162,7 @@ final class NeedleIndex: Sendable {
         damaged: [NeedleKey: UInt64]? = nil
     ) throws(NeedleError) {
         defer {
+            noteChanged(changes)
             if checkpoint != nil { environment.rest() }
             stamp()
         }
@@ -187,6 +190,11 @@ final class NeedleIndex: Sendable {
                 if let damaged { try putDamagedRecords(damaged, transaction) }
             }
         }
+    }
+
+    /// Tells a mirror about entries; call it after they have changed.
+    func noteChanged(_ entries: [KeyedEntry]) {
+        changedKeys.withLock { $0?.formUnion(entries.map(\.key)) }
     }
 
     /// The checkpoint stored last; `nil` when there is none or it cannot be read.

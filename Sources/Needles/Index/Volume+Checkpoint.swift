@@ -45,6 +45,8 @@ extension Volume {
 
     /// ``checkpoint()`` for a caller that holds `maintenance`.
     func checkpointLocked() throws(NeedleError) {
+        // After a move, the unindexed entries and a shared index belong to the successor.
+        guard successor == nil else { return }
         let (snapshot, flushing) = state.withLock { state in
             // Move the entries to write into `flushing`, including any left by a failed checkpoint.
             // New writes go to a fresh map meanwhile.
@@ -183,7 +185,7 @@ extension Volume {
                 state.isClosed = true
                 return state.generation
             }
-            generation.index.close()
+            if successor == nil { generation.index.close() }
         }
     }
 }

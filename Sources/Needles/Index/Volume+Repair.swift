@@ -17,7 +17,7 @@ extension Volume {
 
     private func repairLocked(_ damaged: Generation, _ reason: String) throws(NeedleError) {
         let (current, end, isClosed) = state.withLock { ($0.generation, $0.end, $0.isClosed) }
-        if isClosed { throw .closed(id) }
+        if isClosed || successor != nil { throw .closed(id) }
         // Another thread may have replaced the index while this one waited for the lock.
         guard current === damaged else { return }
         environment.logger.error(

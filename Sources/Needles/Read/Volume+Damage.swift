@@ -103,7 +103,7 @@ extension Volume {
             let newest = try? summarizedEntry(key), newest.isSameRecord(as: entry),
             let indexed = newest.summary, indexed.fingerprint != KeyState.unknownFingerprint
         else { return true }
-        return summary() == indexed || state.withLock { $0.generation.data !== data }
+        return summary() == indexed || hasReplaced(data)
     }
 
     /// Whether an index rebuild met a gap (damage of unknown content), so files may be missing or

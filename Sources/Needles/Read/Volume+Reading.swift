@@ -68,7 +68,9 @@ extension Volume {
     }
 
     /// Returns whether a compaction or rebase has replaced a data file.
-    func hasReplaced(_ data: DataFile) -> Bool { state.withLock { $0.generation.data !== data } }
+    func hasReplaced(_ data: DataFile) -> Bool {
+        state.withLock { $0.generation.data !== data } && successor?.hasReplaced(data) != false
+    }
 
     /// Lists the file as damaged if `error` reports damage, and returns `error`.
     private func recordingDamage(
@@ -120,7 +122,11 @@ extension Volume {
                 key <= state.largestIndexedKey
             )
         }
-        if isClosed { throw .closed(id) }
+        if isClosed {
+            // A read that began before a move continues in the new directory.
+            guard let successor else { throw .closed(id) }
+            return try successor.locate(key, mayBlock: mayBlock)
+        }
         if let entry { return (generation, entry) }
         guard mayBeIndexed else { return nil }
         let index = generation.index

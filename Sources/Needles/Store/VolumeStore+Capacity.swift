@@ -11,7 +11,10 @@ extension VolumeStore {
         /// The number of directories on the same file system.
         var sharers = 1
 
-        var taken: Int { totals.taken - totals.thin + totals.shardSlots }
+        /// The number of full replicas that are on their way from other directories.
+        var arriving = 0
+
+        var taken: Int { totals.taken - totals.thin + totals.shardSlots + arriving }
 
         /// The sort key for placement: the directory with the lowest value gets the next volume.
         ///
@@ -61,6 +64,10 @@ extension VolumeStore {
     private func capacities() -> [Capacity] {
         var capacities = zip(readings(), space.usage.totals(fullSize: max(1, volumeSizeLimit)))
             .map { Capacity(reading: $0, totals: $1) }
+        for (id, move) in table.state.withLock({ $0.moves })
+        where move.needsSlot && directory(of: id) != move.target {
+            capacities[move.target].arriving += 1
+        }
         let closed = closedDirectories
         for members in space.fileSystems {
             var automatic: [Int] = []
@@ -124,20 +131,10 @@ extension VolumeStore {
         for (number, capacity) in capacities().enumerated() {
             let directory = configuration.directories[number]
             guard directory.diskType == wanted else { continue }
-            let reading = capacity.reading
             let isSlow = workers[number].monitor?.isSlow == true
             let load = (isSlow ? 1 : 0, capacity.load.0, capacity.load.1, capacity.load.2)
-            if let problem = reading.status.problem {
+            if let problem = obstacle(in: number, capacity, bytes: bytes, needsSlot: needsSlot) {
                 problems.append("\(directory.path): \(problem)")
-            } else if closedDirectories.contains(directoryIDs[number]) {
-                problems.append("\(directory.path): is being drained")
-            } else if needsSlot, capacity.free <= 0 {
-                problems.append(
-                    "\(directory.path): holds \(capacity.taken) volumes, its \(names.maxVolumes)")
-            } else if reading.usable < bytes {
-                problems.append(
-                    "\(directory.path): \(reading.usable) of \(bytes) bytes are free above "
-                        + names.freeSpaceFloor)
             } else if best.map({ load < $0.load }) ?? true {
                 best = (number, load)
             }
@@ -150,5 +147,30 @@ extension VolumeStore {
             throw .diskFull("no room for another volume: \(why)")
         }
         return best.number
+    }
+
+    /// Throws unless a directory can take a volume of `bytes`.
+    func requireRoom(in number: Int, for id: VolumeID, bytes: UInt64, needsSlot: Bool)
+        throws(NeedleError)
+    {
+        let path = configuration.directories[number].path
+        if let problem = obstacle(
+            in: number, capacities()[number], bytes: bytes, needsSlot: needsSlot)
+        {
+            throw .diskFull("no room for the \(bytes) bytes of volume \(id): \(path): \(problem)")
+        }
+    }
+
+    private func obstacle(in number: Int, _ capacity: Capacity, bytes: UInt64, needsSlot: Bool)
+        -> String?
+    {
+        let (reading, names) = (capacity.reading, configuration.settingNames)
+        if let problem = reading.status.problem { return problem }
+        if closedDirectories.contains(directoryIDs[number]) { return "is being drained" }
+        if needsSlot, capacity.free <= 0 {
+            return "holds \(capacity.taken) volumes, its \(names.maxVolumes)"
+        }
+        guard reading.usable < bytes else { return nil }
+        return "\(reading.usable) of \(bytes) bytes are free above \(names.freeSpaceFloor)"
     }
 }

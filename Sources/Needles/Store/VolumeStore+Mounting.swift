@@ -151,15 +151,17 @@ extension Volume {
     public func configure(_ replication: ReplicaPlacement?) throws(NeedleError) {
         let result = maintenance.withLock { _ in
             Result { () throws(NeedleError) in
-                try VolumeInfoFile.configure(
-                    paths, on: environment.disk,
-                    replication: replication.map { "\($0)" } ?? "")
+                try unlessMoved { () throws(NeedleError) in
+                    try VolumeInfoFile.configure(
+                        paths, on: environment.disk,
+                        replication: replication.map { "\($0)" } ?? "")
+                    state.withLock {
+                        $0.replication = replication ?? $0.generation.data.superBlock.replication
+                    }
+                }
             }
         }
         try result.get()
-        state.withLock {
-            $0.replication = replication ?? $0.generation.data.superBlock.replication
-        }
         environment.onChange()
     }
 }

@@ -132,6 +132,8 @@ extension VolumeStore {
         let slot = try table.state.withLock { state throws(NeedleError) -> Slot in
             switch state.slots[id] {
             case .opening?: throw .invalid("volume \(id) is loading: retry the delete shortly")
+            case _ where state.moves[id]?.isSwitching == true:
+                throw .invalid("volume \(id) is changing its directory: retry the delete shortly")
             case nil where space.outOfReach != nil:
                 throw .invalid("volume \(id) is not deleted: \(space.outOfReach ?? "")")
             case .deleting?, nil: throw .noVolume(id)
@@ -156,7 +158,9 @@ extension VolumeStore {
                     try paths.removeFiles(configuration.disk)
                 }
             }
-            try configuration.paths(slot.directory, slot.name).removeFiles(configuration.disk)
+            let paths = configuration.paths(slot.directory, slot.name)
+            if slot.volume == nil { try paths.removeSetAside(configuration.disk) }
+            try paths.removeFiles(configuration.disk)
         } catch {
             let reason = "its files could not be removed, delete it again: \(error)"
             logger.error("volume \(id): \(reason)")

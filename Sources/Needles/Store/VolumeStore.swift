@@ -26,6 +26,7 @@ public final class VolumeStore: Sendable {
         var incoming: Set<VolumeID> = []
         /// Open volumes that will be replaced by a copy that is being received.
         var replaced: Set<VolumeID> = []
+        var moves: [VolumeID: Move] = [:]
         /// Volumes found at startup in a form that only SeaweedFS can serve.
         var unserved: [VolumeID: UnservedVolume] = [:]
         /// Volumes that disappeared because their disk was replaced or is not mounted.
@@ -187,7 +188,7 @@ public final class VolumeStore: Sendable {
             logger.error("\(line)")
         }
         warnAboutNetworkFileSystems()
-        openAll(found.map { try? $0.get().files })
+        openAll(recoverMoves(found.map { try? $0.get().files }))
         space.measureAll()
         for number in workers.indices { space.restoreReserve(number) }
         beginInventory()

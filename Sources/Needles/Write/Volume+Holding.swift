@@ -36,7 +36,7 @@ extension Volume {
     /// Blocks. A marker file keeps the volume sealed across a restart. Otherwise the server would
     /// accept changes that the move's target never receives.
     public func seal() throws(NeedleError) {
-        try disk { () throws(DiskError) in
+        try changeHoldFile { () throws(DiskError) in
             // A volume on a read-only file system accepts no changes anyway.
             guard !environment.disk.isReadOnly(at: paths.directory) else { return }
             try VolumeHold.createHoldFile(paths, on: environment.disk)
@@ -51,10 +51,12 @@ extension Volume {
     ///
     /// Blocks. Does nothing in a directory that cannot be written.
     package func sealAtNextOpen() throws(NeedleError) {
-        do throws(DiskError) {
-            try VolumeHold.createHoldFile(paths, on: environment.disk)
-        } catch {
-            guard error.isPermission else { throw NeedleError(error) }
+        try unlessMoved { () throws(NeedleError) in
+            do throws(DiskError) {
+                try VolumeHold.createHoldFile(paths, on: environment.disk)
+            } catch {
+                guard error.isPermission else { throw NeedleError(error) }
+            }
         }
     }
 
@@ -70,7 +72,7 @@ extension Volume {
     ///
     /// Blocks.
     public func resume() throws(NeedleError) {
-        try disk { () throws(DiskError) in
+        try changeHoldFile { () throws(DiskError) in
             guard environment.disk.exists(paths.held) else { return }
             try environment.disk.remove(paths.held)
             try environment.disk.syncDirectory(paths.directory)
@@ -78,6 +80,10 @@ extension Volume {
         held.store(VolumeHold.none.rawValue, ordering: .sequentiallyConsistent)
         changeSignal.raise()
         environment.onChange()
+    }
+
+    private func changeHoldFile(_ body: () throws(DiskError) -> Void) throws(NeedleError) {
+        try unlessMoved { () throws(NeedleError) in try disk(body) }
     }
 
     /// Syncs all acknowledged changes, regardless of the store's sync mode.

@@ -16,6 +16,7 @@ extension Volume {
             state.restrictions[.remembered] = nil
             state.restrictions[.mark] = .init(reason: reason, canDelete: canDelete)
         }
+        if let successor { return successor.setReadOnly(reason, canDelete: canDelete) }
         if reason == nil { acceptDamage() }
         // Remove preallocated zeros, because a read-only volume may be about to be copied.
         if reason != nil { enqueue(.exclusive { self.trimPreallocation() }) }
@@ -31,8 +32,10 @@ extension Volume {
         // The lock makes this read-modify-write atomic.
         let result = maintenance.withLock { _ in
             Result { () throws(NeedleError) in
-                try VolumeInfoFile.mark(
-                    paths, on: environment.disk, isReadOnly: isReadOnly, canDelete: canDelete)
+                try unlessMoved { () throws(NeedleError) in
+                    try VolumeInfoFile.mark(
+                        paths, on: environment.disk, isReadOnly: isReadOnly, canDelete: canDelete)
+                }
             }
         }
         try result.get()
@@ -44,6 +47,7 @@ extension Volume {
     /// with the volume.
     func stopIfEmpty() throws(NeedleError) {
         try exclusively { () throws(NeedleError) in
+            guard self.successor == nil else { throw .closed(self.id) }
             let files = self.state.withLock { state in
                 let files = state.counts.files - min(state.counts.deletes, state.counts.files)
                 if files == 0 {
@@ -61,7 +65,7 @@ extension Volume {
     /// Blocks until queued writes are committed. Returns whether the volume was stopped.
     public func stop(unlessWrittenSince info: VolumeInfo) throws(NeedleError) -> Bool {
         try exclusively { () throws(NeedleError) in
-            guard self.info.size == info.size else { return false }
+            guard self.info.size == info.size, self.successor == nil else { return false }
             self.state.withLock {
                 $0.restrictions[.removal] = .init(
                     reason: "its TTL has expired and it is being deleted")
