@@ -102,6 +102,7 @@ final class Coordination: Sendable {
 
     private func nextStep() -> Step {
         replica.state.withLock { state in
+            if state.isSwitching { return .wait(generation: state.generation) }
             if state.isUnmanaged || state.status.phase == .compatibility {
                 state.admitUnreplicated()
                 return .compatibility

@@ -32,6 +32,8 @@ final class Replica: Sendable {
         /// applied change ends the epoch, and only changes already in flight can follow.
         var partialKeys: Set<NeedleKey>? = []
         var admitted = 0
+        /// Whether changes have to wait, because a ``ReplicaMove`` is about to replace the volume.
+        var isSwitching = false
         /// The number of calls to ``Replica/drain()``.
         ///
         /// `admittedLate` counts the in-flight changes without an epoch that were admitted after

@@ -14,6 +14,8 @@ package protocol ReplicaEnvironment: Sendable {
     ///
     /// A duplicate of the volume in another directory is kept.
     func delete(_ id: VolumeID) throws
+    /// Begins to move a volume to another directory, or throws why it cannot; may block.
+    func beginMove(of volume: Volume, to directory: DirectoryID) throws -> VolumeMove
     /// Returns the number of pending hints for a volume.
     func hints(of id: VolumeID) -> Int
     /// Discards the hints of a volume that has left compatibility mode.

@@ -45,6 +45,10 @@ extension ReplicaHost {
             reply.files = try await audit(replica, against: peers, in: directive.epoch)
         case .rebase(let rebase):
             reply.files = try await ReplicaRebase(rebase, of: replica, directive, environment).run()
+        case .moveToDirectory(let target):
+            reply.status = status(
+                try await ReplicaMove(of: replica, directive, self).run(to: target))
+            return reply
         case .remove:
             try await remove(replica, directive)
             return reply

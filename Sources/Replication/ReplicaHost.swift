@@ -186,6 +186,7 @@ package final class ReplicaHost: Sendable {
     package func admitAlone(_ volume: Volume) -> Admission? {
         guard let replica = replica(volume) else { return nil }
         let isAdmitted = replica.state.withLock { state in
+            if state.isSwitching { return false }
             guard state.isUnmanaged ? Replica.isAlone(volume) : state.status.phase == .single else {
                 return false
             }
@@ -199,6 +200,7 @@ package final class ReplicaHost: Sendable {
     package func admitHints(of volume: Volume) -> Admission? {
         guard let replica = replica(volume) else { return nil }
         let isAdmitted = replica.state.withLock { state in
+            if state.isSwitching { return false }
             guard state.isUnmanaged || state.status.phase == .compatibility else { return false }
             state.admitUnreplicated()
             return true
@@ -248,13 +250,16 @@ package final class ReplicaHost: Sendable {
     /// Calls `then`, first waiting for activation if the replica is still fenced in `stampEpoch`.
     ///
     /// The leader does not activate all members at the same instant, so another member may already
-    /// be sending changes.
+    /// be sending changes. A change also waits for the switch of a move, so that the leader does not
+    /// fence a replica that is about to be replaced.
     private func awaitActivation(
         of replica: Replica, in stampEpoch: UInt64, until deadline: Duration?,
         _ then: @escaping @Sendable () -> Void
     ) {
         let generation = replica.state.withLock { state in
-            state.status.phase == .fenced && state.authority &+ state.status.epoch == stampEpoch
+            state.isSwitching
+                || state.status.phase == .fenced
+                    && state.authority &+ state.status.epoch == stampEpoch
                 ? state.generation : nil
         }
         guard let generation else { return then() }
@@ -278,7 +283,7 @@ package final class ReplicaHost: Sendable {
         let isQueued = applying.enter(ref) { [self] in
             let isAdmitted = replica.state.withLock { state in
                 guard state.status.phase == .active, state.stampEpoch == stamp.epoch,
-                    !state.isUnmanaged
+                    !state.isUnmanaged, !state.isSwitching
                 else { return false }
                 state.admitted += 1
                 return true
@@ -301,7 +306,9 @@ package final class ReplicaHost: Sendable {
 
     /// Returns where to serve a client's read.
     package func readRule(of volume: Volume) -> ReadRule {
-        guard let replica = replica(volume) else { return .unconfirmed }
+        guard let replica = replica(volume) ?? volume.successor.flatMap(replica) else {
+            return .unconfirmed
+        }
         return readRule(replica).rule
     }
 
@@ -309,7 +316,9 @@ package final class ReplicaHost: Sendable {
     package func awaitReadRule(
         of volume: Volume, _ completion: @escaping @Sendable (ReadRule) -> Void
     ) {
-        guard let replica = replica(volume) else { return completion(.unconfirmed) }
+        guard let replica = replica(volume) ?? volume.successor.flatMap(replica) else {
+            return completion(.unconfirmed)
+        }
         let (rule, generation) = readRule(replica)
         guard rule == .pending else { return completion(rule) }
         let deadline = replica.openedAt + ReplicaHost.readTimeout

@@ -34,9 +34,9 @@ final class RemovedDataFiles: Sendable {
             volume in
             service.replicas.claim(volume)
             let name = VolumeName(collection: volume.collection, id: volume.id)
-            // Check the store again to rule out a volume that was deleted meanwhile.
+            // Check the store again to rule out a volume that was deleted or moved meanwhile.
             guard !settings.disk.exists("\(settings.directories[number].path)/\(name).dat"),
-                store.volume(volume.id) === volume
+                !store.isSwitching(volume.id), store.volume(volume.id) === volume
             else { return nil }
             // The volume stays in the feed, so that every check reports it until its file is back.
             volume.changeSignal.raise()

@@ -313,6 +313,10 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         }
     }
 
+    func beginMove(of volume: Volume, to directory: DirectoryID) throws -> VolumeMove {
+        throw NeedleError.invalid("this server moves no volumes")
+    }
+
     func delete(_ id: VolumeID) throws {
         world.checkDeletion(of: id, on: self, permits[id])
         try remove(id, isForced: permits[id]?.isForced == true)

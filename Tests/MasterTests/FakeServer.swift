@@ -266,7 +266,7 @@ final class FakeServer: VolumeServerPeer {
         case .reconcile: volume.fileCount = sources.first?.fileCount ?? volume.fileCount
         case .compare: files = volume.files - min(volume.files, sources.map(\.files).max() ?? 0)
         case .remove: state.calls.append("delete \(id)")
-        case .prepare, .heal, .audit, .storeEpoch, .rebase: break
+        case .prepare, .heal, .audit, .storeEpoch, .rebase, .moveToDirectory: break
         }
         state.statuses[id] = status
         state.volumes[id] = directive.action == .remove ? nil : volume

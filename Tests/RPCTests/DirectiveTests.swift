@@ -18,6 +18,7 @@ import WireMessages
         .standBy(Standby(isMember: true, witnesses: ["a:1"], reason: "one is down")),
         .reconcile(Reconciliation(.merge, sources: peers, savesDisplaced: true)),
         .heal(from: peers, readsAll: true), .compare(with: peers),
+        .moveToDirectory(DirectoryID(bits: .max)),
         .rebase(Rebase(to: nil, acceptsLoss: true)),
         .rebase(Rebase(to: ShardMessageTests.encoding, tableSources: peers)),
     ]

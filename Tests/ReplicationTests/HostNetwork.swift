@@ -241,6 +241,9 @@ final class HostEnvironment: ReplicaEnvironment {
     func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void) {
         completion(nil)
     }
+    func beginMove(of volume: Volume, to directory: DirectoryID) throws -> VolumeMove {
+        try store.beginMove(of: volume, to: directory)
+    }
     func hints(of id: VolumeID) -> Int { 0 }
     func dropHints(of id: VolumeID) {}
     func statusChanged() {}

@@ -202,6 +202,9 @@ final class PeerGroup: ReplicaEnvironment {
     func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void) {
         completion(nil)
     }
+    func beginMove(of volume: Volume, to directory: DirectoryID) throws -> VolumeMove {
+        throw NeedleError.invalid("this server moves no volumes")
+    }
     func hints(of id: VolumeID) -> Int { 0 }
     func dropHints(of id: VolumeID) {}
     func statusChanged() {}

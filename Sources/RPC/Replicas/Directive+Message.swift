@@ -6,6 +6,7 @@ extension Directive {
     private enum Code: UInt32 {
         case fence = 1
         case activate, standBy, reconcile, prepare, heal, compare, remove, audit, rebase
+        case moveToDirectory
     }
 
     /// Decodes a directive, rejecting unknown values because a guess could overwrite or delete a
@@ -54,6 +55,7 @@ extension Directive {
                 rebase.target = target
             }
             action = .rebase(rebase)
+        case .moveToDirectory: action = .moveToDirectory(DirectoryID(bits: message.directory))
         }
         self.init(
             volume: message.volumeID, openID: message.openID, epoch: message.epoch, action: action)
@@ -88,6 +90,7 @@ extension Directive {
         case .rebase(let rebase):
             (code, sources) = (.rebase, rebase.tableSources)
             (message.base, message.acceptsLoss) = (rebase.target?.bytes ?? [], rebase.acceptsLoss)
+        case .moveToDirectory(let id): (code, message.directory) = (.moveToDirectory, id.bits)
         }
         message.action = code.rawValue
         message.sources = sources.map { source in

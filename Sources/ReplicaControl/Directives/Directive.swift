@@ -42,12 +42,16 @@ package struct Directive: Sendable, Hashable {
         case remove
         /// Compacts the replica onto another base; it must be serving, and know no newer epoch.
         case rebase(Rebase)
+        /// Moves the replica to another directory of its server, under the conditions of a rebase.
+        ///
+        /// The reply has the status after the move, with a new ``OpenID``.
+        case moveToDirectory(DirectoryID)
 
         /// Whether the action may take as long as reading the whole volume, and so is never
         /// batched.
         package var isLong: Bool {
             switch self {
-            case .reconcile, .prepare, .heal, .compare, .remove, .rebase: true
+            case .reconcile, .prepare, .heal, .compare, .remove, .rebase, .moveToDirectory: true
             case .audit(let peers): !peers.isEmpty
             case .fence, .storeEpoch, .activate, .standBy: false
             }

@@ -69,6 +69,10 @@ final class ServerEnvironment: ReplicaEnvironment {
         dropHints(of: id)
     }
 
+    func beginMove(of volume: Volume, to directory: DirectoryID) throws -> VolumeMove {
+        try store.beginMove(of: volume, to: directory)
+    }
+
     func hints(of id: VolumeID) -> Int { hintLog.hintCount(of: id) }
 
     func dropHints(of id: VolumeID) { hintLog.dropHints(of: id) }

@@ -109,7 +109,8 @@ public struct VolumeServerPb_DirectResponse: WireMessage {
     }
 }
 
-/// action: 1 fence, 2 activate, 3 stand by, 4 reconcile, 5 prepare, 6 heal, 7 compare, 8 remove, 9 audit, 10 rebase.
+/// action: 1 fence, 2 activate, 3 stand by, 4 reconcile, 5 prepare, 6 heal, 7 compare, 8 remove, 9 audit, 10 rebase,
+/// 11 move to directory.
 public struct VolumeServerPb_Directive: WireMessage {
     public var volumeID: UInt32 = 0
     public var openID: UInt64 = 0
@@ -135,6 +136,7 @@ public struct VolumeServerPb_Directive: WireMessage {
     public var onlyUnhealed = false
     public var base: [UInt8] = []
     public var acceptsLoss = false
+    public var directory: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -157,6 +159,7 @@ public struct VolumeServerPb_Directive: WireMessage {
         case 16: try reader.read(&onlyUnhealed)
         case 17: try reader.read(&base)
         case 18: try reader.read(&acceptsLoss)
+        case 19: try reader.read(&directory)
         default: reader.keep()
         }
     }
@@ -179,6 +182,7 @@ public struct VolumeServerPb_Directive: WireMessage {
         writer.write(16, onlyUnhealed)
         writer.write(17, base)
         writer.write(18, acceptsLoss)
+        writer.write(19, directory)
     }
 }
 
