@@ -233,13 +233,13 @@ package struct Executor: Sendable {
         }
     }
 
-    private func volumesWithLostShards(in catalog: Catalog) throws(Obstacle) -> [VolumeID] {
+    private func volumesWithMissingShards(in catalog: Catalog) throws(Obstacle) -> [VolumeID] {
         var (encoded, lost) = ([VolumeID](), [VolumeID]())
         catalog.forEachRow { if !$0.encodings.listed.isEmpty { encoded.append($0.id) } }
         for start in stride(from: 0, to: encoded.count, by: Scheduler.pageLimit) {
             let page = try? environment.withState { _, map, _ -> [VolumeID] in
                 encoded[start...].prefix(Scheduler.pageLimit).filter {
-                    ReplicaSet($0, in: map)?.bases.allSatisfy(\.isReadable) == false
+                    ReplicaSet($0, in: map)?.bases.allSatisfy(\.missing.isEmpty) == false
                 }
             }
             guard let page else { throw Executor.lostLeadership }
@@ -251,7 +251,7 @@ package struct Executor: Sendable {
     /// Returns the directories that ``forgetServer(_:)`` would remove.
     ///
     /// Throws if any of the server's replicas is still a member of its volume, or if a volume has
-    /// too few shards.
+    /// missing shards, which may be on that server.
     package func forgettableDirectories(of url: String) throws(Obstacle) -> [DirectoryID] {
         let found = try? environment.withState { _, map, _ in
             let gone = map.catalog.directories.values
@@ -275,11 +275,11 @@ package struct Executor: Sendable {
                 "\(url) is still a member of volume \(volumes.listed(8)): repair or forget those first"
             )
         }
-        if case let unreadable = try volumesWithLostShards(in: catalog), !unreadable.isEmpty {
+        if case let incomplete = try volumesWithMissingShards(in: catalog), !incomplete.isEmpty {
             throw Obstacle(
                 .refused,
-                "\(url) may have shards that volume \(unreadable.listed(8)) needs: start it, or see "
-                    + "weed cluster status")
+                "\(url) may have shards that volume \(incomplete.listed(8)) needs: start it, or "
+                    + "rebuild them first (weed volume repair -all)")
         }
         return directories
     }

@@ -50,6 +50,7 @@ struct HeartbeatComposer {
             $0.port = UInt32(clamping: address?.port ?? 0)
             $0.dataCenter = report.dataCenter
             $0.rack = report.rack
+            $0.hostID = report.hostID
             // SeaweedFS tools expect the id `ip:port`, which the master uses if this field is
             // empty.
             $0.id = !id.isEmpty ? id : isSeaweedFS ? "" : report.id
@@ -88,6 +89,9 @@ struct HeartbeatComposer {
                 $0.diskID = UInt32(number)
                 $0.type = slots.diskType
                 $0.maxVolumeCount = Int64(slots.maxVolumes)
+                guard let room = report.rooms.dropFirst(number).first else { return }
+                ($0.fileSystem, $0.isOpen) = (room.fileSystem, room.isOpen)
+                ($0.freeBytes, $0.usableBytes) = (room.freeBytes, room.usableBytes)
             }
         }
         // Leave out keys at or above `masterKeyLimit`, which only clients choose. The master

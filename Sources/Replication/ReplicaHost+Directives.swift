@@ -143,7 +143,7 @@ extension ReplicaHost {
         try await whileFenced(replica, directive) {
             // Ignore a failure to store the activation, so that a replica in a full or unwritable
             // directory can still serve.
-            try? recorder.activate(epoch: epoch, peers: activation.peers)
+            try? recorder.activate(activation, epoch: epoch)
             if let wanted = activation.replication, wanted != volume.replication {
                 if wanted.copies == 1, activation.mode == .epochs { try volume.sealAtNextOpen() }
                 try volume.configure(wanted)

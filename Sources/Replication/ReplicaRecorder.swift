@@ -19,7 +19,7 @@ struct ReplicaRecorder: Sendable {
     /// Creates the ``ReplicaFile`` of an unreplicated volume.
     ///
     /// An unreplicated volume accepts changes without being activated by the leader, so it cannot
-    /// rely on ``activate(epoch:peers:)`` to create the file.
+    /// rely on ``activate(_:epoch:)`` to create the file.
     func claim() throws(NeedleError) {
         try volume.updateReplicaFile { file in
             if file?.directory ?? 0 == 0 {
@@ -43,12 +43,15 @@ struct ReplicaRecorder: Sendable {
     ///
     /// In compatibility mode the epoch proves nothing about the content. It is still stored, so
     /// that a leader can tell when its catalog was restored from an older backup.
-    func activate(epoch: UInt64, peers: [String]) throws(NeedleError) {
+    func activate(_ activation: Activation, epoch: UInt64) throws(NeedleError) {
         try volume.updateReplicaFile { file in
             let old = file
             var new = ReplicaFile(directory: directory, wasActive: true)
-            (new.epoch, new.peers) = (epoch, peers)
+            (new.epoch, new.peers, new.goal) = (
+                epoch, activation.peers, activation.goal?.stored ?? 0
+            )
             file = new
+            if new.goal != old?.goal ?? 0 { return true }
             return old.map { !$0.wasActive || $0.directory != directory } ?? false
         }
     }

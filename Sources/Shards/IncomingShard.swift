@@ -44,7 +44,7 @@ final class IncomingShard: ShardSink {
         do throws(DiskError) {
             let file = try copy.directory.disk.open(temporary, .create)
             try file.reserve(at: 0, length: format.fileSize)
-            store.environment.noteReserved(format.fileSize, in: copy.directory.number)
+            intake.noteReserved(copy)
             progress.withLock { $0 = Progress(file: file) }
         } catch {
             discard()

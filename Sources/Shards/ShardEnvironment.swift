@@ -14,8 +14,8 @@ package protocol ShardEnvironment: Sendable {
         _ extraction: ShardExtraction, from base: any BaseSource, isCancelled: () -> Bool
     ) throws(StepError) -> UInt64
     func room(in directory: Int) -> ShardRoom
-    /// Reports the space that a new shard has taken, so that uploads stop before the disk is full.
-    func noteReserved(_ bytes: UInt64, in directory: Int)
+    /// Measures a directory that has a new shard, so that uploads stop before the disk is full.
+    func measure(_ directory: Int)
     func isStalled(_ directory: Int) -> Bool
     /// Waits for a read from a local disk; returns `nil` after the deadline of ``fetch(_:isPatient:)``.
     func readDisk<R: Sendable>(
@@ -45,7 +45,7 @@ package protocol ShardEnvironment: Sendable {
 
 extension ShardEnvironment {
     /// Does nothing, which suits disks whose free space is not cached.
-    package func noteReserved(_ bytes: UInt64, in directory: Int) {}
+    package func measure(_ directory: Int) {}
 
     /// Reads on the calling thread, which suits disks that cannot hang.
     package func readDisk<R: Sendable>(

@@ -13,6 +13,8 @@ final class ShardIntake: Sendable {
         let directory: Int
         /// The directory's usable bytes once this shard and all earlier ones are stored.
         let bytesLeft: UInt64
+        /// Whether the space is reserved on the disk, so that later measurements include it.
+        var isMeasured = false
     }
 
     private let store: ShardStore
@@ -29,6 +31,7 @@ final class ShardIntake: Sendable {
     ) throws(StepError) -> ShardCopy {
         let name = ShardName(format.id(of: upload.number), collection: upload.volume.collection)
         let types = ["", "hdd"].contains(upload.diskType) ? ["", "hdd"] : [upload.diskType]
+        let measured = claims.withLock { Set($0.filter(\.value.isMeasured).keys) }
         let rooms = directories.filter { types.contains($0.diskType) }
             .map { ($0, store.environment.room(in: $0.number)) }
         let siblings = format.encoding.checksums.indices.filter { $0 != upload.number }
@@ -41,16 +44,17 @@ final class ShardIntake: Sendable {
             var choices: [(directory: ShardDirectory, shards: Int, free: UInt64)] = []
             var problems = rooms.isEmpty ? ["no directory of disk type \"\(upload.diskType)\""] : []
             for (directory, room) in rooms {
-                let own = claims.values.filter { $0.directory == directory.number }
-                // The measurement may include the claims already, so they are not subtracted.
-                let free = own.reduce(room.usableBytes) { min($0, $1.bytesLeft) }
+                let own = claims.filter { $0.value.directory == directory.number }
+                // The measurement may include the other claims too, so they are not subtracted.
+                let free = own.filter { !measured.contains($0.key) }.values.reduce(room.usableBytes)
+                { min($0, $1.bytesLeft) }
                 guard room.refusal == nil, free >= format.fileSize else {
                     let reason = room.refusal ?? "\(free) of \(format.fileSize) bytes are free"
                     problems.append("\(directory.path): \(reason)")
                     continue
                 }
                 let stored = siblings.count { $0 == directory.number }
-                let incoming = own.count { $0.id.encoding == name.id.encoding }
+                let incoming = own.values.count { $0.id.encoding == name.id.encoding }
                 choices.append((directory, stored + incoming, free))
             }
             let best = choices.min { ($0.shards, $1.free) < ($1.shards, $0.free) }
@@ -62,6 +66,12 @@ final class ShardIntake: Sendable {
                 id: name.id, directory: directory.number, bytesLeft: free - format.fileSize)
             return ShardCopy(name, in: directory, token: token, checkedAt: now)
         }
+    }
+
+    /// Notes that a shard's file has its full size.
+    func noteReserved(_ copy: ShardCopy) {
+        store.environment.measure(copy.directory.number)
+        claims.withLock { $0[copy.identity]?.isMeasured = true }
     }
 
     func release(_ copy: ShardCopy) { claims.withLock { $0[copy.identity] = nil } }

@@ -129,6 +129,7 @@ extension VolumeService {
         report.openingVolumes = opening
         report.heldVolumes = volumes.held.sorted()
         report.diskSpace = diskSpace(statuses, closed: closed)
+        (report.hostID, report.rooms) = (configuration.hostID, rooms(statuses, closed: closed))
         report.isInMaintenance = serverState.value.maintenance
         report.stateVersion = serverState.value.version
         (report.replicas, report.absences) = (volumes.replicas, volumes.absences)
@@ -143,6 +144,16 @@ extension VolumeService {
         report.hasFailedReload = configuration.access.hasFailedReload
         report.clock = clockWatch.status
         return report
+    }
+
+    private func rooms(_ statuses: [DirectoryStatus], closed: Set<String>) -> [DirectoryRoom] {
+        statuses.enumerated().map { number, status in
+            DirectoryRoom(
+                fileSystem: UInt32(
+                    store.fileSystems.first { $0.contains(number) }?.first ?? number),
+                freeBytes: status.free, usableBytes: store.usableBytes(inDirectory: number),
+                isOpen: status.problem == nil && !closed.contains(store.directoryIDs[number]))
+        }
     }
 
     /// Returns the space by disk type, counting a file system once even if it has several

@@ -40,6 +40,8 @@ public struct VolumeConfiguration: Sendable {
     public var dataCenter = ""
     /// The server's rack; empty for the default.
     public var rack = ""
+    /// The name of the machine, by which the leader keeps replicas apart; empty to go by the address.
+    public var hostID = ""
     /// The maximum size of an upload as received, in bytes.
     public var fileSizeLimit: UInt64 = 256 << 20
     /// How reads of volumes on other servers are handled.

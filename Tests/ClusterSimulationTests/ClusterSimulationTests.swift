@@ -26,7 +26,7 @@ import Testing
 
     /// Runs seeds in order, each on one of some threads, until `failureLimit` have failed.
     static func run(
-        _ seeds: Range<UInt64>, plant: Plant? = nil, failureLimit: Int = 1,
+        _ seeds: Range<UInt64>, isUneven: Bool = false, plant: Plant? = nil, failureLimit: Int = 1,
         until deadline: ContinuousClock.Instant? = nil
     ) -> Outcome {
         let state = Mutex((next: seeds.lowerBound, outcome: Outcome()))
@@ -41,8 +41,9 @@ import Testing
                 }
                 guard let seed else { return }
                 let world = World(
-                    seed: seed, plant: plant, hasErasure: plant == nil && hasErasure(seed))
-                try? world.run()
+                    seed: seed, plant: plant,
+                    hasErasure: isUneven || plant == nil && hasErasure(seed))
+                if isUneven { UnevenCluster(world).run() } else { try? world.run() }
                 if plant == nil, let violation = world.violation {
                     print("seed \(seed): \(violation)")
                     fflush(nil)
@@ -64,21 +65,39 @@ import Testing
         return state.withLock { $0.outcome }
     }
 
-    @Test func seedsHold() {
-        let first = Self.number("CLUSTER_SEED") ?? 1
-        let deadline = Self.number("CLUSTER_SECONDS").map { ContinuousClock.now + .seconds($0) }
-        let count = Self.number("CLUSTER_COUNT") ?? (deadline == nil ? 200 : 1 << 32)
-        let outcome = Self.run(
-            first..<first + count, failureLimit: Int(Self.number("CLUSTER_FAILURES") ?? 1),
-            until: deadline)
+    /// Runs the seeds that the environment names, or else the first `count`.
+    private static func runChosen(count: UInt64, isUneven: Bool) -> (first: UInt64, Outcome) {
+        let first = number("CLUSTER_SEED") ?? 1
+        let deadline = number("CLUSTER_SECONDS").map { ContinuousClock.now + .seconds($0) }
+        let count = number("CLUSTER_COUNT") ?? (deadline == nil ? count : 1 << 32)
+        let outcome = run(
+            first..<first + count, isUneven: isUneven,
+            failureLimit: Int(number("CLUSTER_FAILURES") ?? 1), until: deadline)
         print("seeds \(first) to \(outcome.lastSeed): \(outcome.coverage)")
+        print("trace \(String(outcome.trace, radix: 16))")
+        return (first, outcome)
+    }
+
+    @Test func unevenClustersHold() {
+        #expect(Self.runChosen(count: 20, isUneven: true).1.failures.map(\.seed) == [])
+    }
+
+    @Test(arguments: [Plant.storedGoal, .minFreeSpace, .ownDisks, .host])
+    func unevenClustersCatchPlantedBugs(_ plant: Plant) throws {
+        let failures = Self.run(1..<201, isUneven: true, plant: plant).failures
+        let (seed, violation) = try #require(
+            failures.min { $0.seed < $1.seed }, "it was not caught")
+        print("planted bug \(plant): seed \(seed): \(violation)")
+    }
+
+    @Test func seedsHold() {
+        let (first, outcome) = Self.runChosen(count: 200, isUneven: false)
         let (unmet, unmetByErasure) = (
             outcome.coverage.unmet(inErasure: false), outcome.coverage.unmet(inErasure: true)
         )
         print(
             "never met: \(unmet.count) pairs of a fault and a step, and \(unmetByErasure.count) "
                 + "in erasure coding")
-        print("trace \(String(outcome.trace, radix: 16))")
         #expect(outcome.failures.map(\.seed) == [])
         let seeds = first..<max(first, outcome.lastSeed + 1)
         let erasureSeeds = seeds.count(where: Self.hasErasure)

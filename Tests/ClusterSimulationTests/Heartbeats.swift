@@ -62,6 +62,7 @@ extension Report {
             report.replicas[id]?.status.wasActive = false
             report.replicas[id]?.status.storedEpoch = 0
             report.replicas[id]?.status.movedFrom = 0
+            report.replicas[id]?.status.goal = nil
         }
         return report
     }
@@ -83,6 +84,7 @@ extension Report {
         for shard in message.delta.changedShards { report.shards[shard.id] = shard }
         for id in message.delta.removedShards { report.shards[id] = nil }
         for (id, entry) in message.report.replicas { report.replicas[id]?.isHeld = entry.isHeld }
+        report.rooms = message.report.rooms
         report.unconvertedShards = message.report.unconvertedShards
         (report.isFull, report.peerFailures) = (message.report.isFull, message.report.peerFailures)
         return report

@@ -20,6 +20,7 @@ struct Report: Equatable {
     /// A bit for each shard in SeaweedFS's format.
     var unconvertedShards: [VolumeID: UInt32] = [:]
     var isFull = false
+    var rooms: [DirectoryRoom] = []
     var peerFailures: [String: String] = [:]
 }
 
@@ -71,7 +72,9 @@ final class Connection: @unchecked Sendable {
     ) -> ConnectedServer {
         ConnectedServer(
             key: key, id: directories[0].name, address: machine.address, location: machine.location,
-            directories: directories.map { ($0.name, $0.path) }, level: .current,
+            host: machine.world.plant == .host ? "" : machine.hostID,
+            directories: directories.map { ($0.name, $0.path) },
+            level: machine.world.plant == .ownDisks ? .shards : .current,
             isSilent: isSilent, peerFailures: peerFailures)
     }
 
@@ -241,7 +244,24 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         }
         capacity.usedBytes += connection.shardBytes
         capacity.freeBytes = report.isFull ? 0 : (1 << 24) - capacity.usedBytes
+        if !connection.machine.sizes.isEmpty {
+            capacity.freeBytes = report.rooms.reduce(0) { $0 + $1.freeBytes }
+        }
         return capacity
+    }
+
+    func disks(of server: ServerKey, diskType: String) -> [DiskRoom] {
+        guard let connection = connection(server) else { return [] }
+        let report = connection.report
+        return zip(connection.facts.directories, report.rooms).map { directory, room in
+            let replicas = report.replicas.values.filter { $0.directory == directory.id }
+                .map { $0.status.base == nil ? $0.info.size : $0.status.localSize }
+            let shards = connection.shards.values.joined().filter { $0.diskID == room.fileSystem }
+                .map(\.size)
+            return DiskRoom(
+                directory.id, room, freeSlots: 24 - replicas.count,
+                usedBytes: (replicas + shards).reduce(0, +))
+        }
     }
 
     func replicas(of id: VolumeID) -> [ObservedReplica] {

@@ -45,6 +45,10 @@ final class Machine: @unchecked Sendable {
     let number: Int
     let address: PeerAddress
     let location: Location
+    /// The `-hostId` of its servers.
+    var hostID = ""
+    /// The size of each directory, if they are small enough to matter.
+    var sizes: [UInt64] = [] { didSet { applySizes() } }
     private(set) var disk = SimulatedDisk()
     private(set) var diskNumber: Ledger.DiskNumber
     private(set) var removedDisk: RemovedDisk?
@@ -96,12 +100,31 @@ final class Machine: @unchecked Sendable {
             ?? directories[slots[id] ?? 0]
     }
 
-    /// Chooses a directory that is not being drained for a new replica.
-    func place(_ id: VolumeID) {
+    /// Chooses a directory that is not being drained for a new replica; returns whether it has room.
+    @discardableResult
+    func place(_ id: VolumeID, bytes: UInt64 = 0) -> Bool {
         world.oracle.volumes[id]?.beforeRebuild[number] = nil
-        guard directories.count > 1 else { return }
-        slots[id] = world.pick(
-            from: directories.indices.filter { !world.isDrained(directories[$0]) })
+        let roomy = directories.indices.filter { room(in: $0).usableBytes >= bytes }
+        guard directories.count > 1 else { return !roomy.isEmpty }
+        slots[id] = world.pick(from: roomy.filter { !world.isDrained(directories[$0]) })
+        return slots[id] != nil || sizes.isEmpty
+    }
+
+    /// The `-minFreeSpace` of directories that have a size.
+    static let minFreeSpace: UInt64 = 48 << 10
+
+    func room(in slot: Int) -> DirectoryRoom {
+        let free =
+            sizes.isEmpty ? 1 << 24 : (try? disk.space(at: directories[slot].path).available) ?? 0
+        return DirectoryRoom(
+            fileSystem: UInt32(slot), freeBytes: free,
+            usableBytes: free - min(free, Machine.minFreeSpace),
+            isOpen: server?.space.reason == nil)
+    }
+
+    private func applySizes() {
+        let byPath = Dictionary(uniqueKeysWithValues: zip(directories.map(\.path), sizes))
+        disk.state.withLock { $0.sizes = byPath }
     }
 
     // MARK: Starts and stops
@@ -110,6 +133,11 @@ final class Machine: @unchecked Sendable {
         guard server == nil, !world.isOver else { return }
         world.tell("\(address.host) starts")
         hasPower = true
+        applySizes()
+        recoverMoves()
+        if world.plant == .moveSync {
+            disk.lie.withLock { $0 = { $0 == .sync && $1.contains(".move") } }
+        }
         if world.plant == .durability { disk.lie.withLock { $0 = { kind, _ in kind == .sync } } }
         let server = Server(self)
         self.server = server
@@ -133,6 +161,18 @@ final class Machine: @unchecked Sendable {
         server?.end(closesConnections: true)
         server = nil
         revive()
+        recoverMoves()
+    }
+
+    /// Does at once what the next start would, so that the oracle finds every data file by its name.
+    private func recoverMoves() {
+        let all = directories.map {
+            MoveFiles.Directory(id: $0.id, path: $0.path, indexPath: indexes)
+        }
+        for directory in all where all.count > 1 {
+            var files = (try? disk.list(directory.path)) ?? []
+            _ = MoveFiles.recover(directory, files: &files, among: all, on: disk)
+        }
     }
 
     func cutPower() {
@@ -140,6 +180,7 @@ final class Machine: @unchecked Sendable {
         (server, hasPower) = (nil, false)
         var losses = SimulatedDisk.Losses()
         disk = disk.afterPowerCut(&world.generator, counting: &losses)
+        recoverMoves()
         world.shards.noteFault()
         if world.syncMode != .always { world.noteRollback(of: self) }
     }

@@ -83,6 +83,8 @@ final class Operation: @unchecked Sendable {
     var coordinator: ObjectIdentifier?
     /// What it stores, if it is an undelete.
     var restoration: Restoration?
+    /// The bytes that follow its body.
+    var padding = 0
 
     init(number: Int, volume: VolumeID, key: Int, isDelete: Bool, began: Ticks) {
         self.number = number
@@ -101,7 +103,8 @@ final class Operation: @unchecked Sendable {
 
     var content: NeedleContent {
         if let restoration { return restoration.content }
-        var content = NeedleContent(body: .bytes(ByteBuffer(string: Operation.body(of: number))))
+        let body = Operation.body(of: number) + String(repeating: "x", count: padding)
+        var content = NeedleContent(body: .bytes(ByteBuffer(string: body)))
         content.lastModified = UInt64((World.origin + began) / second)
         return content
     }
@@ -161,6 +164,8 @@ final class Oracle {
     private(set) var volumes: [VolumeID: History] = [:]
     private(set) var operations: [Operation] = []
     private var running: [Operation] = []
+    /// The bytes that are added to each file, so that a volume outweighs its thin replica.
+    var padding = 0
     var haveClocksStepped = false
     /// The catalog has gone back in time, so its roles no longer say which replicas were members.
     var isCatalogRestored = false
@@ -177,6 +182,7 @@ final class Oracle {
     func begin(_ id: VolumeID, key: Int, isDelete: Bool, on server: Server) -> Operation {
         let operation = Operation(
             number: operations.count, volume: id, key: key, isDelete: isDelete, began: now())
+        operation.padding = padding
         operation.coordinator = ObjectIdentifier(server)
         operations.append(operation)
         running.append(operation)

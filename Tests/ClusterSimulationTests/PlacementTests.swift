@@ -8,6 +8,20 @@ import Testing
 ///
 /// The third rack is in a data center of its own.
 @Suite(.serialized) struct PlacementTests {
+    @Test func aLoneServerDrainsADiskAndSurvivesAPowerCut() {
+        World.play(racks: [1], directories: 2, catching: [.moveSync]) { world in
+            let (id, machine) = (try world.makeVolume(0, on: [0]), world.machines[0])
+            let (old, files) = (machine.directory(of: id), world.contents(id, on: 0))
+            world.setDrains([DrainKey.directory(old.name)])
+            try world.waitForOrder(id, on: [0])
+            machine.cutPower()
+            machine.start()
+            try world.waitForOrder(id, on: [0])
+            try world.expect(machine.directory(of: id).id != old.id, "the other disk")
+            try world.expect(world.contents(id, on: 0) == files, "the same files")
+        }
+    }
+
     @Test(arguments: [2, 3])
     func aRepairLeavesARackThatLacksAServer(copies: Int) {
         World.play(racks: [copies, copies, copies], repairDelay: .seconds(5)) { world in
@@ -74,7 +88,7 @@ import Testing
             }
             try world.waitForOrder(id, on: [0, 1])
             world.setDrains([DrainKey.directory(directory.name)])
-            try world.waitForOrder(id, on: [1, 2])
+            try world.waitForOrder(id, on: [0, 1])
         }
     }
 

@@ -49,6 +49,12 @@ extension World {
         return status
     }
 
+    func planted(_ room: DirectoryRoom) -> DirectoryRoom {
+        var room = room
+        if plant == .minFreeSpace { room.usableBytes = room.freeBytes }
+        return room
+    }
+
     func plantedBase(_ status: ReplicaStatus, of id: VolumeID) -> Encoding? {
         guard plant != nil, let base = status.base else { return status.base }
         let isRetired = register.catalog[id]?.encodings.retired.contains(base.id) == true

@@ -125,6 +125,16 @@ enum Plant: String, CaseIterable, Sendable {
     case journals
     /// A tool's full copy counts as a thin replica.
     case toolCopy
+    /// The failure domain is lost with the masters.
+    case storedGoal
+    /// The leader counts the bytes below `-minFreeSpace` as room.
+    case minFreeSpace
+    /// Replicas never move between the disks of a server.
+    case ownDisks
+    /// A move between disks deletes the old data file before the new one is synced.
+    case moveSync
+    /// The leader takes every server for a machine of its own.
+    case host
 
     /// What brings the rule into play; empty if only a script does.
     var disturbances: [Disturbance] {
@@ -182,6 +192,8 @@ enum Plant: String, CaseIterable, Sendable {
         // A decoded volume breaks no invariant, so the script has to notice it.
         case .toolCopy: [0]
         case .acceptedLoss: [7]
+        case .storedGoal, .host: [13]
+        case .minFreeSpace, .ownDisks: [14]
         case .shardVerification, .shardChecksum, .shardToken, .rebaseEpoch, .fenceReply,
             .retiredBase, .recoveredRetirement:
             [9]
@@ -196,6 +208,11 @@ extension World {
     func planted(_ status: ReplicaStatus, of id: VolumeID, at server: Server) -> ReplicaStatus {
         var status = status
         status.base = plantedBase(status, of: id)
+        if plant == .storedGoal, register.catalog[id]?.encodings.domain ?? .server == .server {
+            status.goal = status.goal.map {
+                ProtectionGoal(.server, plainReplication: $0.plainReplication)
+            }
+        }
         if plant == .toolCopy, leader?.lockHolder != nil {
             status.base = register.catalog[id]?.encodings.listed.last?.encoding
         }

@@ -171,6 +171,9 @@ extension Server {
 
     /// The steps of ``IncomingVolume``, which itself needs a store with threads and the real clock.
     private func install(_ image: VolumeImage, as id: VolumeID, isHeld: Bool) throws -> Volume {
+        guard machine.sizes.isEmpty || machine.place(id, bytes: UInt64(image.data.count)) else {
+            throw NeedleError.diskFull("no room for another volume")
+        }
         let (paths, disk) = (machine.paths(id), machine.disk)
         try paths.removeFiles(disk)
         let file = try disk.open(paths.incoming, .createOrTruncate)

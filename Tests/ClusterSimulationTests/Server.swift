@@ -87,7 +87,9 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
 
     private func openShards() {
         shards = ShardHost(
-            ShardNetwork(server: self), geometry: ShardGeometry(pageSize: 128, blockLimit: 256),
+            ShardNetwork(server: self),
+            geometry: machine.sizes.isEmpty
+                ? ShardGeometry(pageSize: 128, blockLimit: 256) : ShardGeometry(),
             scrubPeriod: world.scrubsAmongFaults == nil ? 0 : World.scrubPeriod, logger: logger)
         for (number, directory) in machine.directories.enumerated() {
             shards?.open(
@@ -238,6 +240,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     var report: Report {
         var report = Report(absences: absences, isFull: space.reason != nil)
         if world.plant != .peerHealth { report.peerFailures = host.peerFailures }
+        report.rooms = machine.directories.indices.map { world.planted(machine.room(in: $0)) }
         if world.hasErasure { report.shards = shardTable }
         for entry in seaweedFS?.entries ?? [] {
             report.unconvertedShards[entry.volume.id, default: 0] |= entry.numbers
@@ -314,7 +317,23 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     }
 
     func beginMove(of volume: Volume, to directory: DirectoryID) throws -> VolumeMove {
-        throw NeedleError.invalid("this server moves no volumes")
+        guard let slot = machine.directories.firstIndex(where: { $0.id == directory }),
+            case let room = machine.room(in: slot), room.isOpen,
+            room.usableBytes >= volume.ownDataBytes
+        else { throw NeedleError.diskFull("no room for volume \(volume.id)") }
+        let paths = VolumePaths(
+            directory: machine.directories[slot].path, indexDirectory: machine.indexes,
+            name: volume.paths.name)
+        let owner = VolumeMove.Owner(didSwitch: { [self, id = volume.id] result in
+            world.coverage.count("moves between disks")
+            (volumes[id], readings[id]) = (try? result.get(), nil)
+            if volumes[id] == nil { absences[id] = .failed }
+            world.touch(id)
+            statusChanged()
+        })
+        return try VolumeMove(
+            volume, from: machine.directory(of: volume.id).id,
+            to: VolumeMove.Target(id: directory, paths: paths, environment: engine), owner: owner)
     }
 
     func delete(_ id: VolumeID) throws {

@@ -256,7 +256,7 @@ final class ShardChecker {
 }
 
 extension Machine {
-    fileprivate func name(of domain: VolumeEncodings.FailureDomain) -> String {
+    fileprivate func name(of domain: FailureDomain) -> String {
         switch domain {
         case .server: address.host
         case .rack: location.rack

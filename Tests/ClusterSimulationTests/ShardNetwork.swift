@@ -28,7 +28,8 @@ struct ShardNetwork: ShardEnvironment {
 
     func room(in directory: Int) -> ShardRoom {
         ShardRoom(
-            usableBytes: 1 << 24, refusal: server.space.reason,
+            usableBytes: server.machine.room(in: directory).usableBytes,
+            refusal: server.space.reason,
             isDraining: world.isDrained(server.machine.directories[directory]))
     }
 

@@ -60,7 +60,7 @@ extension World {
 
     /// A row with one entry for each machine, which has at most one replica: that of its strongest role.
     func folded(_ row: VolumeRow) -> VolumeRow {
-        guard machines[0].directories.count > 1 else { return row }
+        guard machines.contains(where: { $0.directories.count > 1 }) else { return row }
         var folded: [CatalogReplica] = []
         for replica in row.replicas.sorted(by: { $0.role.rawValue < $1.role.rawValue }) {
             let directory = machine(with: replica.directory)?.directory ?? replica.directory

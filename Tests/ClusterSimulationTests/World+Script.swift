@@ -89,14 +89,18 @@ extension World {
     }
 
     /// A volume with a file under each key.
-    func makeVolume(_ replication: UInt8, on numbers: [Int], line: Int = #line) throws -> VolumeID {
+    func makeVolume(
+        _ replication: UInt8, ttl: TimeToLive = .none, on numbers: [Int], mayMove: Bool = false,
+        line: Int = #line
+    ) throws -> VolumeID {
         let servers = numbers.compactMap { machines[$0].server?.connection?.facts }
-        let isAsked = createVolume(ReplicaPlacement(stored: replication), ttl: .none, on: servers)
+        let isAsked = createVolume(ReplicaPlacement(stored: replication), ttl: ttl, on: servers)
         try expect(isAsked, "the volume to be created", line: line)
         let id = VolumeID(oracle.ids.count)
-        try waitForOrder(id, on: numbers, line: line)
+        if mayMove { try run(for: 8 * second) }
+        try waitForOrder(id, on: mayMove ? nil : numbers, line: line)
         oracle.volumes[id]?.isPublished = true
-        for key in 0..<History.keyCount { try put(key, in: id, on: numbers[0], line: line) }
+        for key in 0..<History.keyCount { try put(key, in: id, on: holders(of: id)[0], line: line) }
         return id
     }
 

@@ -35,7 +35,7 @@ final class World: @unchecked Sendable {
     var generator: SeededGenerator
     var network = Network()
     var coverage = Coverage()
-    private(set) var machines: [Machine] = []
+    var machines: [Machine] = []
 
     private(set) var syncMode = SyncMode.always
     private(set) var rememberedVersions = 1 << 16

@@ -60,6 +60,10 @@ final class SimulatedDisk: Disk {
         var direct = DirectCounts()
         /// The value of `operations` at the last read of a nameless file.
         var lastSpoolRead: Int?
+        /// The sizes of the directories that are file systems of their own.
+        var sizes: [String: UInt64] = [:]
+        /// The length that was last reserved under each name.
+        var reserved: [String: UInt64] = [:]
     }
 
     /// Operations that claim success and do nothing: a planted bug.
@@ -200,7 +204,17 @@ final class SimulatedDisk: Disk {
     func exists(_ path: String) -> Bool { state.withLock { $0.names[path] != nil } }
 
     func space(at path: String) throws(DiskError) -> (total: UInt64, available: UInt64) {
-        (space, space)
+        guard let size = state.withLock({ $0.sizes[path] }) else { return (space, space) }
+        return (size, size - min(size, usedBytes(in: path)))
+    }
+
+    func usedBytes(in directory: String) -> UInt64 {
+        let (names, reserved) = state.withLock { ($0.names, $0.reserved) }
+        return names.reduce(0) { sum, file in
+            sum
+                + (file.key.hasPrefix(directory)
+                    ? max(UInt64(file.value.length), reserved[file.key] ?? 0) : 0)
+        }
     }
 
     /// Only the process died: everything written is still in the system's memory, or on the disk.

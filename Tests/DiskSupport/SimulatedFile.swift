@@ -242,6 +242,7 @@ final class SimulatedFile: DiskFile {
 
     func reserve(at offset: UInt64, length: UInt64) throws(DiskError) {
         if disk.isCut { throw disk.off("fallocate", path) }
+        disk.state.withLock { $0.reserved[path] = offset + length }
     }
 
     func startWriteback(at offset: UInt64, length: UInt64) {}

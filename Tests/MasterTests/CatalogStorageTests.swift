@@ -41,7 +41,7 @@ import Testing
         }
         row.encodings.retire((0..<random.next() % 3).map { _ in random.next() })
         row.encodings.plainReplication = random.next() % 2 == 0 ? nil : row.replication
-        row.encodings.domain = VolumeEncodings.FailureDomain.allCases[Int(random.next() % 3)]
+        row.encodings.domain = FailureDomain.allCases[Int(random.next() % 3)]
         row.encodings.wasConverted = random.next() % 2 == 0
         row.encodings.decodedAt = random.next() % 2 == 0 ? nil : random.next()
         return row

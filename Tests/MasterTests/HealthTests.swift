@@ -54,6 +54,7 @@ private struct FixedMap: ClusterMap {
         connectedServers.first { $0.directories[0].id == directory }
     }
     func capacity(of server: ServerKey, diskType: String) -> Capacity { Capacity() }
+    func disks(of server: ServerKey, diskType: String) -> [DiskRoom] { [] }
     func replicas(of id: VolumeID) -> [ObservedReplica] { open }
     func volumes(on server: ServerKey) -> [VolumeID] {
         open.filter { $0.server.key == server }.map(\.info.id)

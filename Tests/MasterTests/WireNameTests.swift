@@ -26,7 +26,7 @@ import Testing
             "lost onlyStale shardsLost underReplicated shardsMissing shardDamaged",
             "damaged incomplete diverged hints",
             "unreplicatedChanges failing silent peerFailure inactive unverified misplaced",
-            "shardsMisplaced encoding converting",
+            "shardsMisplaced underProtected encoding converting",
             "overReplicated settingsDiffer notAdopted readOnly uniqueFiles uncompared orphan",
             "unlistedShards stale marked scrubOverdue compatibility expired")
     }

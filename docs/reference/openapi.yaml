@@ -1056,6 +1056,10 @@ paths:
             `remove` does not verify that the other replicas have all files and deletes. A conversion goes on without missing
             shards, and `decode` without members or with unreadable files; that can lose files and bring back deleted ones.
           schema: {type: boolean}
+        - name: survive
+          in: query
+          description: For `encode`, the loss to survive. It also applies to an encoded volume. The default is the present one.
+          schema: {$ref: "#/components/schemas/FailureDomain"}
         - name: shards
           in: query
           description: The default is the volume's present ratio, or else the master's `-encodeShards`.
@@ -1104,6 +1108,7 @@ paths:
         - {name: target, in: query, description: The server to move to., schema: {type: string}}
         - {name: replication, in: query, description: The new setting., schema: {$ref: "#/components/schemas/Replication"}}
         - {name: force, in: query, description: As for `/vol/job`., schema: {type: boolean}}
+        - {name: survive, in: query, description: As for `/vol/job`., schema: {$ref: "#/components/schemas/FailureDomain"}}
         - {name: shards, in: query, description: As for `/vol/job`., schema: {$ref: "#/components/schemas/ShardRatio"}}
         - $ref: "#/components/parameters/pretty"
       responses:
@@ -2040,6 +2045,7 @@ components:
           type: array
           items: {$ref: "#/components/schemas/CopyCount"}
           description: The connected volumes by their configured number of copies.
+        encodedSurvive: {$ref: "#/components/schemas/Protection"}
         usable:
           type: array
           items: {$ref: "#/components/schemas/UsableSpace"}
@@ -2496,6 +2502,9 @@ components:
         job: {type: integer, format: int64, description: The id of its current job.}
         replicas: {type: array, items: {$ref: "#/components/schemas/Replica"}}
         ratio: {$ref: "#/components/schemas/ShardRatio"}
+        failureDomain: {$ref: "#/components/schemas/FailureDomain"}
+        survives: {$ref: "#/components/schemas/Protection"}
+        isFull: {type: boolean, description: "Whether new files go to other volumes, so that this one may be encoded."}
         decodedReplication: {$ref: "#/components/schemas/Replication"}
         encodings: {type: array, items: {$ref: "#/components/schemas/Encoding"}}
         seaweedFSShards: {type: array, items: {$ref: "#/components/schemas/SeaweedFSShards"}}
@@ -2528,6 +2537,23 @@ components:
         directory: {type: string}
         size: {type: integer, format: int64, description: The size of its file in bytes.}
         state: {type: string, enum: [intact, damaged]}
+
+    FailureDomain:
+      type: string
+      enum: [server, rack, dataCenter]
+      description: The largest part of the cluster whose loss an encoded volume must survive.
+
+    Protection:
+      type: object
+      description: >-
+        How many of each can be lost at once, whichever they are. For the cluster, these are the lowest numbers among its connected
+        encoded volumes.
+      required: [servers, hosts, racks, dataCenters]
+      properties:
+        servers: {type: integer}
+        hosts: {type: integer}
+        racks: {type: integer}
+        dataCenters: {type: integer}
 
     SeaweedFSShards:
       type: object
@@ -2576,7 +2602,7 @@ components:
         [lost, onlyStale, underReplicated, damaged, incomplete, diverged, hints, unreplicatedChanges, failing, silent,
          peerFailure, inactive, unverified, misplaced, overReplicated, settingsDiffer, notAdopted, readOnly, uniqueFiles,
          uncompared, orphan, stale, marked, scrubOverdue, compatibility, expired, shardsLost, shardsMissing, shardDamaged,
-         shardsMisplaced, unlistedShards, converting, encoding]
+         shardsMisplaced, underProtected, unlistedShards, converting, encoding]
       description: |-
         | Issue | Effect | Meaning |
         |---|---|---|
@@ -2605,6 +2631,7 @@ components:
         | `uncompared` | `attention` | Another replica has not been compared with the members. |
         | `orphan` | `attention` | A replica of a deleted volume still has files. |
         | `shardsMisplaced` | `attention` | One server, rack or data center has more shards than may be lost. |
+        | `underProtected` | `attention` | The thin replicas survive fewer losses than the shards. |
         | `unlistedShards` | `attention` | The catalog does not know the encoding of some shards. |
         | `converting` | `attention` | The conversion of SeaweedFS's shards has not finished. |
         | `encoding` | `attention` | An encode has not added the thin replicas yet. |
@@ -2781,6 +2808,7 @@ components:
           type: string
           enum: [running, stuck, done, away, stopped]
           description: "`away` means that the server or directory is not connected."
+        remark: {type: string, description: Present if encoded volumes survive fewer losses on the remaining servers.}
         safeToRemove:
           type: boolean
           description: >-

@@ -23,8 +23,8 @@ WAITING_TARGETS = {"HTTPClientTests", "RaftNodeTests", "RPCTests"}
 SERIAL_TARGETS = {"HTTPServerTests", "MasterTests", "RaftNodeTests", "RPCTests"}
 
 # The quick suite leaves these Swift tests to steps of their own, and runs all others.
-SEED_TESTS = "/(seedsHold|mastersHold)"
-SIMULATOR_TESTS = "/(plantedBugsAreCaught|digestsHold|theSameSeedGivesTheSameRun)"
+SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold)"
+SIMULATOR_TESTS = "/(plantedBugsAreCaught|unevenClustersCatchPlantedBugs|digestsHold|theSameSeedGivesTheSameRun)"
 SEAWEEDFS_TESTS = r"\.(GoMaster|GoPeers|GoVolumeServer)Tests/"
 PROCESS_TARGET = "ProcessTests"
 

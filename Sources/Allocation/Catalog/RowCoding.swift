@@ -200,7 +200,7 @@ struct RowReader {
         var encodings = VolumeEncodings()
         let (flags, domain) = (try byte(), try byte())
         guard flags < 8 else { throw .invalidRow(at: position) }
-        encodings.domain = try checked(VolumeEncodings.FailureDomain(rawValue: domain))
+        encodings.domain = try checked(FailureDomain(rawValue: domain))
         encodings.wasConverted = flags & 2 != 0
         if flags & 1 != 0 { encodings.plainReplication = ReplicaPlacement(stored: try byte()) }
         if flags & 4 != 0 { encodings.decodedAt = try number() }

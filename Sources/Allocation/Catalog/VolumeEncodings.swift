@@ -1,4 +1,5 @@
 package import Model
+package import ReplicaControl
 
 /// The part of a volume's row that concerns erasure coding.
 ///
@@ -13,13 +14,6 @@ package struct VolumeEncodings: Sendable, Hashable {
             self.encoding = encoding
             self.isReady = isReady
         }
-    }
-
-    /// The largest part of the cluster whose loss the shards must survive.
-    package enum FailureDomain: UInt8, Sendable, CaseIterable {
-        case server = 0
-        case rack = 1
-        case dataCenter = 2
     }
 
     /// The maximum number of ``listed`` encodings, and also of ``retired`` ones.
@@ -38,6 +32,11 @@ package struct VolumeEncodings: Sendable, Hashable {
     package var decodedAt: UInt64?
 
     package init() {}
+
+    /// What the members are to store; `nil` until an encode has raised the replication setting.
+    package var goal: ProtectionGoal? {
+        plainReplication.map { ProtectionGoal(domain, plainReplication: $0) }
+    }
 
     /// Whether there is nothing to store.
     package var isEmpty: Bool {

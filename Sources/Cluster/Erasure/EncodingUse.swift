@@ -27,6 +27,15 @@ extension VolumeRow {
         replica.base.map { encodings[$0.id]?.isReady != true } ?? false
     }
 
+    /// Takes over the strongest goal that thin members have stored, after the masters lost theirs.
+    mutating func recallGoal(from members: [ObservedReplica]) {
+        let goals = members.filter { $0.base != nil }.compactMap(\.status?.goal)
+        guard let goal = goals.max(by: { $0.domain < $1.domain }),
+            encodings.goal.map({ $0.domain < goal.domain }) ?? true
+        else { return }
+        (encodings.domain, encodings.plainReplication) = (goal.domain, goal.plainReplication)
+    }
+
     /// Forgets the encodings that `members` do not use, so that their shards become unlisted.
     ///
     /// A replica that is given up without proof may have files in them that the members lack.
@@ -44,6 +53,20 @@ extension ReplicaSet {
         members.isEmpty
             ? row.encodings.listed.contains(where: \.isReady)
             : members.contains { $0.status?.base != nil }
+    }
+
+    /// Whether all members are serving, and the protocol keeps them equal.
+    var isSettled: Bool {
+        canFence && isActive && !members.contains { $0.server.isSilent || row.isStranded($0) }
+    }
+
+    /// Whether all members are thin, so that a copy is small and needs no volume slot.
+    var isThin: Bool { !members.isEmpty && members.allSatisfy { $0.base != nil } }
+
+    /// Returns whether a member has stored the volume's ``ProtectionGoal``, if it can.
+    func hasStoredGoal(_ member: ObservedReplica) -> Bool {
+        guard let goal = row.encodings.goal, member.supports(.directories) else { return true }
+        return member.status?.goal == goal
     }
 
     /// Whether the volume is encoded, and its setting was never raised or asks for one member.
@@ -124,6 +147,9 @@ struct EncodingBookkeeping {
         let members = set.members.filter { row[$0.directory] == .member }
         admitBases(of: members, to: &row)
         excludeStranded(members, from: &row)
+        if row.encodings.goal == nil || row.stage == .adopting {
+            row.recallGoal(from: members.filter { !row.isStranded($0) })
+        }
         // No replica was told to use a pending encoding, so it needs no fence. The members must
         // confirm that, because the row may come from a backup.
         guard isIdle, set.missing.isEmpty, set.supports(.directives) else { return }

@@ -5,9 +5,6 @@ internal import ReplicaControl
 /// The part of ``Checker`` that keeps shards complete and well placed, and finishes or undoes
 /// interrupted encodes, decodes and conversions.
 struct ErasureChecker<Map: ClusterMap> {
-    /// The share of the size limit from which the policy regards a volume as full.
-    private static var fullShare: Double { 0.95 }
-
     typealias Note = VolumeSchedulingState
 
     let planner: Planner<Map>
@@ -64,21 +61,23 @@ struct ErasureChecker<Map: ClusterMap> {
         }
     }
 
-    /// Returns a job that has to precede the addition of members.
-    func preparation(_ note: inout Note) -> Job? {
-        guard set.replicas.contains(where: { $0.observed?.base != nil }) else { return nil }
-        return attempt(&note, encodings.removalOfStranded) ?? attempt(&note, encodings.raising)
+    /// Returns the next job toward one base for all members, and enough members for that base.
+    func progress(_ note: inout Note) -> Job? {
+        guard
+            !set.row.encodings.isEmpty || set.replicas.contains(where: { $0.observed?.base != nil })
+        else { return nil }
+        return attempt(&note, encodings.removalOfStranded)
+            ?? EncodingDriver(planner: planner, set: set).nextJob { note.mayTry($0, now: now) }
     }
 
-    /// Returns the next job toward one base for all members, with one well placed copy per shard.
+    /// Returns the next job toward one well placed copy of each shard.
     func upkeep(_ note: inout Note) -> Job? {
         guard !set.row.encodings.isEmpty else { return nil }
-        if let job = cleanup(&note) ?? attempt(&note, { encodings.rebasing() }) { return job }
-        if let job = attempt(&note, encodings.retirement) { return job }
+        if let job = cleanup(&note) { return job }
         for base in set.bases.reversed() {
             if let job = attempt(&note, { shards.removalOfSurplus(base) }) { return job }
             if let job = attempt(&note, { try shards.drain(base) }) { return job }
-            if let job = attempt(&note, { try shards.correctPlacement(of: base) }) { return job }
+            if let job = attempt(&note, { try shards.spreading(of: base) }) { return job }
         }
         return nil
     }
@@ -90,14 +89,14 @@ struct ErasureChecker<Map: ClusterMap> {
         guard let quiet = planner.scheduler.settings.encodeAfter, !planner.conditions.isWarmingUp,
             set.row.encodings.listed.isEmpty, set.isWhole, note.mayTry(.encode, now: now)
         else { return nil }
-        let full = Double(planner.map.volumeSizeLimit) * ErasureChecker.fullShare
         let latest = Int64(clamping: planner.conditions.wallSeconds) - quiet.components.seconds
-        guard set.members.contains(where: { Double($0.info.size) >= full && $0.info.files > 0 }),
+        guard set.isFull(limit: planner.map.sizeLimit(of: set)),
+            set.members.contains(where: { $0.info.files > 0 }),
             set.members.allSatisfy({ $0.info.modifiedAtSecond <= latest }),
             Int64(clamping: set.row.encodings.decodedAt ?? 0) <= latest
         else { return nil }
         do throws(Obstacle) {
-            return try encodings.encode(nil)
+            return try planner.plan(.encode(nil, force: false), for: set.id)
         } catch {
             // A failed job shows the operator why the policy has no effect, and backs off.
             guard error.kind == .refused else { return nil }

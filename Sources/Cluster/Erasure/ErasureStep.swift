@@ -1,6 +1,6 @@
-package import Allocation
+internal import Allocation
 package import Model
-internal import ReplicaControl
+package import ReplicaControl
 
 /// A shard's number, and the server that has the shard or is to receive it.
 package struct ShardTarget: Sendable, Hashable {
@@ -25,7 +25,7 @@ package enum ErasureStep: Sendable, Hashable {
     }
 
     /// Lists a new encoding as pending, and has a full member write its shards.
-    case write(from: DirectoryID, ShardRatio, VolumeEncodings.FailureDomain, [ShardTarget])
+    case write(from: DirectoryID, ShardRatio, FailureDomain, [ShardTarget])
     /// Verifies the shards that this job has written, and lists their encoding as ready.
     case confirm
     /// Has the holders read their shards, and fails unless the encoding is complete.
@@ -63,7 +63,11 @@ package enum Goal: Sendable, Hashable {
     case repair
     /// Raises the replication if needed, adds members, and deletes the shards that none uses.
     case completion
-    case encoding(ShardRatio)
+    /// Moves shards and members until the volume survives the loss of its failure domain.
+    case protection
+    /// Writes new shards, by default for the failure domain that the volume has.
+    case encoding(ShardRatio, FailureDomain? = nil)
+    case decoding
     /// Encodes the volume anew if a member's garbage ratio exceeds the threshold.
     case vacuum(threshold: Double)
 }

@@ -26,13 +26,13 @@ struct ExtractionPlanner<Map: ClusterMap> {
     func plan(_ request: JobRequest) throws(Obstacle) -> Job? {
         let id = set.id
         switch request {
-        case .encode(let wanted, let force) where isUnconverted:
+        case .encode(let wanted, let force, let domain) where isUnconverted:
             let ratio = wanted ?? planner.scheduler.settings.encodeRatio
             var job = try conversion(force: force)
             let layout = try ShardPlanner(planner: planner, set: set).layout(
-                ratio, bytes: job.bytes)
+                ratio, domain, bytes: job.bytes)
             (job.kind, job.ratio, job.shards) = (.encode, ratio, layout.targets.map(\.location))
-            job.steps.append(.plan(.encoding(ratio)))
+            job.steps.append(.plan(.encoding(ratio, domain)))
             return job
         case .decode(let force) where isUnconverted:
             var job = try conversion(force: force)
@@ -174,9 +174,8 @@ struct ExtractionPlanner<Map: ClusterMap> {
         let servers = kind == .convert ? holders.map(\.server) : map.connectedServers
         func objection(to server: ConnectedServer) -> String? {
             guard server.supports(.shards) else { return server.lacksErasureCoding }
-            let fits = map.capacity(of: server.key, diskType: type).freeBytes ?? .max > bytes
             return planner.whyIneligible(server, for: set)
-                ?? (fits ? nil : "\(server.url) has less than \(Quantity.size(bytes)) free")
+                ?? planner.room(on: server, for: set).shortage(of: bytes, needsSlot: true)
         }
         let pool = servers.filter { objection(to: $0) == nil }
         guard let target = chosen ?? pool.min(by: { rank($0) < rank($1) }) else {
@@ -188,6 +187,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
         let step = ErasureStep.extract(on: target.key, acceptsLoss: acceptsLoss)
         var job = Job(kind, set, [.erasure(step)], load: .compaction)
         (job.target, job.servers, job.bytes) = (target, [target.key], bytes)
+        job.claims = [RoomClaim(bytes, on: target.key, for: set)]
         return job
     }
 }

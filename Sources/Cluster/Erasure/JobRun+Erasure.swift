@@ -117,9 +117,10 @@ extension Scheduler {
             guard controlling[id] == nil, !set.isProvisional else {
                 throw Obstacle(.busy, "its replicas are being reconciled")
             }
-            return try startPart(of: id) { scheduler throws(Obstacle) in
-                try EncodingPlanner(planner: scheduler.planner(map, conditions), set: set)
-                    .continuation(goal)
+            return try startPart(of: id, now: conditions.now) { scheduler throws(Obstacle) in
+                try scheduler.planner(map, conditions).waitingForRoom { planner throws(Obstacle) in
+                    try EncodingPlanner(planner: planner, set: set).continuation(goal)
+                }
             }
         }
     }

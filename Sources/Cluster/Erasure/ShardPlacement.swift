@@ -1,3 +1,4 @@
+internal import ReplicaControl
 internal import Allocation
 internal import Model
 
@@ -9,21 +10,23 @@ struct ShardPlacement {
     /// A server that can receive shards.
     struct Candidate {
         let server: ConnectedServer
-        /// The number of shards that fit.
+        /// The number of shards that fit, including the `held` ones.
         var room: Int
+        /// The number of shards that are there already, and need no move.
+        var held = 0
         let fill: Double
         /// Whether the server is in a data center where the volume is not wanted.
         let isRemote: Bool
     }
 
     let ratio: ShardRatio
-    let domain: VolumeEncodings.FailureDomain
+    let domain: FailureDomain
     /// The server of each shard.
     private(set) var holders: [ConnectedServer] = []
     /// The intact copy of each existing shard that counts; any other copy is surplus.
     private(set) var kept: [ObservedShard] = []
 
-    init(_ ratio: ShardRatio, _ domain: VolumeEncodings.FailureDomain) {
+    init(_ ratio: ShardRatio, _ domain: FailureDomain) {
         self.ratio = ratio
         self.domain = domain
     }
@@ -32,7 +35,7 @@ struct ShardPlacement {
     ///
     /// Of several copies, the best placed one that is not leaving counts.
     init(
-        _ shards: ShardSet, _ domain: VolumeEncodings.FailureDomain,
+        _ shards: ShardSet, _ domain: FailureDomain,
         isLeaving: (ObservedShard) -> Bool = { _ in false }
     ) {
         self.init(shards.encoding.ratio, domain)
@@ -40,7 +43,7 @@ struct ShardPlacement {
         for copy in shards.intact { groups[copy.number].append(copy) }
         for copies in groups.sorted(by: { $0.count < $1.count }) {
             func rank(_ copy: ObservedShard) -> (Int, Int, Int) {
-                (isLeaving(copy) ? 1 : 0, overflow(on: copy.server), count(.server, copy.server))
+                (isLeaving(copy) ? 1 : 0, overflow(on: copy.server), count(\.server, copy.server))
             }
             guard let best = copies.min(by: { rank($0) < rank($1) }) else { continue }
             kept.append(best)
@@ -48,37 +51,38 @@ struct ShardPlacement {
         }
     }
 
-    /// Returns the number of shards that are lost with a server, its rack or its data center.
-    private func count(_ level: VolumeEncodings.FailureDomain, _ server: ConnectedServer) -> Int {
-        switch level {
-        case .server: holders.count { $0.key == server.key }
-        case .rack: holders.count { $0.location == server.location }
-        case .dataCenter: holders.count { $0.location.dataCenter == server.location.dataCenter }
-        }
-    }
+    private typealias Level = (FailureGroups) -> UInt64
 
-    private var levels: ArraySlice<VolumeEncodings.FailureDomain> {
-        VolumeEncodings.FailureDomain.allCases.prefix(Int(domain.rawValue) + 1)
+    /// Returns the number of shards that are lost with a server, or with one of its groups.
+    private func count(_ level: Level, _ server: ConnectedServer) -> Int {
+        let group = level(server.groups)
+        return holders.count { level($0.groups) == group }
     }
 
     /// Returns at how many levels one more shard on a server would break the rule.
-    func overflow(on server: ConnectedServer) -> Int {
-        levels.count { count($0, server) >= ratio.parity }
+    private func overflow(on server: ConnectedServer) -> Int {
+        func isFull(_ level: Level) -> Int { count(level, server) >= ratio.parity ? 1 : 0 }
+        return isFull(\.server) + (domain >= .rack ? isFull(\.rack) : 0)
+            + (domain >= .dataCenter ? isFull(\.dataCenter) : 0)
     }
 
-    var keepsRule: Bool {
-        levels.allSatisfy { level in holders.allSatisfy { count(level, $0) <= ratio.parity } }
-    }
-
-    /// The number of servers that can be lost, whichever they are.
-    var tolerance: Int {
-        var (rest, lost) = (self, 0)
-        while let fullest = rest.holders.max(by: { count(.server, $0) < count(.server, $1) }) {
-            rest.holders.removeAll { $0.key == fullest.key }
-            guard rest.holders.count >= ratio.data else { break }
-            lost += 1
+    /// The number of shards that break the rule, counted once for each level.
+    var excess: Int {
+        var placed = ShardPlacement(ratio, domain)
+        return holders.reduce(0) { sum, holder in
+            defer { placed.add(holder) }
+            return sum + placed.overflow(on: holder)
         }
-        return lost
+    }
+
+    var keepsRule: Bool { excess == 0 }
+
+    var protection: Protection { Protection(of: holders, needed: ratio.data) }
+
+    /// A sort key; the leader moves shards only to raise it, and balancing never lowers it.
+    var strength: (Int, Int, Int, Int) {
+        let protection = protection
+        return (-excess, min(protection.hosts, 1), protection.servers, protection.hosts)
     }
 
     func removing(from server: ConnectedServer) -> ShardPlacement {
@@ -91,48 +95,52 @@ struct ShardPlacement {
 
     mutating func add(_ server: ConnectedServer) { holders.append(server) }
 
-    /// Returns the best candidate for one more shard, even if it breaks the rule.
-    func best(of candidates: [Candidate]) -> ConnectedServer? {
-        candidates.filter { $0.room > 0 }.map { candidate in
-            let server = candidate.server
-            let inRack = count(.rack, server)
-            let rank = (
-                overflow(on: server), candidate.isRemote ? 1 : 0, inRack < ratio.parity ? 0 : 1,
-                count(.server, server), inRack, candidate.fill
-            )
-            return (server: server, rank: rank)
-        }.min { $0.rank < $1.rank }?.server
-    }
-
-    /// Adds the best candidate for each shard, until none has room.
+    /// Places shards as strongly as possible until no candidate has room, even against the rule.
     mutating func place(_ numbers: [Int], on candidates: [Candidate]) -> [ShardTarget] {
-        var (candidates, targets) = (candidates, [ShardTarget]())
-        for number in numbers {
-            guard let server = best(of: candidates),
-                let index = candidates.firstIndex(where: { $0.server === server })
-            else { break }
+        // Limiting the shards of a host or a rack can crowd the servers elsewhere, for no gain if
+        // the limit cannot be kept in the end. So each set of limits is tried.
+        let limits: [[Level]] = [[\.host, \.rack], [\.host], []]
+        let results = limits.map { adding(numbers.count, on: candidates, limiting: $0) }
+        let best = results.dropFirst().reduce(results[0]) { $1.strength > $0.strength ? $1 : $0 }
+        defer { self = best }
+        return zip(numbers, best.holders.dropFirst(holders.count)).map { ShardTarget($0, on: $1) }
+    }
+
+    private func adding(_ shards: Int, on candidates: [Candidate], limiting levels: [Level])
+        -> ShardPlacement
+    {
+        var (result, candidates) = (self, candidates.filter { $0.room > 0 })
+        for _ in 0..<shards {
+            let ranks = candidates.map { result.rank(of: $0, limiting: levels) }
+            guard let index = ranks.indices.min(by: { ranks[$0] < ranks[$1] }) else { break }
+            result.add(candidates[index].server)
             candidates[index].room -= 1
-            add(server)
-            targets.append(ShardTarget(number, on: server))
+            if candidates[index].room == 0 { candidates.remove(at: index) }
         }
-        return targets
-    }
-}
-
-extension VolumeEncodings.FailureDomain {
-    /// Creates the largest domain whose loss a replication setting survives.
-    init(_ replication: ReplicaPlacement) {
-        self =
-            replication.otherDataCenters > 0
-            ? .dataCenter : replication.otherRacks > 0 ? .rack : .server
+        return result
     }
 
-    var noun: String {
-        switch self {
-        case .server: "server"
-        case .rack: "rack"
-        case .dataCenter: "data center"
+    /// A sort key for the server of one more shard; lower is better.
+    private struct Rank {
+        let limits: (rule: Int, isRemote: Int, others: Int)
+        let crowding: (server: Int, host: Int, needsMove: Int, rack: Int, fill: Double)
+
+        static func < (one: Rank, other: Rank) -> Bool {
+            one.limits == other.limits ? one.crowding < other.crowding : one.limits < other.limits
         }
+    }
+
+    private func rank(of candidate: Candidate, limiting levels: [Level]) -> Rank {
+        let (server, own) = (candidate.server, count(\.server, candidate.server))
+        return Rank(
+            limits: (
+                overflow(on: server), candidate.isRemote ? 1 : 0,
+                levels.count { count($0, server) >= ratio.parity }
+            ),
+            crowding: (
+                own, count(\.host, server), own < candidate.held ? 0 : 1, count(\.rack, server),
+                candidate.fill
+            ))
     }
 }
 

@@ -11,7 +11,7 @@ struct ShardPlanner<Map: ClusterMap> {
     private var note: VolumeSchedulingState? { planner.scheduler.notes[self.set.id] }
 
     /// The failure domain of a new encoding, which the raised replication setting does not affect.
-    var domain: VolumeEncodings.FailureDomain {
+    var domain: FailureDomain {
         let row = self.set.row
         return self.set.isEncoded ? row.encodings.domain : .init(row.replication)
     }
@@ -22,8 +22,22 @@ struct ShardPlanner<Map: ClusterMap> {
 
     // MARK: Servers
 
-    /// Returns how many shards of `size` bytes a server can take, or throws why it takes none.
-    private func room(on server: ConnectedServer, _ ratio: ShardRatio, size: UInt64)
+    /// Returns an upper bound on the size of a shard's file, for a base of `bytes`.
+    private func fileSize(_ ratio: ShardRatio, bytes: UInt64) -> UInt64 {
+        // A file has a header, a checksum for each page, and up to one page of padding per block.
+        let share = bytes / UInt64(ratio.data)
+        return share &+ share / 400 &+ 4608
+    }
+
+    func claims(_ targets: [ShardTarget], _ ratio: ShardRatio, bytes: UInt64) -> [RoomClaim] {
+        targets.map { RoomClaim(fileSize(ratio, bytes: bytes), on: $0.server, for: set) }
+    }
+
+    /// Returns how many shards of a base of `bytes` a server can take, or throws why it takes none.
+    private func room(
+        on server: ConnectedServer, _ ratio: ShardRatio, bytes: UInt64,
+        beside claim: RoomClaim? = nil
+    )
         throws(Obstacle) -> Int
     {
         func refusal(_ text: String) -> Obstacle { Obstacle(.refused, "\(server.url) \(text)") }
@@ -31,25 +45,36 @@ struct ShardPlanner<Map: ClusterMap> {
         guard !server.isSilent else { throw refusal("is not responding") }
         guard !map.isDrained(server) else { throw refusal("is being drained") }
         let capacity = map.capacity(of: server.key, diskType: set.row.diskType)
-        guard capacity.freeVolumes > 0 else { throw refusal("has no free volume slot") }
-        var free = capacity.freeBytes ?? .max
-        for job in planner.scheduler.running.values where job.volume != set.id {
-            guard let ratio = job.ratio else { continue }
-            let count = UInt64(job.shards.count { $0.server == server.address })
-            free -= min(free, job.bytes / UInt64(ratio.data) &* count)
+        guard !capacity.isClosed else { throw refusal("is in maintenance") }
+        var room = planner.room(on: server, for: set)
+        if let claim, claim.server == server.key { room.take(claim) }
+        let size = fileSize(ratio, bytes: bytes)
+        if let shortage = room.shortage(of: size, needsSlot: false) {
+            throw Obstacle(.refused, shortage)
         }
-        guard free > size else { throw refusal("has too little free space") }
-        return min(
-            min(capacity.freeVolumes, ratio.total) * ratio.data, Int(clamping: free / max(1, size)))
+        guard capacity.freeVolumes > 0 else {
+            throw refusal("has no free volume slot: raise its -max")
+        }
+        return min(min(capacity.freeVolumes, ratio.total) * ratio.data, room.count(ofSize: size))
     }
 
-    private func candidates(_ ratio: ShardRatio, size: UInt64) -> [ShardPlacement.Candidate] {
-        let centers = set.members.map(\.server.location.dataCenter)
+    /// Returns the servers that have room for shards, or are among the `holders` of some.
+    private func candidates(
+        _ ratio: ShardRatio, bytes: UInt64, beside claim: RoomClaim? = nil,
+        holders: [ConnectedServer] = []
+    ) -> [ShardPlacement.Candidate] {
+        let centers = (set.members.map(\.server) + holders).map(\.groups.dataCenter)
+        let failed = holders.isEmpty ? [] : (note?.failedTargets ?? []).suffix(1)
         return map.connectedServers.compactMap { server in
-            guard let room = try? room(on: server, ratio, size: size) else { return nil }
+            let held = holders.count { $0.key == server.key }
+            let free =
+                failed.contains(server.key)
+                ? 0 : (try? room(on: server, ratio, bytes: bytes, beside: claim)) ?? 0
+            guard held + free > 0 else { return nil }
             return ShardPlacement.Candidate(
-                server: server, room: room, fill: planner.fill(server.key, set.row.diskType),
-                isRemote: !centers.contains(server.location.dataCenter))
+                server: server, room: held + free, held: held,
+                fill: planner.fill(server.key, set.row.diskType),
+                isRemote: !centers.contains(server.groups.dataCenter))
         }
     }
 
@@ -60,11 +85,14 @@ struct ShardPlanner<Map: ClusterMap> {
     }
 
     /// Returns an obstacle that also says why servers take no shard.
-    private func obstacle(_ text: String, _ ratio: ShardRatio, size: UInt64) -> Obstacle {
+    private func obstacle(_ text: String, _ ratio: ShardRatio, bytes: UInt64) -> Obstacle {
         let reasons = map.connectedServers.compactMap { server -> String? in
             do throws(Obstacle) {
-                _ = try room(on: server, ratio, size: size)
-                return nil
+                let count = try room(on: server, ratio, bytes: bytes)
+                let size = Quantity.size(fileSize(ratio, bytes: bytes))
+                return count < ratio.parity
+                    ? "\(server.url) has room for only \(Quantity.count(count, "shard")) of \(size)"
+                    : nil
             } catch {
                 return error.description
             }
@@ -78,38 +106,54 @@ struct ShardPlanner<Map: ClusterMap> {
 
     typealias Layout = (targets: [ShardTarget], placement: ShardPlacement)
 
-    private func possibleLayout(_ ratio: ShardRatio, bytes: UInt64) -> Layout? {
-        var placement = ShardPlacement(ratio, domain)
-        let targets = placement.place(
-            Array(0..<ratio.total), on: candidates(ratio, size: bytes / UInt64(ratio.data)))
-        return targets.count == ratio.total && placement.keepsRule ? (targets, placement) : nil
+    /// Places all shards for a base of `bytes`, if possible without servers that have failed.
+    func possibleLayout(
+        _ ratio: ShardRatio, _ asked: FailureDomain? = nil, bytes: UInt64,
+        beside claim: RoomClaim? = nil
+    ) -> Layout? {
+        let all = candidates(ratio, bytes: bytes, beside: claim)
+        for pool in note?.failedTargets.isEmpty == false ? [trusted(all), all] : [all] {
+            var placement = ShardPlacement(ratio, asked ?? domain)
+            let targets = placement.place(Array(0..<ratio.total), on: pool)
+            if targets.count == ratio.total, placement.keepsRule { return (targets, placement) }
+        }
+        return nil
     }
 
     /// Returns the most economical of the usual ratios that the servers can hold.
-    func fittingRatio(bytes: UInt64) -> ShardRatio? {
+    func fittingRatio(_ domain: FailureDomain? = nil, bytes: UInt64) -> ShardRatio? {
         [.standard, ShardRatio(data: 4, parity: 2)].compactMap(\.self).first {
-            possibleLayout($0, bytes: bytes) != nil
+            possibleLayout($0, domain, bytes: bytes) != nil
         }
     }
 
     /// Places all shards for a base of `bytes`, or throws with the ratio that would fit.
-    func layout(_ ratio: ShardRatio, bytes: UInt64) throws(Obstacle) -> Layout {
-        if let layout = possibleLayout(ratio, bytes: bytes) { return layout }
-        let needed = (ratio.total + ratio.parity - 1) / ratio.parity
+    func layout(_ ratio: ShardRatio, _ asked: FailureDomain?, bytes: UInt64) throws(Obstacle)
+        -> Layout
+    {
+        if let layout = possibleLayout(ratio, asked, bytes: bytes) { return layout }
+        throw tooFewPlaces(for: ratio, asked, bytes: bytes)
+    }
+
+    private func tooFewPlaces(for ratio: ShardRatio, _ asked: FailureDomain?, bytes: UInt64)
+        -> Obstacle
+    {
+        let (domain, needed) = (asked ?? domain, (ratio.total + ratio.parity - 1) / ratio.parity)
         let advice =
-            fittingRatio(bytes: bytes).map { "use -shards=\($0), or add \(domain.noun)s" }
+            fittingRatio(domain, bytes: bytes).map { "use -shards=\($0), or add \(domain.noun)s" }
             ?? "add \(domain.noun)s" + (needed > 3 ? "; -shards=4+2 needs 3" : "")
-        throw obstacle(
+        return obstacle(
             "\(ratio) needs \(needed) \(domain.noun)s with room to survive the loss of one"
-                + (domain == .server ? "" : ", as the volume does now") + ": \(advice)",
-            ratio, size: bytes / UInt64(ratio.data))
+                + (domain == .server || asked != nil ? "" : ", as the volume does now")
+                + ": \(advice)",
+            ratio, bytes: bytes)
     }
 
     // MARK: Rebuilding
 
     /// Plans to write the given shards again, even where they break the placement rule.
     func rebuild(_ numbers: [Int], of shards: ShardSet) throws(Obstacle) -> Job {
-        let (ratio, size) = (shards.encoding.ratio, shards.encoding.shardSize)
+        let (ratio, bytes) = (shards.encoding.ratio, shards.encoding.baseSize)
         try requireReadable(shards)
         var placement = placement(of: shards)
         var targets: [ShardTarget] = []
@@ -118,20 +162,21 @@ struct ShardPlanner<Map: ClusterMap> {
             let old = shards.damaged.first {
                 $0.number == number && !map.isDrained($0)
                     && note?.failedTargets.contains($0.server.key) != true
+                    && planner.room(on: $0.server, for: set).count(ofSize: $0.status.size) > 0
             }
             guard let old else { continue }
             placement.add(old.server)
             targets.append(ShardTarget(number, on: old.server))
         }
         let rest = numbers.filter { number in !targets.contains { $0.location.number == number } }
-        targets += placement.place(rest, on: trusted(candidates(ratio, size: size)))
+        targets += placement.place(rest, on: trusted(candidates(ratio, bytes: bytes)))
         guard let first = targets.first else {
-            throw obstacle("no server can take a shard: add one", ratio, size: size)
+            throw obstacle("no server can take a shard: add one", ratio, bytes: bytes)
         }
         // After a failure, one server at a time shows which of them is at fault.
         if note?.errors[.rebuild] != nil { targets.removeAll { $0.server != first.server } }
         var job = job(.rebuild, shards, writing: targets)
-        job.isUrgent = shards.tolerance == 0
+        job.isUrgent = shards.protection.servers == 0
         return job
     }
 
@@ -149,6 +194,7 @@ struct ShardPlanner<Map: ClusterMap> {
         var job = Job(kind, set, [.erasure(.rebuild(encoding.id, targets))], load: .transfer)
         (job.ratio, job.shards) = (encoding.ratio, targets.map(\.location))
         (job.bytes, job.servers) = (encoding.baseSize, Set(targets.map(\.server)).sorted())
+        job.claims = claims(targets, encoding.ratio, bytes: encoding.baseSize)
         return job
     }
 
@@ -168,66 +214,126 @@ struct ShardPlanner<Map: ClusterMap> {
         return steps.isEmpty ? nil : Job(.cleanup, set, steps, load: .scan)
     }
 
+    /// Plans to copy shards, and only then to delete the originals, so that protection never falls.
     private func move(
-        _ kind: Job.Kind, _ shard: ObservedShard, of shards: ShardSet, to target: ConnectedServer
+        _ kind: Job.Kind, _ moves: [(ObservedShard, ShardTarget)], of shards: ShardSet
     ) -> Job {
-        var job = job(kind, shards, writing: [ShardTarget(shard.number, on: target)])
-        (job.source, job.target) = (shard.server, target)
+        var moves = moves
+        // After a failure, one server at a time shows which of them is at fault.
+        if note?.errors[kind] != nil, kind == .drain {
+            moves = moves.filter { $1.server == moves[0].1.server }
+        }
+        var job = job(kind, shards, writing: moves.map(\.1))
+        (job.source, job.target) = (moves[0].0.server, map.server(moves[0].1.server))
         // Within one server, the new copy replaces the old one.
-        guard target.key != shard.server.key else { return job }
-        job.steps.append(
-            .erasure(.removeCopy(shard.status.id, from: shard.server.key, keeping: target.key)))
-        job.servers.append(shard.server.key)
+        for (shard, target) in moves where target.server != shard.server.key {
+            job.steps.append(
+                .erasure(
+                    .removeCopy(shard.status.id, from: shard.server.key, keeping: target.server)))
+        }
+        job.servers = Set(job.servers + moves.map(\.0.server.key)).sorted()
         return job
     }
 
-    /// Plans to move one of `movable` to where it breaks the rule at `gain` fewer levels.
-    private func move(
-        _ kind: Job.Kind, oneOf movable: [ObservedShard], of shards: ShardSet, gain: Int
-    ) throws(Obstacle) -> Job {
-        let (ratio, size) = (shards.encoding.ratio, shards.encoding.shardSize)
-        let (all, placement) = (candidates(ratio, size: size), placement(of: shards))
-        for shard in movable {
-            let rest = placement.removing(from: shard.server)
-            let limit = rest.overflow(on: shard.server) - gain
-            let better = all.filter { rest.overflow(on: $0.server) <= limit }
-            guard let target = rest.best(of: trusted(better)) else { continue }
-            return move(kind, shard, of: shards, to: target)
-        }
-        let noun = placement.domain.noun
-        throw obstacle(
+    private func crowding(of shards: ShardSet) -> Obstacle {
+        let (ratio, noun) = (shards.encoding.ratio, set.row.encodings.domain.noun)
+        return obstacle(
             "no \(noun) may have more than \(ratio.parity) of its \(ratio) shards, and no other "
-                + "\(noun) can take one: add one", ratio, size: size)
+                + "\(noun) can take one: add one", ratio, bytes: shards.encoding.baseSize)
     }
 
-    /// Plans to move a shard off a drained server or directory, if there is one.
+    /// Plans to move shards off drained servers and directories, if there are any.
     func drain(_ shards: ShardSet) throws(Obstacle) -> Job? {
         guard shards.intact.contains(where: map.isDrained) else { return nil }
-        let leaving = placement(of: shards).kept.filter(map.isDrained)
-        return leaving.isEmpty ? nil : try move(.drain, oneOf: leaving, of: shards, gain: 0)
+        let before = placement(of: shards)
+        let leaving = before.kept.filter(map.isDrained)
+        guard !leaving.isEmpty else { return nil }
+        let all = candidates(shards.encoding.ratio, bytes: shards.encoding.baseSize)
+        for pool in [trusted(all), all] {
+            for moved in [leaving] + leaving.map({ [$0] }) {
+                var after = moved.reduce(before) { $0.removing(from: $1.server) }
+                let targets = after.place(moved.map(\.number), on: pool)
+                guard targets.count == moved.count, after.excess <= before.excess else { continue }
+                return move(.drain, Array(zip(moved, targets)), of: shards)
+            }
+        }
+        throw crowding(of: shards)
     }
 
-    /// Plans to move a shard that breaks the rule, if there is one.
-    func correctPlacement(of shards: ShardSet) throws(Obstacle) -> Job? {
-        let placement = placement(of: shards)
-        guard !placement.keepsRule else { return nil }
-        return try move(.placement, oneOf: placement.kept, of: shards, gain: 1)
+    /// Returns the strongest placement that the servers allow for existing shards.
+    private func ideal(for shards: ShardSet, _ domain: FailureDomain) -> ShardPlacement {
+        let (present, encoding) = (placement(of: shards), shards.encoding)
+        var ideal = ShardPlacement(encoding.ratio, domain)
+        _ = ideal.place(
+            present.kept.map(\.number),
+            on: candidates(encoding.ratio, bytes: encoding.baseSize, holders: present.holders))
+        return ideal
+    }
+
+    /// Throws unless moves can make the shards survive the loss of `domain`.
+    func requireSpreadable(_ shards: ShardSet, over domain: FailureDomain) throws(Obstacle) {
+        guard shards.isComplete else {
+            throw Obstacle(
+                .refused, "it lacks shards: repair it first (weed volume repair \(set.id))")
+        }
+        guard !ideal(for: shards, domain).keepsRule else { return }
+        throw tooFewPlaces(for: shards.encoding.ratio, domain, bytes: shards.encoding.baseSize)
+    }
+
+    /// Plans the moves that make the shards survive more, if there are any.
+    ///
+    /// Throws if the shards break the rule, and no move helps.
+    func spreading(of shards: ShardSet) throws(Obstacle) -> Job? {
+        let present = placement(of: shards)
+        guard !present.keepsRule || isSettled(shards) && mayBeStronger(present) else { return nil }
+        let ideal = ideal(for: shards, present.domain)
+        guard ideal.strength > present.strength else {
+            if present.keepsRule { return nil }
+            throw crowding(of: shards)
+        }
+        var vacant = ideal.holders
+        let surplus = present.kept.filter { shard in
+            vacant.firstIndex { $0.key == shard.server.key }.map { vacant.remove(at: $0) } == nil
+        }
+        return move(
+            .placement, zip(surplus, vacant).map { ($0, ShardTarget($0.number, on: $1)) },
+            of: shards)
+    }
+
+    /// Returns whether each shard has one copy, and the failure domain to be kept is known.
+    private func isSettled(_ shards: ShardSet) -> Bool {
+        shards.isComplete && shards.copies.count == shards.encoding.ratio.total
+            && set.row.encodings.goal != nil && !planner.conditions.isWarmingUp
+    }
+
+    /// Returns whether the mere numbers of servers and hosts allow more, which is quick to tell.
+    private func mayBeStronger(_ placement: ShardPlacement) -> Bool {
+        let (protection, ratio, servers) = (
+            placement.protection, placement.ratio, map.connectedServers
+        )
+        return protection.servers < Protection.limit(of: ratio, over: servers.count)
+            || protection.hosts < protection.servers
+                && protection.hosts
+                    < Protection.limit(of: ratio, over: Set(servers.map(\.groups.host)).count)
     }
 
     /// Plans to move a shard for balance, unless the volume would then survive less.
     func balance(from source: ConnectedServer, to target: ConnectedServer) throws(Obstacle) -> Job {
-        guard let shards = set.base, shards.isComplete,
-            shards.copies.count == shards.encoding.ratio.total,
+        guard let shards = set.base, isSettled(shards),
             let shard = shards.intact.first(where: { $0.server.key == source.key })
-        else { throw Obstacle(.refused, "its shards are not settled") }
-        _ = try room(on: target, shards.encoding.ratio, size: shards.encoding.shardSize)
+        else {
+            throw Obstacle(
+                planner.scheduler.running[set.id] == nil ? .refused : .busy,
+                "its shards are not settled")
+        }
+        _ = try room(on: target, shards.encoding.ratio, bytes: shards.encoding.baseSize)
         let before = placement(of: shards)
         var after = before.removing(from: source)
         after.add(target)
-        guard after.keepsRule, after.tolerance >= before.tolerance else {
+        guard after.keepsRule, after.strength >= before.strength else {
             throw Obstacle(.refused, "\(target.url) has enough of its shards")
         }
-        return move(.balance, shard, of: shards, to: target)
+        return move(.balance, [(shard, ShardTarget(shard.number, on: target))], of: shards)
     }
 }
 

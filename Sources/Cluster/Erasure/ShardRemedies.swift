@@ -71,7 +71,7 @@ struct ShardRemedies<Map: ClusterMap> {
         let shards = ShardPlanner(planner: planner, set: set)
         for base in set.bases where base.isComplete {
             do throws(Obstacle) {
-                _ = try shards.correctPlacement(of: base)
+                _ = try shards.spreading(of: base)
             } catch {
                 guard error.kind == .refused else { continue }
                 let ratio = shards.fittingRatio(bytes: base.encoding.baseSize)

@@ -35,7 +35,7 @@ struct ShardRun: Sendable {
     // MARK: Writing
 
     func write(
-        from directory: DirectoryID, _ ratio: ShardRatio, _ domain: VolumeEncodings.FailureDomain,
+        from directory: DirectoryID, _ ratio: ShardRatio, _ domain: FailureDomain,
         to targets: [ShardTarget]
     ) async throws(StepError) -> Encoding {
         let set = try await job.awaitActiveMembers()

@@ -57,8 +57,8 @@ package struct ShardSet: Sendable {
     /// Whether the base can be read, unless too many shards are damaged at the same place.
     package var isReadable: Bool { readableCount >= encoding.ratio.data }
 
-    /// The number of servers that can be lost, whichever they are.
-    package var tolerance: Int { ShardPlacement(self, .server).tolerance }
+    /// What the intact shards survive.
+    package var protection: Protection { ShardPlacement(self, .server).protection }
 
     private func numbers(without shards: [ObservedShard]) -> [Int] {
         let present = shards.reduce(UInt32(0)) { $0 | 1 << $1.number }

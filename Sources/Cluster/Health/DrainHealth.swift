@@ -26,7 +26,12 @@ package struct DrainHealth: Sendable {
     /// comparison, and while a new leader waits for volume servers to reconnect.
     package private(set) var isBusy = false
 
+    /// What the operator should know even if removal is safe.
+    package private(set) var remarks: [String] = []
+
     private let directories: [DirectoryID]
+    /// Whether a drained directory is disconnected, so that no heartbeat tells which shards it has.
+    private var hasUnknownContent = false
 
     package var bytes: UInt64 { volumes.reduce(0) { $0 &+ $1.bytes } }
     package var isSafeToRemove: Bool { volumes.isEmpty && problems.isEmpty && !isBusy }
@@ -39,17 +44,25 @@ package struct DrainHealth: Sendable {
         guard !drains.isEmpty else { return [] }
         var listed: [DirectoryID: [VolumeID]] = [:]
         for directory in drains.flatMap(\.directories) { listed[directory] = [] }
-        var encoded: [VolumeID] = []
+        var (unhealthy, ratios) = ([VolumeID](), [String: Set<ShardRatio>]())
         map.catalog.forEachRow { row in
-            if !row.encodings.listed.isEmpty { encoded.append(row.id) }
+            if let ratio = row.encodings.listed.last?.encoding.ratio {
+                ratios[row.diskType, default: []].insert(ratio)
+                if !map.isKnownHealthy(row.id) { unhealthy.append(row.id) }
+            }
             for replica in row.replicas { listed[replica.directory]?.append(row.id) }
         }
         for index in drains.indices {
-            // The catalog does not say where shards are, so a disk that is away may have any.
+            drains[index].hasUnknownContent = drains[index].directories.contains {
+                map.server(holding: $0) == nil
+            }
+            if drains[index].directory == nil {
+                drains[index].remarks = lostProtection(ratios, map)
+            }
             let open =
                 drains[index].server.map { map.volumes(on: $0.key) + map.shardVolumes(on: $0.key) }
-                ?? encoded
-            let ids = Set(drains[index].directories.flatMap { listed[$0] ?? [] } + open)
+                ?? []
+            let ids = Set(drains[index].directories.flatMap { listed[$0] ?? [] } + open + unhealthy)
             let address = drains[index].server?.address
             drains[index].isBusy =
                 conditions.isWarmingUp
@@ -60,6 +73,26 @@ package struct DrainHealth: Sendable {
             }
         }
         return drains
+    }
+
+    /// Describes the ratios that survive fewer losses on the servers that are not drained.
+    private static func lostProtection(_ ratios: [String: Set<ShardRatio>], _ map: some ClusterMap)
+        -> [String]
+    {
+        ratios.flatMap { type, ratios -> [String] in
+            let servers = map.connectedServers.filter { $0.diskTypes.contains(type) }
+            let left = servers.count { !map.isDrained($0) }
+            return ratios.compactMap { ratio in
+                let (before, after) = (
+                    Protection.limit(of: ratio, over: servers.count),
+                    Protection.limit(of: ratio, over: left)
+                )
+                guard after < before, after > 0 else { return nil }
+                return
+                    "on the remaining \(left) servers, \(ratio) volumes survive the loss of at most "
+                    + "\(Quantity.count(after, "server")) instead of \(before)"
+            }
+        }.sorted()
     }
 
     /// Returns the drained servers and directories without examining their volumes.
@@ -114,8 +147,15 @@ package struct DrainHealth: Sendable {
         let set = volume.set
         let here = set.replicas.filter { directories.contains($0.directory) }
         guard !volume.has(.expired) else { return }
-        let shards = set.shards.filter {
-            directories.contains($0.directory) && !set.row.encodings.retired.contains($0.encoding)
+        let elsewhere = set.shards.filter { !directories.contains($0.directory) }
+        let rest = set.bases.map { ShardSet($0.encoding, among: elsewhere) }
+        // A copy that cannot be deleted, as on a read-only disk, must not block the drain forever.
+        let isUndeletable = volume.note?.errors[.cleanup] != nil
+        let shards = set.shards.filter { shard in
+            directories.contains(shard.directory)
+                && !set.row.encodings.retired.contains(shard.encoding)
+                && !(isUndeletable
+                    && rest.contains { $0.encoding.id == shard.encoding && $0.isComplete })
         }
         let shardBytes = shards.reduce(0) { $0 &+ $1.status.size }
         if let replica = here.first(where: { hasToLeave($0, of: volume) }) {
@@ -128,8 +168,15 @@ package struct DrainHealth: Sendable {
             stuck[set.id] = obstacle(to: shards, of: volume, conditions)
             return
         }
-        if server == nil, volume.has(.shardsMissing) || volume.has(.shardsLost) {
+        let domain = set.row.encodings.domain
+        if hasUnknownContent, !rest.allSatisfy(\.isComplete) {
             problems.append("volume \(set.id) lacks shards, which may be here")
+        } else if directory == nil,
+            rest.contains(where: { $0.isComplete && !$0.protection.survivesLoss(of: domain) })
+        {
+            problems.append(
+                "the shards of volume \(set.id) on the other servers do not survive the loss of a \(domain.noun)"
+            )
         }
         for replica in here {
             guard

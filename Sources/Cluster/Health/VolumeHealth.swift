@@ -181,6 +181,8 @@ package struct VolumeHealth: Sendable {
         }
         if !set.members.isEmpty, set.needsRaisedReplication, set.row.mode != .compatibility {
             add(.encoding)
+        } else if set.hasTooFewThinReplicas {
+            add(.underProtected)
         }
         if case let count = set.unlistedShards.count, count > 0 {
             add(.unlistedShards, count: UInt64(count))

@@ -51,6 +51,8 @@ package struct VolumeIssue: Sendable, Hashable {
         case misplaced
         /// One server, rack or data center has more shards than the volume can lose.
         case shardsMisplaced
+        /// The thin replicas survive fewer losses than the shards.
+        case underProtected
         /// The volume is encoded, but does not have the replication setting for that yet.
         case encoding
         /// SeaweedFS's shards are being converted, and take no deletes meanwhile.
@@ -91,7 +93,7 @@ package struct VolumeIssue: Sendable, Hashable {
             case .silent, .peerFailure, .inactive, .unverified, .misplaced, .overReplicated,
                 .settingsDiffer,
                 .notAdopted, .readOnly, .uniqueFiles, .uncompared, .orphan, .shardsMisplaced,
-                .encoding, .converting, .unlistedShards:
+                .underProtected, .encoding, .converting, .unlistedShards:
                 .attention
             case .stale, .marked, .scrubOverdue, .compatibility, .expired: .note
             }

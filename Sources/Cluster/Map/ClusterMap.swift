@@ -23,6 +23,10 @@ package protocol ClusterMap {
     /// Returns the connected server that has the directory in service.
     func server(holding directory: DirectoryID) -> ConnectedServer?
     func capacity(of server: ServerKey, diskType: String) -> Capacity
+    /// Returns the space of a server's directories of one type; planners use ``Room`` instead.
+    func disks(of server: ServerKey, diskType: String) -> [DiskRoom]
+    /// Returns the size beyond which volumes would be too large for a server's disks, if known.
+    func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64?
 
     /// Returns the open replicas of a volume, sorted by address.
     func replicas(of id: VolumeID) -> [ObservedReplica]
@@ -59,6 +63,9 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
     /// The `host:port` that lookups return.
     package let url: String
     package let location: Location
+    /// The machine that the server runs on: its `-hostId`, or else the host of its address.
+    package let host: String
+    let groups: FailureGroups
     /// The usable data directories.
     ///
     /// If the server reports no directories, this has a single entry whose name is the server's id.
@@ -73,7 +80,7 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
 
     package init(
         key: ServerKey, id: String, address: PeerAddress, publicURL: String = "",
-        location: Location,
+        location: Location, host: String = "",
         directories: [(name: String, path: String)], diskTypes: [String] = [""],
         level: ProtocolLevel, isSilent: Bool = false,
         peerFailures: [String: String] = [:]
@@ -83,6 +90,8 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
         self.address = address
         url = address.http
         self.location = location
+        self.host = host.isEmpty ? address.host : host
+        groups = FailureGroups(key, host: self.host, location)
         self.directories = (directories.isEmpty ? [(id, "")] : directories).map { name, path in
             var row = DirectoryRow(name: name, serverID: id, url: address.http)
             (row.path, row.dataCenter, row.rack) = (path, location.dataCenter, location.rack)
@@ -114,6 +123,16 @@ package struct Capacity: Sendable, Hashable {
     package var isClosed = false
 
     package init() {}
+
+    /// A single disk that stands for all those of a server that does not report them.
+    package var asOneDisk: DiskRoom {
+        let bytes = freeBytes ?? .max
+        return DiskRoom(
+            nil,
+            DirectoryRoom(
+                fileSystem: 0, freeBytes: bytes, usableBytes: bytes, isOpen: maxVolumes > 0),
+            freeSlots: freeVolumes, usedBytes: usedBytes)
+    }
 }
 
 /// A replica as its server last reported it.
@@ -174,6 +193,15 @@ extension ClusterMap {
     package func unconvertedHolders(of id: VolumeID) -> [UnconvertedHolder] { [] }
     package func directoryRows(of server: ConnectedServer) -> [DirectoryRow] { server.directories }
     package var erasureBlocker: String? { nil }
+    package func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64? { nil }
+
+    /// Returns the size that a volume should not exceed on its members' disks.
+    package func sizeLimit(of set: ReplicaSet) -> UInt64 {
+        set.members.reduce(volumeSizeLimit) { limit, member in
+            let type = DiskTypeName.inner(member.info.diskType)
+            return min(limit, preferredVolumeSize(on: member.server.key, diskType: type) ?? .max)
+        }
+    }
 
     package var volumeIDs: [VolumeID] {
         let open = connectedServers.flatMap { volumes(on: $0.key) + shardVolumes(on: $0.key) }
@@ -213,7 +241,7 @@ extension ClusterMap {
     /// Whether the shard's server or directory is being drained.
     func isDrained(_ shard: ObservedShard) -> Bool { isDrained(shard.directory, of: shard.server) }
 
-    private func isDrained(_ id: DirectoryID, of server: ConnectedServer) -> Bool {
+    func isDrained(_ id: DirectoryID, of server: ConnectedServer) -> Bool {
         guard !drains.isEmpty else { return false }
         let directory = server.directories.first { $0.id == id }
         return isDrained(server)

@@ -11,6 +11,25 @@ package struct Location: Sendable, Hashable {
     }
 }
 
+/// Where some servers are, as seen from one rack.
+struct Neighborhood {
+    let serversInRack, otherRacks, otherDataCenters: Int
+
+    init(of main: Location, _ servers: [Location]) {
+        var (inRack, racks, centers) = (0, Set<String>(), Set<String>())
+        for server in servers {
+            if server.dataCenter != main.dataCenter {
+                centers.insert(server.dataCenter)
+            } else if server.rack != main.rack {
+                racks.insert(server.rack)
+            } else {
+                inRack += 1
+            }
+        }
+        (serversInRack, otherRacks, otherDataCenters) = (inRack, racks.count, centers.count)
+    }
+}
+
 extension ReplicaPlacement {
     /// Creates the setting with the most replicas that these servers can satisfy.
     init(providedBy servers: [Location]) {
@@ -35,19 +54,17 @@ extension ReplicaPlacement {
     /// Returns the fit of `servers` if the first replica is in the rack `main`.
     ///
     /// "Same rack", "other rack" and "other data center" are then judged from that rack.
-    func fit(_ servers: [Location], main: Location) -> Int {
-        var (inRack, racks, centers) = (0, Set<String>(), Set<String>())
-        for server in servers {
-            if server.dataCenter != main.dataCenter {
-                centers.insert(server.dataCenter)
-            } else if server.rack != main.rack {
-                racks.insert(server.rack)
-            } else {
-                inRack += 1
-            }
-        }
-        return min(inRack, Int(sameRack) + 1) + min(racks.count, Int(otherRacks))
-            + min(centers.count, Int(otherDataCenters))
+    func fit(_ servers: [Location], main: Location) -> Int { fit(Neighborhood(of: main, servers)) }
+
+    func fit(_ servers: Neighborhood) -> Int {
+        min(servers.serversInRack, Int(sameRack) + 1) + min(servers.otherRacks, Int(otherRacks))
+            + min(servers.otherDataCenters, Int(otherDataCenters))
+    }
+
+    /// Returns whether this setting spans as many data centers, racks and servers as another.
+    func covers(_ other: ReplicaPlacement) -> Bool {
+        otherDataCenters >= other.otherDataCenters && copies >= other.copies
+            && otherDataCenters + otherRacks >= other.otherDataCenters + other.otherRacks
     }
 
     /// Returns whether adding servers from `pool` can satisfy this setting without moving the

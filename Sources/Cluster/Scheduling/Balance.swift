@@ -33,16 +33,22 @@ package struct ServerShare: Sendable {
                 capacity: max(1, bytes + capacity.room(map.volumeSizeLimit)))
         }
         let moves = scheduler.running.values.filter {
-            $0.kind.isMove && $0.diskType == diskType && $0.shards.isEmpty
+            $0.kind.isMove && $0.diskType == diskType && $0.shards.count <= 1
         }
         for move in moves.sorted(by: { $0.id < $1.id }) {
-            let present = map.replicas(of: move.volume).map(\.server.key)
+            guard move.source !== move.target else { continue }
+            let present =
+                move.shards.first.map { shard in
+                    map.shards(of: move.volume).filter { $0.number == shard.number }.map(
+                        \.server.key)
+                } ?? map.replicas(of: move.volume).map(\.server.key)
+            let bytes = Double(move.bytes) / Double(move.ratio?.data ?? 1)
             for index in shares.indices {
                 let key = shares[index].server.key
                 if key == move.target?.key, !present.contains(key) {
-                    shares[index].bytes += Double(move.bytes)
+                    shares[index].bytes += bytes
                 } else if key == move.source?.key, present.contains(key) {
-                    shares[index].bytes -= Double(move.bytes)
+                    shares[index].bytes -= bytes
                 }
             }
         }
@@ -70,7 +76,9 @@ package struct ServerShare: Sendable {
     }
 }
 
-/// Moves volumes one at a time until the servers in each data center are equally full.
+/// Moves data until the servers of each data center, and the disks of each server, are equally full.
+///
+/// Replicas move one at a time, and shards in parallel.
 package struct Balance: Sendable {
     /// Automatic balancing starts when the ``ServerShare/spread(_:)`` exceeds `begin`, and stops
     /// when it falls to `end`.
@@ -95,6 +103,8 @@ package struct Balance: Sendable {
     /// The disk types that are being balanced.
     private var diskTypes: [String] = []
     private var isWanted = false
+    /// Whether an operator has asked this leader to balance.
+    fileprivate var wasRequested = false
     private var nextComparison: Duration?
     /// When to look for a move again, after all candidates were busy.
     private var nextTry = Duration.zero
@@ -107,7 +117,7 @@ package struct Balance: Sendable {
     package var isRunning: Bool { isWanted || !diskTypes.isEmpty }
 
     mutating func request() {
-        (isWanted, nextTry, moved) = (true, .zero, [:])
+        (isWanted, wasRequested, nextTry, moved) = (true, true, .zero, [:])
     }
 
     mutating func noteMoved(_ id: VolumeID, now: Duration) {
@@ -122,7 +132,7 @@ package struct Balance: Sendable {
         compareServers(planner)
         if search.isInterrupted, nextTry > now { resumeAt = nextTry }
         guard !diskTypes.isEmpty, nextTry <= now, planner.conditions.lockHolder == nil,
-            !scheduler.running.values.contains(where: { $0.kind == .balance })
+            !scheduler.running.values.contains(where: { $0.kind == .balance && $0.shards.isEmpty })
         else { return nil }
         for type in diskTypes {
             let shares = ServerShare.all(type, planner.map, scheduler)
@@ -138,11 +148,31 @@ package struct Balance: Sendable {
                 resumeAt = nextTry
                 diskTypes = [type] + diskTypes.filter { $0 != type }
                 return nil
-            } else if search.isBusy {
-                nextTry = now + .milliseconds(500)
+            } else if search.isBusy
+                || scheduler.running.values.contains(where: { $0.kind == .balance })
+            {
+                nextTry = now + .milliseconds(search.isBusy ? 500 : 50)
+                resumeAt = nextTry
+            } else if let job = moveBetweenDisks(type, planner) {
+                return job
             } else {
                 diskTypes.removeAll { $0 == type }
             }
+        }
+        return nil
+    }
+
+    private func moveBetweenDisks(_ type: String, _ planner: Planner<some ClusterMap>) -> Job? {
+        let (now, scheduler) = (planner.conditions.now, planner.scheduler)
+        for server in planner.map.connectedServers {
+            let disks = DiskBalance(planner, server, diskType: type)
+            guard disks.spread > Balance.end else { continue }
+            let job = disks.move { set in
+                moved[set.id].map { now - $0 >= Balance.restTime } ?? true
+                    && scheduler.running[set.id] == nil
+                    && scheduler.notes[set.id]?.backOffs[.balance] == nil
+            }
+            if let job { return job }
         }
         return nil
     }
@@ -159,8 +189,13 @@ package struct Balance: Sendable {
         for type in all where !diskTypes.contains(type) {
             let shares = ServerShare.all(type, map, planner.scheduler)
             // An excess of less than one volume is not worth a move.
-            if ServerShare.spread(shares) > Balance.begin,
-                shares.map(\.excess).max() ?? 0 >= Double(map.volumeSizeLimit)
+            let areServersUneven =
+                ServerShare.spread(shares) > Balance.begin
+                && shares.map(\.excess).max() ?? 0 >= Double(map.volumeSizeLimit)
+            if areServersUneven
+                || map.connectedServers.contains(where: {
+                    DiskBalance(planner, $0, diskType: type).spread > Balance.begin
+                })
             {
                 diskTypes.append(type)
             }
@@ -269,8 +304,13 @@ extension Planner {
         guard let member = set.members.first(where: { $0.server.key == source.key }),
             whyIneligible(target, for: set) == nil
         else { throw Obstacle(.refused, "it cannot go there") }
-        let others = set.members.filter { $0.server.key != source.key }.map(\.server.location)
-        guard set.row.replication.fit(others + [target.location]) == set.wanted else {
+        let others = set.members.filter { $0.server.key != source.key }
+        guard others.count(onHostOf: target) <= others.count(onHostOf: source) else {
+            throw Obstacle(.refused, "the host of \(target.url) has a replica")
+        }
+        guard
+            set.row.replication.fit(others.map(\.server.location) + [target.location]) == set.wanted
+        else {
             throw Obstacle(.refused, Planner.misplaced(target))
         }
         try checkMovable(set)
@@ -279,6 +319,8 @@ extension Planner {
 }
 
 extension Scheduler {
+    var isBalancingWanted: Bool { settings.balanceInterval != nil || balance.wasRequested }
+
     /// Starts balancing even if the spread is below the automatic threshold.
     package mutating func requestBalance() { balance.request() }
 }

@@ -25,10 +25,9 @@ extension Checker {
         }
         if set.isLive {
             recordExternalChanges(&row)
-            // The row has to outlive the shards. A member that is away may still need them.
-            if hasExpired, !row.encodings.isEmpty,
-                set.missing.allSatisfy({ $0.absence == .expired })
-            {
+            // The row has to outlive the shards, and the leader's clock alone must not condemn them.
+            if hasExpired, !row.encodings.isEmpty {
+                guard set.missing.contains(where: { $0.absence == .expired }) else { return nil }
                 row.delete()
                 return .put(row)
             }
@@ -61,6 +60,7 @@ extension Checker {
         }
         row.catchUp(past: newest)
         guard self.set.isLive else { return row }
+        row.recallGoal(from: self.set.members)
         if row.mode == .epochs, !self.set.hasUnreportedMember, !witnesses.isEmpty,
             witnesses.allSatisfy({ $0.status?.epoch == newest })
         {

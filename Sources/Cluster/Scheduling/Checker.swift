@@ -44,7 +44,7 @@ struct Checker<Map: ClusterMap> {
         }
         guard set.isLive else { return deletion() ?? erasure.cleanup(&note) }
         // Members come before shards, because a thin replica is copied quickly.
-        if let job = erasure.preparation(&note) { return job }
+        if let job = erasure.progress(&note) { return job }
         do throws(Obstacle) {
             if var job = try redundancy() {
                 job.isUrgent =
@@ -108,7 +108,7 @@ struct Checker<Map: ClusterMap> {
 
     private mutating func needsReconfiguration() -> Bool {
         guard set.isCatalogEnabled, set.isLive, !set.responsive.isEmpty else { return false }
-        let isActive = set.responsive.allSatisfy(set.isActive)
+        let isActive = set.responsive.allSatisfy { set.isActive($0) && set.hasStoredGoal($0) }
         guard set.row.mode != .compatibility else { return !isActive || isAdoptionDue() }
         guard set.supports(.directives) else { return !isActive }
         guard !isActive, set.hasSource, set.responsive.count >= set.quorum else { return false }
@@ -270,12 +270,18 @@ struct Checker<Map: ClusterMap> {
             guard note.mayTry(.drain, now: now) else {
                 throw Obstacle(.refused, note.errors[.drain] ?? "the last move failed")
             }
-            return try planner.drain(member, of: set)
+            return try planner.waitingForRoom { [set] planner throws(Obstacle) in
+                try planner.drain(member, of: set)
+            }
         }
-        guard set.isWhole, set.members.count == set.wanted, !set.isWellPlaced,
+        guard set.isWhole, set.members.count == set.wanted,
             note.mayTry(.placement, now: now)
         else { return nil }
-        return try planner.correctPlacement(of: set)
+        guard set.isWellPlaced else { return try planner.correctPlacement(of: set) }
+        // Full replicas are costly to move, so they change hosts only as a part of balancing.
+        guard set.isThin || planner.scheduler.isBalancingWanted, !planner.conditions.isWarmingUp
+        else { return nil }
+        return HostPlanner(planner: planner, set: set).separation()
     }
 }
 

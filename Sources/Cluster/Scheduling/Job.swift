@@ -40,8 +40,9 @@ package enum JobRequest: Sendable, Hashable {
     case audit
     /// Moves the volume's data into shards; the default ratio is the present or the configured one.
     ///
-    /// `force` converts SeaweedFS's shards even if some are missing.
-    case encode(ShardRatio?, force: Bool)
+    /// `force` converts SeaweedFS's shards even if some are missing. `domain` replaces the failure
+    /// domain that the volume has now.
+    case encode(ShardRatio?, force: Bool, domain: FailureDomain? = nil)
     /// Turns an encoded volume into a plain one; `force` gives up what cannot be restored.
     case decode(force: Bool)
     /// Has every holder read its shards.
@@ -74,6 +75,8 @@ package struct MemberChange: Sendable, Hashable {
     package var retire: [EncodingID] = []
     /// Whether `replication` is raised for an encoded volume, or restored for a decoded one.
     var transition: Transition?
+    /// The new failure domain of an encoded volume.
+    var domain: FailureDomain?
 
     enum Transition { case toEncoded, toPlain }
 
@@ -91,6 +94,8 @@ package enum Step: Sendable, Hashable {
     case create([ServerKey], preallocate: UInt64, timeout: Duration)
     /// Copies the volume to a server, where the new replica has the role `joining`.
     case copy(to: ServerKey)
+    /// Has a member's server move it to another of its directories.
+    case moveToDirectory(from: DirectoryID, to: DirectoryID)
     /// Brings a non-member replica up to date without pausing writes.
     case catchUp(ServerKey)
     case reconfigure(MemberChange)
@@ -124,7 +129,7 @@ package enum Step: Sendable, Hashable {
         switch self {
         case .record: "record"
         case .create: "create"
-        case .copy: "copy"
+        case .copy, .moveToDirectory: "copy"
         case .catchUp: "catchUp"
         case .reconfigure: "reconfigure"
         case .notify: "notify"
@@ -213,6 +218,8 @@ package struct Job: Sendable {
     var load = Load.light
     /// The servers whose concurrency limits the job counts against.
     var servers: [ServerKey] = []
+    /// The disk space that the job, or its current part, is going to fill.
+    var claims: [RoomClaim] = []
     /// Whether the job has started, and its next part waits for room within the limits of `load`.
     var awaitsSlot = false
 
@@ -223,7 +230,8 @@ package struct Job: Sendable {
     package var isStoppable: Bool {
         switch step {
         case nil: state == .waiting
-        case .copy, .catchUp, .prepare, .heal, .audit, .compare, .compact, .pause, .erasure, .plan:
+        case .copy, .moveToDirectory, .catchUp, .prepare, .heal, .audit, .compare, .compact, .pause,
+            .erasure, .plan:
             true
         default: false
         }
@@ -250,7 +258,7 @@ package struct Job: Sendable {
         self.steps = steps
         self.load = load
         (collection, diskType) = (set.row.collection, set.row.diskType)
-        bytes = set.members.map(\.localSize).max() ?? 0
+        bytes = set.replicaSize
         if load != .light { servers = set.members.map(\.server.key) }
     }
 

@@ -29,6 +29,10 @@ extension JobRequest {
 extension Planner {
     /// Plans the job for a request against the current cluster state.
     func plan(_ request: JobRequest, for id: VolumeID) throws(Obstacle) -> Job {
+        try waitingForRoom { planner throws(Obstacle) in try planner.planNow(request, for: id) }
+    }
+
+    private func planNow(_ request: JobRequest, for id: VolumeID) throws(Obstacle) -> Job {
         if case .create(let info, let servers, let preallocate, let timeout) = request {
             return try create(
                 info, servers, .create(servers, preallocate: preallocate, timeout: timeout))
@@ -77,8 +81,9 @@ extension Planner {
         case .merge(let server): return try merge(set, including: server)
         case .vacuum(let threshold, _): return try vacuum(set, threshold)
         case .audit: return Job(.audit, set, [.audit], load: .differences)
-        case .encode(let ratio, _): return try encodings.encode(ratio)
-        case .decode(let force): return try encodings.decode(force: force)
+        case .encode(let ratio, _, let domain): return try encodings.encode(ratio, domain: domain)
+        case .decode(let force):
+            return try DecodingPlanner(planner: self, set: set).decode(force: force)
         case .verifyShards:
             return Job(.verify, set, set.isEncoded ? [.erasure(.scrub)] : [], load: .scan)
         case .repair where set.isEncoded: return try encodings.repair()
@@ -191,9 +196,7 @@ extension Planner {
         return move(.move, member, of: set, to: target)
     }
 
-    /// Plans a change of the replication setting.
-    ///
-    /// Surplus members are dropped in the same commit. The checker later adds or moves replicas.
+    /// Plans a change of the replication setting that an operator has asked for.
     private func change(_ set: ReplicaSet, to replication: ReplicaPlacement) throws(Obstacle) -> Job
     {
         guard replication != set.row.replication || set.members.count > replication.copies else {
@@ -206,6 +209,14 @@ extension Planner {
                 "the replicas of an encoded volume hold its index and deletes, so it needs at least "
                     + "two: decode it first (weed volume decode \(set.id))")
         }
+        if replication.copies > 1 {
+            try ThinReplicaPlanner(planner: self, set: set).requireLasting(replication)
+        }
+        return try resize(set, to: replication)
+    }
+
+    /// Plans to commit a setting and drop surplus members; the checker then adds or moves replicas.
+    func resize(_ set: ReplicaSet, to replication: ReplicaPlacement) throws(Obstacle) -> Job {
         if replication.copies > set.members.count { try requireCatalog(set) }
         var staying = set.members
         while staying.count > replication.copies {
@@ -269,7 +280,7 @@ extension Planner {
         }
         if isTool, victim.role == .member {
             // A tool's copies are full replicas, and the checker's rebase waits for its lock.
-            let rebase = EncodingPlanner(planner: self, set: set).rebasing(without: id)
+            let rebase = EncodingDriver(planner: self, set: set).rebasing(without: id)
             try ToolRules(set: set).checkRemoval(of: victim, rebases: rebase != nil)
             steps = (rebase?.steps ?? []) + steps
         }
@@ -377,9 +388,20 @@ extension Planner {
             throw Obstacle(.refused, "volume \(set.id) is read-only")
         }
         try requireCompactable(set)
-        let step: Step =
-            set.isEncoded ? .plan(.vacuum(threshold: threshold)) : .compact(threshold: threshold)
-        return Job(.vacuum, set, [step], load: .compaction)
+        guard !set.isEncoded else {
+            return Job(.vacuum, set, [.plan(.vacuum(threshold: threshold))], load: .compaction)
+        }
+        var job = Job(.vacuum, set, [.compact(threshold: threshold)], load: .compaction)
+        guard set.members.contains(where: { $0.reclaimableShare > threshold }) else { return job }
+        let rewrites = RewritePlanner(planner: self, set: set, isTemporary: true)
+        for member in set.members {
+            // Without a site the server still tries, because it can give up its reserve file.
+            let site = rewrites.sites(for: member).first ?? rewrites.home(of: member)
+            job.claims.append(site.claim)
+            guard !site.isInPlace, let directory = site.claim.directory else { continue }
+            job.steps.insert(.moveToDirectory(from: member.directory, to: directory), at: 0)
+        }
+        return job
     }
 
     /// Throws if a merge may still need the tombstones that a compaction drops.

@@ -7,6 +7,8 @@ struct Planner<Map: ClusterMap> {
     let map: Map
     let conditions: Conditions
     let scheduler: Scheduler
+    /// Whether the planner is ``afterOtherJobs``.
+    var awaitsOtherJobs = false
 
     // MARK: Adding replicas
 
@@ -84,6 +86,13 @@ struct Planner<Map: ClusterMap> {
         guard let source = staying.min(by: { $0.sourceRank < $1.sourceRank }) else {
             throw Obstacle(.refused, "no member of volume \(set.id) is connected")
         }
+        let thin = ThinReplicaPlanner(planner: self, set: set)
+        if staying.count == set.members.count && staying.count > 1,
+            let setting = thin.substitute(
+                atLeast: max(ThinSetting.usualCopies.lowerBound, staying.count))
+        {
+            return Job(.repair, set, [.reconfigure(MemberChange(replication: setting))])
+        }
         let lost = set.missing.compactMap { map.catalog.directories[$0.directory]?.dataCenter }
         let relocation = relocation(of: set, members: staying)
         if let relocation, var job = rejoin(set, toward: relocation) {
@@ -132,6 +141,7 @@ struct Planner<Map: ClusterMap> {
         steps.append(.reconfigure(MemberChange(add: key, drop: drop)))
         var job = Job(.repair, set, steps, load: .transfer)
         (job.source, job.target, job.servers) = (source.server, target, [source.server.key, key])
+        job.claims = [RoomClaim(job.bytes, on: key, for: set)]
         if let relocation {
             job.remark =
                 "too few servers are eligible beside its replicas, so the volume moves to rack "
@@ -146,12 +156,8 @@ struct Planner<Map: ClusterMap> {
     private func relocation(of set: ReplicaSet, members: [ObservedReplica]) -> Relocation? {
         // A relocation ends with moves, which require directives.
         guard set.supports(.directives) else { return nil }
-        let pool = map.connectedServers.filter { server in
-            let isReusable = set.leftovers.contains {
-                $0.server.key == server.key && !server.isSilent && !map.isDrained($0)
-            }
-            return server.supports(.directives)
-                && (isReusable || whyIneligible(server, for: set) == nil)
+        let pool = map.connectedServers.filter {
+            $0.supports(.directives) && canHoldMember($0, of: set)
         }
         return Relocation(
             set.row.replication, members: members.map(\.server.location),
@@ -159,7 +165,7 @@ struct Planner<Map: ClusterMap> {
     }
 
     /// Returns the responsive members that are not stranded, and did not fail in the last reconfiguration.
-    private func healthyMembers(_ set: ReplicaSet) -> [ObservedReplica] {
+    func healthyMembers(_ set: ReplicaSet) -> [ObservedReplica] {
         let failing = scheduler.notes[set.id]?.failing ?? []
         return set.responsive.filter { !failing.contains($0.directory) && !set.row.isStranded($0) }
     }
@@ -185,6 +191,36 @@ struct Planner<Map: ClusterMap> {
 
     func drain(_ member: ObservedReplica, of set: ReplicaSet) throws(Obstacle) -> Job {
         try checkMovable(set)
+        var local: Job?
+        if canMoveWithinServer(member, of: set),
+            let disk = room(on: member.server, for: set).roomiest(needsSlot: member.base == nil),
+            let directory = disk.directory, disk.space.usableBytes > member.movedSize
+        {
+            local = move(.drain, member, of: set, toDirectory: directory)
+        }
+        // Another server copies from the best member, and so does not depend on a failing disk.
+        let isSound =
+            member.status?.damagedFiles == 0 && !member.info.isReadOnly
+            && scheduler.notes[set.id]?.failedTargets.last != member.server.key
+        if let local, isSound { return local }
+        if set.isActive, !set.shards.contains(where: map.isDrained),
+            let setting = ThinReplicaPlanner(planner: self, set: set).substitute(atLeast: 2)
+        {
+            var job = try resize(set, to: setting)
+            job.kind = .drain
+            return job
+        }
+        do {
+            return try drainToOtherServer(member, of: set)
+        } catch {
+            guard let local else { throw error }
+            return local
+        }
+    }
+
+    private func drainToOtherServer(_ member: ObservedReplica, of set: ReplicaSet) throws(Obstacle)
+        -> Job
+    {
         // Ignore all draining members, so that they do not tie the volume to their rack.
         let staying = set.members.filter { $0.directory != member.directory && !map.isDrained($0) }
         let center = member.server.location.dataCenter
@@ -238,7 +274,25 @@ struct Planner<Map: ClusterMap> {
             ]
         var job = Job(kind, set, steps, load: .transfer)
         (job.source, job.target, job.servers) = (member.server, target, [member.server.key, key])
+        job.claims = [RoomClaim(job.bytes, on: key, for: set)]
         return job
+    }
+
+    func move(
+        _ kind: Job.Kind, _ member: ObservedReplica, of set: ReplicaSet,
+        toDirectory directory: DirectoryID
+    ) -> Job {
+        let server = member.server
+        var job = Job(
+            kind, set, [.moveToDirectory(from: member.directory, to: directory)], load: .transfer)
+        (job.source, job.target, job.servers) = (server, server, [server.key])
+        job.claims = [RoomClaim(member.movedSize, on: server.key, in: directory, for: set)]
+        return job
+    }
+
+    func canMoveWithinServer(_ member: ObservedReplica, of set: ReplicaSet) -> Bool {
+        member.supports(.directories) && (try? checkMovable(set)) != nil
+            && !map.capacity(of: member.server.key, diskType: set.row.diskType).isClosed
     }
 
     func checkMovable(_ set: ReplicaSet) throws(Obstacle) {
@@ -284,15 +338,17 @@ struct Planner<Map: ClusterMap> {
 
     /// Returns the member whose removal harms the placement least.
     ///
-    /// Ties prefer a member being drained, then the most damaged, then the fullest server.
+    /// Ties prefer a member being drained, then the most damaged, then one that shares its host,
+    /// then the fullest server.
     func leastUseful(
         _ members: [ObservedReplica], _ replication: ReplicaPlacement
     ) -> ObservedReplica {
-        func rank(_ member: ObservedReplica) -> (Int, Int, UInt32, Double) {
+        func rank(_ member: ObservedReplica) -> (Int, Int, UInt32, Int, Double) {
             let rest = members.filter { $0.directory != member.directory }.map(\.server.location)
             let damage = member.status.map { $0.isIncomplete ? .max : $0.damagedFiles } ?? 0
             return (
                 replication.fit(rest), map.isDrained(member) ? 1 : 0, damage,
+                members.count(onHostOf: member.server),
                 fill(member.server.key, DiskTypeName.inner(member.info.diskType))
             )
         }
@@ -329,16 +385,15 @@ struct Planner<Map: ClusterMap> {
                 || replication.canComplete(places + [server.location], from: rest)
             let rank = (
                 completes ? 0 : 1, server.supports(.directives) ? 0 : 1,
-                server.location.dataCenter == center ? 0 : 1,
-                // Rank failed targets last. A server that lost a disk looks empty but may refuse
-                // every copy.
-                scheduler.notes[set.id]?.failedTargets.firstIndex(of: server.key) ?? -1,
-                scheduler.hasRoom(.transfer, on: [server.key]) ? 0 : 1,
-                fill(server.key, set.row.diskType)
+                server.location.dataCenter == center ? 0 : 1
             )
-            return (server: server, rank: rank)
+            return (
+                server: server, rank: rank, tie: self.rank(of: server, for: set, beside: staying)
+            )
         }
-        guard let best = ranked.min(by: { $0.rank < $1.rank }), best.rank.0 == 0 || !mustComplete
+        guard
+            let best = ranked.min(by: { $0.rank == $1.rank ? $0.tie < $1.tie : $0.rank < $1.rank }),
+            best.rank.0 == 0 || !mustComplete
         else {
             let reasons = map.connectedServers.filter { server in
                 !set.members.contains { $0.server.key == server.key }
@@ -353,6 +408,27 @@ struct Planner<Map: ClusterMap> {
                     + (reasons.isEmpty ? "add one" : reasons.listed(8, separator: "; ")))
         }
         return best.server
+    }
+
+    /// Returns a sort key for servers that are equally well placed for a new replica; lower is better.
+    func rank(of server: ConnectedServer, for set: ReplicaSet, beside staying: [ObservedReplica])
+        -> (Int, Int, Int, Double)
+    {
+        (
+            // A server that lost a disk looks empty, but may refuse every copy.
+            scheduler.notes[set.id]?.failedTargets.firstIndex(of: server.key) ?? -1,
+            staying.count(onHostOf: server), scheduler.hasRoom(.transfer, on: [server.key]) ? 0 : 1,
+            fill(server.key, set.row.diskType)
+        )
+    }
+
+    /// Returns whether a server can receive a new member, or has a leftover that can become one.
+    func canHoldMember(_ server: ConnectedServer, of set: ReplicaSet, asThin: Bool = false) -> Bool
+    {
+        set.leftovers.contains {
+            $0.server.key == server.key && !server.isSilent && !map.isDrained($0)
+        }
+            || whyIneligible(server, for: set, asThin: asThin) == nil
     }
 
     /// Throws unless the members and the eligible servers can hold the replicas of a setting.
@@ -375,7 +451,11 @@ struct Planner<Map: ClusterMap> {
     }
 
     /// Returns why a server cannot receive a replica of the volume, ignoring placement rules.
-    func whyIneligible(_ server: ConnectedServer, for set: ReplicaSet) -> String? {
+    ///
+    /// `asThin` asks about a thin replica even if some members are still full.
+    func whyIneligible(_ server: ConnectedServer, for set: ReplicaSet, asThin: Bool = false)
+        -> String?
+    {
         let (url, type) = (server.url, set.row.diskType)
         if server.isSilent { return "\(url) is not responding" }
         if map.isDrained(server) { return "\(url) is being drained" }
@@ -396,13 +476,18 @@ struct Planner<Map: ClusterMap> {
         let capacity = map.capacity(of: server.key, diskType: type)
         let incoming = incoming(server.key, type)
         // A thin replica takes no slot.
-        let isThin = !set.members.isEmpty && set.members.allSatisfy { $0.base != nil }
-        let isOpen = !capacity.isClosed && capacity.maxVolumes > 0
-        guard capacity.freeVolumes > incoming.count || isThin && isOpen else {
+        let isThin = asThin || set.isThin
+        let bytes =
+            (isThin ? set.members.filter { $0.base != nil } : set.members).map(\.localSize).max()
+            ?? 0
+        guard !capacity.isClosed, isThin || capacity.freeVolumes > incoming.count else {
+            let shortage =
+                capacity.isClosed || capacity.maxVolumes == 0
+                ? nil : room(on: server, for: set).shortage(of: bytes, needsSlot: false)
             return "\(url) has no room for another \(type.isEmpty ? "hdd" : type) volume"
+                + (shortage.map { " (\($0))" } ?? "")
         }
-        let bytes = incoming.reduce(set.members.map(\.localSize).max() ?? 0) { $0 &+ $1.bytes }
-        return capacity.freeBytes ?? .max > bytes ? nil : "\(url) has too little free space"
+        return room(on: server, for: set).shortage(of: bytes, needsSlot: !isThin)
     }
 
     /// Returns the running jobs that are copying a volume to the server.

@@ -46,6 +46,7 @@ package struct Scheduler: Sendable {
     package private(set) var ended: [Job] = []
     package internal(set) var notes = VolumeTable<VolumeSchedulingState>()
 
+    private(set) var claims = RoomClaims()
     private(set) var controlling: [VolumeID: Job] = [:]
     /// The jobs that a caller awaits, by id: `nil` until the job ends.
     ///
@@ -235,6 +236,7 @@ package struct Scheduler: Sendable {
         }
         guard nextPatrol <= now else { return }
         nextPatrol = now + .seconds(1)
+        claims.removeExpired(now: now)
         let rows = map.catalog.rows(from: patrolCursor, limit: Scheduler.patrolLimit)
         patrolCursor = rows.count < Scheduler.patrolLimit ? 0 : rows[rows.count - 1].id
         // The backlog comes first, or the patrol would hand out free slots in the order of ids.
@@ -355,6 +357,7 @@ package struct Scheduler: Sendable {
         }
         (job.state, job.begun, job.begunAt) = (.running, conditions.wallSeconds, conditions.now)
         count(job, 1)
+        claims.add(job)
         if job.kind.isControl { controlling[job.volume] = job } else { running[job.volume] = job }
         if !job.kind.isControl, restriction(of: job.volume) != nil {
             restrictionChanges.append(job.volume)
@@ -379,11 +382,13 @@ package struct Scheduler: Sendable {
     /// job holds no other slot, which rules out a deadlock. It already counts against the limits
     /// for new jobs, so that they cannot starve it.
     mutating func startPart(
-        of id: VolumeID, _ plan: (Scheduler) throws(Obstacle) -> Job?
+        of id: VolumeID, now: Duration, _ plan: (Scheduler) throws(Obstacle) -> Job?
     ) throws(Obstacle) -> Job? {
         guard var job = running[id] else { preconditionFailure("volume \(id) has no running job") }
         // The planner avoids busy servers, and must not count this job among their work.
         count(job, -1)
+        claims.end(job, now: now)
+        job.claims = []
         defer {
             count(job, 1)
             running[id] = job
@@ -400,6 +405,8 @@ package struct Scheduler: Sendable {
                 rivals.count { $0.servers.contains(server) } >= limits.server
             }
         if job.awaitsSlot { throw Scheduler.busyServers }
+        job.claims = part.claims
+        claims.add(job)
         return part
     }
 
@@ -422,6 +429,7 @@ package struct Scheduler: Sendable {
         guard var job = removed else { return }
         job.hasCompacted = job.isCompacting && error == nil
         count(job, -1)
+        claims.end(job, now: conditions.now)
         dirty.append(id)
         if job.load != .light { retryBacklog() }
         var note = notes[id] ?? VolumeSchedulingState()

@@ -55,11 +55,11 @@ struct ToolRules {
             guard row.encodings.plainReplication != nil else {
                 throw Obstacle(.busy, "volume \(set.id) is being encoded")
             }
-            let domain = VolumeEncodings.FailureDomain(setting)
-            guard domain.rawValue <= row.encodings.domain.rawValue else {
+            let domain = FailureDomain(setting)
+            guard domain <= row.encodings.domain else {
                 throw refusal(
                     "its shards need not survive the loss of a \(domain.noun): run `weed volume "
-                        + "decode \(set.id)` first, or skip it with `weed volume replication "
+                        + "encode -survive=\(domain) \(set.id)` first, or skip it with `weed volume replication "
                         + "-collection`")
             }
             guard row.replication.covers(setting) || setting.covers(row.replication) else {
@@ -71,13 +71,5 @@ struct ToolRules {
             if row.replication.covers(setting) { return }
         }
         row.configure(setting)
-    }
-}
-
-extension ReplicaPlacement {
-    /// Returns whether this setting spans as many data centers, racks and servers as another.
-    fileprivate func covers(_ other: ReplicaPlacement) -> Bool {
-        otherDataCenters >= other.otherDataCenters && copies >= other.copies
-            && otherDataCenters + otherRacks >= other.otherDataCenters + other.otherRacks
     }
 }

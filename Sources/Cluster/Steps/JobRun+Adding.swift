@@ -91,6 +91,24 @@ extension JobRun {
         }
     }
 
+    /// Moves a member within its server; the checker then admits it under its new directory.
+    func moveMember(from old: DirectoryID, to new: DirectoryID) async throws(StepError) {
+        let set = try await awaitActiveMembers()
+        guard let member = set.members.first(where: { $0.directory == old }),
+            let status = member.status
+        else { throw StepError(.stale, "the members of volume \(id) have changed") }
+        do throws(StepError) {
+            try await direct(
+                member, .moveToDirectory(new), epoch: max(set.row.memberEpoch, status.epoch))
+        } catch {
+            if error.kind != .stale { updateNote { $0.addFailedTarget(member.server.key) } }
+            throw error
+        }
+        guard try await awaitReport({ $0.row[new] == .member && $0.isActive }) else {
+            throw StepError(.unreachable, "\(member.server.url) did not resume its moved replica")
+        }
+    }
+
     /// Brings a non-member up to date; only that replica is fenced, so the members keep serving.
     func catchUp(_ key: ServerKey) async throws(StepError) {
         var set = try currentReplicas()

@@ -106,6 +106,7 @@ struct JobRun: Sendable {
         case .create(let servers, let preallocate, let timeout):
             try await create(on: servers, preallocate: preallocate, timeout: timeout)
         case .copy(let server): try await copy(to: server)
+        case .moveToDirectory(let old, let new): try await moveMember(from: old, to: new)
         case .catchUp(let server): try await catchUp(server)
         case .reconfigure(let change): try await Reconfiguration(self, change).run()
         case .notify(let notices): try await notify(notices)

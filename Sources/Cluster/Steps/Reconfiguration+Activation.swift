@@ -5,7 +5,7 @@ internal import ReplicaControl
 /// The last step of a reconfiguration, which lets the members accept writes again.
 extension Reconfiguration {
     func activate(
-        _ members: [Fenced], leaving: [Fenced], _ mode: VolumeMode, in epoch: Epoch
+        _ members: [Fenced], leaving: [Fenced], _ row: VolumeRow, in epoch: Epoch
     ) async throws(StepError) {
         let urls = members.map(\.replica.server.url)
         // Put leaving replicas on standby first, or they would serve stale reads once writes
@@ -18,10 +18,11 @@ extension Reconfiguration {
         }
         guard members.count >= quorum else { return }
         // A lone replica keeps its old replication setting until a second replica has joined.
-        let setting = mode == .single && replication.copies > 1 ? nil : replication
+        let setting = row.mode == .single && replication.copies > 1 ? nil : replication
         try await activate(members.map(\.replica), in: epoch) { member in
             Activation(
-                mode: mode, replication: setting, peers: urls.filter { $0 != member.server.url })
+                mode: row.mode, replication: setting,
+                peers: urls.filter { $0 != member.server.url }, goal: row.encodings.goal)
         }
     }
 
@@ -54,7 +55,7 @@ extension Reconfiguration {
     func enterCompatibility(
         applying change: MemberChange, hasDiverged: Bool = false
     ) async throws(StepError) {
-        guard change.retire.isEmpty, change.transition == nil else {
+        guard change.retire.isEmpty, change.transition == nil, change.domain == nil else {
             throw StepError(.stale, "volume \(id) has entered compatibility mode")
         }
         let added = change.add == nil ? nil : added
@@ -72,7 +73,8 @@ extension Reconfiguration {
                 change.replication != nil || member.status?.configured != nil
                 || member.directory == added?.directory
             return Activation(
-                mode: .compatibility, replication: isSet ? row.replication : nil, peers: [])
+                mode: .compatibility, replication: isSet ? row.replication : nil, peers: [],
+                goal: row.encodings.goal)
         }
     }
 }

@@ -500,8 +500,8 @@ struct Reconfiguration: Sendable {
         let unlisted = hasWitness(fence.members) ? [] : behind
         try requireRetirable(members)
         try await storeEpoch(on: members, excludes: !absorbed.isEmpty, in: epoch)
-        let mode = try await commit(members, excluding: absorbed, unlisting: unlisted, in: epoch)
-        try await activate(members, leaving: fence.members + absorbed, mode, in: epoch)
+        let row = try await commit(members, excluding: absorbed, unlisting: unlisted, in: epoch)
+        try await activate(members, leaving: fence.members + absorbed, row, in: epoch)
     }
 
     /// Tells the members to store the epoch on disk, if a member is added or former members exist.
@@ -535,11 +535,11 @@ struct Reconfiguration: Sendable {
     private func commit(
         _ members: [Fenced], excluding absorbed: [Fenced], unlisting unlisted: [DirectoryID],
         in epoch: Epoch
-    ) async throws(StepError) -> VolumeMode {
+    ) async throws(StepError) -> VolumeRow {
         let mode: VolumeMode = members.count == 1 && quorum == 1 ? .single : .epochs
         let directories = members.map(\.directory)
         let now = try job.environment.withState { _, _, conditions in conditions.wallSeconds }
-        try await job.update { row throws(StepError) in
+        let row = try await job.update { row throws(StepError) in
             try requireSameMembers(row)
             guard row.epoch == epoch else {
                 throw StepError(.stale, "volume \(id) has a newer epoch")
@@ -551,6 +551,7 @@ struct Reconfiguration: Sendable {
                 row.encodings.decodedAt = now
             case nil: break
             }
+            if let domain = change.domain { row.encodings.domain = domain }
             row.encodings.retire(change.retire.filter { row.encodings[$0] != nil })
             row.commitMembers(
                 directories, unproven: unlisted, absorbed: absorbed.map(\.directory), mode: mode,
@@ -567,6 +568,6 @@ struct Reconfiguration: Sendable {
             job.environment.log(
                 .warning, "volume \(id) goes on without \(excluded) of its replicas")
         }
-        return mode
+        return row
     }
 }

@@ -53,6 +53,10 @@ package struct CatalogVolume: Sendable, Decodable {
     package var ratio: String?
     /// The replication setting that an encoded volume had before, and gets back when it is decoded.
     package var decodedReplication: String?
+    /// What an encoded volume must survive, and what any volume does; `nil` from an earlier release.
+    package var failureDomain: String?
+    package var survives: Protection?
+    var isFull: Bool?
     package var encodings: [ListedEncoding]?
     var seaweedFSShards: [UnconvertedHolder]?
 

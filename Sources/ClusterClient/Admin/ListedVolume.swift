@@ -24,6 +24,7 @@ package struct ListedVolume: Sendable {
     /// The reason why the volume is not writable, or `nil` if it is.
     package internal(set) var reason: String?
     let limit: UInt64
+    var isFullToLeader: Bool?
     /// The volume's row in the catalog, set only if a replica of the volume is missing.
     package internal(set) var entry: CatalogVolume?
     /// The volume's row in the catalog, set only if the volume is encoded.
@@ -50,8 +51,8 @@ package struct ListedVolume: Sendable {
     package var files: UInt64 { info.files }
     /// Whether the volume has reached the size limit.
     package var isFull: Bool { info.size >= limit }
-    /// Whether the volume is within 5 % of the size limit, as the masters' encoding policy requires.
-    package var isNearlyFull: Bool { info.size >= limit - limit / 20 }
+    /// Whether the leader has stopped filling the volume; earlier releases go by the size limit alone.
+    package var isNearlyFull: Bool { isFullToLeader ?? (info.size >= limit - limit / 20) }
     package var isUnderReplicated: Bool {
         entry != nil || unconverted == nil && replicas.count < info.replication.copies
     }

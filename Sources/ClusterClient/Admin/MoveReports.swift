@@ -35,6 +35,8 @@ package enum MoveReports {
         package var directory: String
         package var state: Reported<DrainState>
         package var safeToRemove: Bool
+        /// Says that encoded volumes survive fewer losses without the server.
+        package var remark: String?
         package var volumes: Int
         package var volumesLeft: Int
         package var bytes: UInt64

@@ -91,6 +91,7 @@ extension AdminSession {
                         )))
             }
             guard !unconverted.contains(entry.volume) else { continue }
+            found[entry.volume]?.isFullToLeader = entry.isFull
             defer { if entry.ratio != nil { found[entry.volume]?.encoded = entry } }
             let isUnlisted = found[entry.volume] == nil && !entry.isDeleted && isExhaustive
             guard isUnlisted || absences.contains(where: entry.has) else { continue }

@@ -71,7 +71,8 @@ extension MasterShared {
                 rack: server.rack, free: isOut ? 0 : free,
                 isNamed: topology.matches(server, node),
                 state: obstacle
-                    ?? (free == 0 || server.avoidedUntil != nil ? server.whyFull(disk) : ""))
+                    ?? (free == 0 || server.avoidedUntil != nil ? server.whyFull(disk) : ""),
+                host: server.facts?.host ?? "")
         }
         return Placement(
             candidates, replication: plan.layout.replication, constraint: plan.constraint)

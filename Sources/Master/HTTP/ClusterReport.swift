@@ -73,6 +73,7 @@ extension ClusterSummary {
                 }
             }
         }
+        if let protection { json.object("encodedSurvive", protection.write) }
         json.field("freeBytes", freeBytes)
         json.array("usable") { json in
             for space in usable {

@@ -146,6 +146,15 @@ extension Parameters {
         return ratio
     }
 
+    func failureDomain() throws(Refusal) -> FailureDomain? {
+        let text = self["survive"]
+        guard text.isEmpty || FailureDomain(parsing: text) != nil else {
+            throw Refusal(
+                400, "survive must be server, rack or dataCenter, not \"\(text.prefix(64))\"")
+        }
+        return FailureDomain(parsing: text)
+    }
+
     /// Parses an optional integer parameter.
     func number<Value: FixedWidthInteger>(_ name: String, as _: Value.Type) throws(Refusal)
         -> Value?
@@ -200,7 +209,10 @@ extension LeaderView {
             let rule: RemovalRule = try parameters.flag("force") ? .force : .proof
             return .remove(try server(named: try parameters.node()).key, rule, isTool: false)
         case "discard": return .discard(try server(named: try parameters.node()).key)
-        case "encode": return .encode(try parameters.ratio(), force: try parameters.flag("force"))
+        case "encode":
+            return .encode(
+                try parameters.ratio(), force: try parameters.flag("force"),
+                domain: try parameters.failureDomain())
         case "decode": return .decode(force: try parameters.flag("force"))
         case "verifyShards": return .verifyShards
         case "discardShards": return .discardShards

@@ -121,6 +121,7 @@ extension DrainReport: JSONFields {
         json.field("directory", drain.path)
         json.field("state", state.rawValue)
         json.field("safeToRemove", state == .done)
+        if !drain.remarks.isEmpty { json.field("remark", drain.remarks.joined(separator: "; ")) }
         json.field("volumes", progress.volumes)
         json.field("volumesLeft", drain.volumes.count)
         json.field("bytes", progress.bytes)

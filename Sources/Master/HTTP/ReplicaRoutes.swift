@@ -122,7 +122,14 @@ extension LeaderView {
 
     private func write(_ volume: VolumeHealth, to json: inout JSONWriter) {
         write(volume.set.row, volume.issues.map(\.kind), to: &json)
-        if let base = volume.set.base { json.field("ratio", base.encoding.ratio.description) }
+        if volume.set.isLive {
+            json.object("survives", volume.set.protection.write)
+            json.field("isFull", volume.set.isFull(limit: topology.sizeLimit(of: volume.set)))
+        }
+        if let base = volume.set.base {
+            json.field("ratio", base.encoding.ratio.description)
+            json.field("failureDomain", volume.set.row.encodings.domain.description)
+        }
         if let plain = volume.set.row.encodings.plainReplication {
             json.field("decodedReplication", plain.description)
         }

@@ -112,6 +112,9 @@ enum StatusPage {
             ("Stored", Quantity.size(bytes)), ("Garbage", Quantity.size(garbage)),
             ("Free, raw", Quantity.size(summary.freeBytes)),
         ]
+        if let protection = summary.protection {
+            page.facts.append(("Encoded volumes can lose", protection.description))
+        }
         page.facts += summary.usable.prefix(usableLimit).map { space in
             let disk = space.diskType.isEmpty ? "" : " on \(space.diskType)"
             return ("Usable with \(space.replication)\(disk)", Quantity.size(space.bytes))

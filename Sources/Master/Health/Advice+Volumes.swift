@@ -16,7 +16,8 @@ extension Advice {
             diverged, unsynchronized,
         ]
         let others = [
-            misplaced, shards.misplaced, overReplicated, unwritable, uniqueFiles, uncompared,
+            misplaced, shards.misplaced, shards.underProtected, overReplicated, unwritable,
+            uniqueFiles, uncompared,
             orphans, shards.unlisted, shards.converting, shards.encoding, stale, marked,
             scrubOverdue, compatibility, shards.unconverted(nil),
         ]

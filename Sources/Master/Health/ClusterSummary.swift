@@ -17,6 +17,8 @@ struct ClusterSummary {
     ///
     /// Erasure-coded volumes follow, by ratio.
     let copies: [CopyCount]
+    /// The losses that every connected encoded volume survives; `nil` if there is none.
+    private(set) var protection: Protection?
     /// The usable space for each setting in use, the one with the most volumes first.
     let usable: [UsableSpace]
 
@@ -37,10 +39,11 @@ struct ClusterSummary {
         if bySetting.isEmpty { bySetting[LayoutKey(replication: defaultReplication)] = 0 }
         var byRatio: [ShardRatio: (members: Int, volumes: Int)] = [:]
         for id in topology.encodedVolumes.keys {
-            guard let (ratio, members) = topology.encodedVolumes[id],
+            guard let (ratio, members, own) = topology.encodedVolumes[id],
                 let entry = topology.volumes[id]
             else { continue }
             byCopies[topology.layouts[entry.layout].key.replication.copies]? -= 1
+            protection = Protection(weakerOf: protection ?? own, own)
             let sum = byRatio[ratio] ?? (members, 0)
             byRatio[ratio] = (min(sum.members, members), sum.volumes + 1)
         }

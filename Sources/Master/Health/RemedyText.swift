@@ -26,7 +26,7 @@ struct RemedyText {
         case .setReplication(let replication): "volume replication \(replication) \(id)"
         case .forget: "volume forget \(id)"
         case .repair: "volume repair \(id)"
-        case .encode(let ratio, let force):
+        case .encode(let ratio, let force, _):
             "volume encode\(ratio.map { " -shards=\($0)" } ?? "")\(force ? " -force" : "") \(id)"
         case .decode(let force): "volume decode\(force ? " -force" : "") \(id)"
         case .verifyShards: "volume verify \(id)"

@@ -54,6 +54,16 @@ struct ShardAdvice {
         }
     }
 
+    var underProtected: HealthIssue? {
+        issue(.underProtected, "thin replicas that survive fewer losses than the shards") { set in
+            "it survives the loss of \(set.protection), and its shards that of "
+                + set.bases.map(\.protection.description).listed()
+        } remedy: {
+            "The leader adds thin replicas automatically, on servers that have free space above their "
+                + "-minFreeSpace: " + advice.command("jobs")
+        }
+    }
+
     var unlisted: HealthIssue? {
         issue(.unlistedShards, "shards that the catalog does not list") {
             Self.holders($0.unlistedShards)

@@ -30,6 +30,8 @@ struct ServerIdentity: Sendable, Hashable {
     var dataCenter = ""
     /// The server's rack; empty for the default rack.
     var rack = ""
+    /// The name of the server's machine; empty if its address names it.
+    var hostID = ""
     /// The persistent ids of the usable data directories; empty if not reported.
     var directories: Set<String> = []
     /// The directory ids, indexed by ``VolumeInfo/diskID``; an unusable directory has an empty id.
@@ -57,6 +59,8 @@ struct Heartbeat: Sendable {
     var directorySlots: [UInt32: DirectorySlots] = [:]
     /// The total and free space, by disk type.
     var diskSpace: [String: DiskSpace] = [:]
+    /// The room of the directories in ``directorySlots``, if the server reports it.
+    var rooms: [UInt32: DirectoryRoom] = [:]
     /// The largest needle key on the server.
     var largestKey: NeedleKey = 0
     /// The full list of volumes; `nil` in a delta.
@@ -194,6 +198,7 @@ extension Topology {
             [
                 ("id", server.id), ("address", server.url), ("public address", server.publicURL),
                 ("data center", server.dataCenter), ("rack", server.rack),
+                ("host id", server.hostID),
             ] + server.disks.prefix(Topology.directoryLimit).map { ("directory id", $0) }
         for (field, text) in names where text.utf8.count > Topology.nameBytes {
             throw .tooLong(

@@ -25,6 +25,10 @@ struct HeartbeatReader {
         for directory in message.diskTags {
             heartbeat.directorySlots[directory.diskID] = DirectorySlots(
                 diskType: directory.type, maxVolumes: Int(directory.maxVolumeCount))
+            guard message.level >= .directories else { continue }
+            heartbeat.rooms[directory.diskID] = DirectoryRoom(
+                fileSystem: directory.fileSystem, freeBytes: directory.freeBytes,
+                usableBytes: directory.usableBytes, isOpen: directory.isOpen)
         }
         for (type, total) in message.diskTotalBytes {
             let free = min(message.diskFreeBytes[type] ?? 0, total)
@@ -93,6 +97,7 @@ struct HeartbeatReader {
         identity.grpcPort = address.grpcPort
         identity.dataCenter = message.dataCenter
         identity.rack = message.rack
+        identity.hostID = message.hostID
         identity.directories = Set(message.locationUuids.filter { !$0.isEmpty })
         identity.disks = message.locationUuids
         server = identity

@@ -16,6 +16,8 @@ struct PlacementCandidate: Sendable, Hashable {
     var state = ""
     /// The number of volumes that this ``Placement`` has already put on the server.
     var taken = 0
+    /// The machine that the server runs on.
+    var host = ""
 
     /// The server's weight in the random choice.
     ///
@@ -31,8 +33,8 @@ struct PlacementCandidate: Sendable, Hashable {
 ///
 /// For replication `xyz`, the first replica and z more go to distinct servers of one rack, y to
 /// distinct other racks of that data center, and x to distinct other data centers. The choice is
-/// random, weighted by free slots, and favors servers not chosen before. If a valid placement
-/// exists, one is found.
+/// random, weighted by free slots, and favors servers not chosen before. Within a rack, replicas
+/// go to different hosts if possible. If a valid placement exists, one is found.
 struct Placement {
     private struct Rack {
         let name: String
@@ -95,11 +97,15 @@ struct Placement {
         let rack = center.racks[main.rack]
         var chosen: [ServerKey] = []
         if let first = Placement.pick(firstServers(rack), random: &random, weight: \.weight) {
-            chosen.append(first.key)
-            let others = rack.free.filter { $0.key != first.key }
-            chosen += Placement.pick(
-                Int(replication.sameRack), of: others, random: &random, weight: \.free
-            ).map(\.key)
+            var inRack = [first]
+            for _ in 0..<replication.sameRack {
+                let others = rack.free.filter { other in !inRack.contains { $0.key == other.key } }
+                let crowds = others.map { other in inRack.count { $0.host == other.host } }
+                let least = crowds.min()
+                let apart = zip(others, crowds).filter { $1 == least }.map(\.0)
+                inRack += Placement.pick(1, of: apart, random: &random, weight: \.free)
+            }
+            chosen = inRack.map(\.key)
         }
         var racks = center.racks
         racks.remove(at: main.rack)

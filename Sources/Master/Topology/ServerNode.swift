@@ -12,6 +12,7 @@ struct ServerNode: ProtocolPeer {
     private(set) var grpcPort: Int
     private(set) var dataCenter: String
     private(set) var rack: String
+    private var hostID = ""
     /// The persistent ids of the usable data directories.
     private(set) var directories: Set<String> = []
     /// The directory ids, indexed by ``VolumeInfo/diskID``; an unusable directory has an empty id.
@@ -50,6 +51,9 @@ struct ServerNode: ProtocolPeer {
     private(set) var maxVolumes: [String: Int] = [:]
     /// The maximum number of volumes per directory, by ``VolumeInfo/diskID``.
     private(set) var directorySlots: [UInt32: DirectorySlots] = [:]
+    private var rooms: [UInt32: DirectoryRoom] = [:]
+    /// The slots and bytes that replicas take in each directory.
+    private var directoryUsage: [UInt32: (slots: Int, bytes: UInt64)] = [:]
     /// The total and free space, by disk type.
     private(set) var diskSpace: [String: DiskSpace] = [:]
     /// The number of slots reserved for volumes being created, by disk type.
@@ -154,12 +158,12 @@ struct ServerNode: ProtocolPeer {
                 grpcPort: grpcPort)
         }
         areFactsStale =
-            areFactsStale || changed || disks != server.disks
+            areFactsStale || changed || disks != server.disks || hostID != server.hostID
             || level != heartbeat.level
             || !heartbeat.paths.isEmpty && paths != heartbeat.paths
         (level, silentSeconds) = (heartbeat.level, 0)
         directories = server.directories
-        disks = server.disks
+        (disks, hostID) = (server.disks, server.hostID)
         // Heartbeats with another cluster's id were already rejected.
         if !heartbeat.topologyID.isEmpty { isKnown = true }
         if let reported = heartbeat.problems { problems = reported }
@@ -176,7 +180,9 @@ struct ServerNode: ProtocolPeer {
         }
         if !heartbeat.paths.isEmpty { paths = heartbeat.paths }
         if !heartbeat.maxVolumes.isEmpty { setSlots(heartbeat.maxVolumes) }
-        if !heartbeat.directorySlots.isEmpty { directorySlots = heartbeat.directorySlots }
+        if !heartbeat.directorySlots.isEmpty {
+            (directorySlots, rooms) = (heartbeat.directorySlots, heartbeat.rooms)
+        }
         if !heartbeat.diskSpace.isEmpty {
             diskSpace = Dictionary(
                 heartbeat.diskSpace.map { (LayoutKey.canonical($0.key), $0.value) }
@@ -213,7 +219,8 @@ struct ServerNode: ProtocolPeer {
         facts = ConnectedServer(
             key: key, id: id, address: location.address.expecting(directories: disks),
             publicURL: publicURL,
-            location: Location(dataCenter: dataCenter, rack: rack), directories: usable,
+            location: Location(dataCenter: dataCenter, rack: rack), host: hostID,
+            directories: usable,
             diskTypes: maxVolumes.keys.sorted(), level: level,
             isSilent: isSilent, peerFailures: peerFailures)
     }
@@ -247,6 +254,21 @@ struct ServerNode: ProtocolPeer {
         capacity.freeBytes = diskSpace[diskType]?.free
         capacity.isClosed = isInMaintenance || isDrained
         return capacity
+    }
+
+    func diskRooms(_ diskType: String) -> [DiskRoom] {
+        guard !rooms.isEmpty else { return [capacity(diskType).asOneDisk] }
+        return zip(UInt32(0)..., diskIDs).compactMap { number, id in
+            guard let id, let room = rooms[number], let slots = directorySlots[number],
+                LayoutKey.canonical(slots.diskType) == diskType
+            else { return nil }
+            let (replicas, shards) = (
+                directoryUsage[number] ?? (0, 0), shards.usage { $0 == number }
+            )
+            return DiskRoom(
+                id, room, freeSlots: max(0, slots.maxVolumes) - replicas.slots - shards.slots,
+                usedBytes: replicas.bytes &+ shards.bytes)
+        }
     }
 
     /// The total and free slots over all disk types.
@@ -370,6 +392,7 @@ struct ServerNode: ProtocolPeer {
         used[type, default: 0] += 1
         usedBytes[type, default: 0] &+= replica.localSize
         if replica.isThin { thin[type, default: 0] += 1 }
+        countInDirectory(replica, times: 1)
     }
 
     mutating func drop(_ id: VolumeID) {
@@ -382,6 +405,14 @@ struct ServerNode: ProtocolPeer {
         used[type] = left > 0 ? left : nil
         usedBytes[type, default: 0] &-= replica.localSize
         if replica.isThin { thin[type, default: 0] -= 1 }
+        countInDirectory(replica, times: -1)
+    }
+
+    private mutating func countInDirectory(_ replica: ReportedReplica, times sign: Int) {
+        var sum = directoryUsage[replica.info.diskID] ?? (0, 0)
+        sum.slots += replica.isThin ? 0 : sign
+        sum.bytes &+= replica.localSize &* UInt64(truncatingIfNeeded: sign)
+        directoryUsage[replica.info.diskID] = sum == (0, 0) ? nil : sum
     }
 
     /// Traps if the counters or the digest disagree with the replicas; for tests.

@@ -48,7 +48,7 @@ struct Topology {
     /// ``refresh(_:)`` recomputes a volume's entry from the heartbeats and the catalog.
     var volumes = VolumeTable<VolumeEntry>()
     /// The erasure-coded ones among ``volumes``, with the number of members that each wants.
-    var encodedVolumes = VolumeTable<(ratio: ShardRatio, members: Int)>()
+    var encodedVolumes = VolumeTable<(ratio: ShardRatio, members: Int, protection: Protection)>()
     var layouts = Layouts()
     /// The volumes for which a job has blocked assigns, each with the kind of that job.
     var restrictions: [VolumeID: Job.Kind] = [:]
@@ -359,6 +359,14 @@ extension Topology: ClusterMap {
 
     func capacity(of server: ServerKey, diskType: String) -> Capacity {
         servers.index(forKey: server).map { servers.values[$0].capacity(diskType) } ?? Capacity()
+    }
+
+    func disks(of server: ServerKey, diskType: String) -> [DiskRoom] {
+        servers.index(forKey: server).map { servers.values[$0].diskRooms(diskType) } ?? []
+    }
+
+    func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64? {
+        servers.index(forKey: server).flatMap { servers.values[$0].preferredVolumeSize(diskType) }
     }
 
     func replicas(of id: VolumeID) -> [ObservedReplica] {

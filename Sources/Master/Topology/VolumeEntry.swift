@@ -56,7 +56,7 @@ extension Topology {
         }
         var key = LayoutKey(first.info)
         key.replication = set.row.layoutReplication
-        encodedVolumes[id] = set.base.map { ($0.encoding.ratio, set.wanted) }
+        encodedVolumes[id] = set.base.map { ($0.encoding.ratio, set.wanted, set.protection) }
         var entry = old ?? VolumeEntry(id: id, layout: layouts.add(id, to: key))
         if layouts[entry.layout].key != key {
             layouts.remove(id, from: entry.layout)
@@ -115,16 +115,10 @@ extension Topology {
     private func slot(_ set: ReplicaSet) -> WritableSlot {
         let size = set.members.map(\.info.size).max() ?? 0
         let files = set.members.map(\.info.fileCount).max() ?? 0
-        let limit = set.members.reduce(volumeSizeLimit) { limit, member in
-            let type = LayoutKey.canonical(member.info.diskType)
-            let size = servers.index(forKey: member.server.key).flatMap {
-                servers.values[$0].preferredVolumeSize(type)
-            }
-            return min(limit, size ?? .max)
-        }
+        let limit = sizeLimit(of: set)
         return WritableSlot(
             volume: set.id,
-            isCrowded: Double(size) >= Double(limit) * 0.9,
+            isCrowded: set.isFull(limit: limit),
             remaining: Int64(clamping: limit) - Int64(clamping: min(size, volumeSizeLimit)),
             averageFile: files > 0 ? Int64(clamping: size / files) : 0,
             servers: ServerList(set.members.map(\.server.key)))

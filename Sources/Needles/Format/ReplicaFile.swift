@@ -23,6 +23,8 @@ package struct ReplicaFile: Sendable, Equatable {
     package var wasActive: Bool
     /// `host:port` of other members; those that do not fit into the file are left out.
     package var peers: [String] = []
+    /// What an encoded volume must survive, in the form that the leader gave; 0 for a plain one.
+    package var goal: UInt16 = 0
 
     package init(directory: UInt64, wasActive: Bool) {
         self.directory = directory
@@ -47,6 +49,9 @@ package struct ReplicaFile: Sendable, Equatable {
                 as: (UInt32, UInt64, UInt64, UInt64, UInt8).self), magic == ReplicaFile.magic
         else { return }
         (self.directory, wasActive) = (directory, flags & 1 != 0)
+        if flags & 2 != 0 {
+            goal = buffer.getInteger(at: ReplicaFile.length - 2, as: UInt16.self) ?? 0
+        }
         // Ignore the epoch if the data file was manually replaced with an older one.
         if lastAppend >= storedAppend { self.epoch = epoch }
         while let length = buffer.readInteger(as: UInt8.self), length > 0,
@@ -57,10 +62,12 @@ package struct ReplicaFile: Sendable, Equatable {
     }
 
     func bytes(lastAppend: UInt64) -> [UInt8] {
-        let room = ReplicaFile.length - 4
+        // The goal comes last, behind a zero that ends the list of peers for release 0.3.
+        let room = ReplicaFile.length - 4 - (goal == 0 ? 0 : 3)
+        let flags: UInt8 = (wasActive ? 1 : 0) | (goal == 0 ? 0 : 2)
         var body = ByteBuffer(capacity: room)
         body.writeMultipleIntegers(
-            ReplicaFile.magic, directory, epoch, lastAppend, UInt8(wasActive ? 1 : 0))
+            ReplicaFile.magic, directory, epoch, lastAppend, flags)
         for peer in peers {
             guard let length = UInt8(exactly: peer.utf8.count), length > 0,
                 body.readableBytes + Int(length) < room
@@ -69,6 +76,7 @@ package struct ReplicaFile: Sendable, Equatable {
             body.writeString(peer)
         }
         while body.readableBytes < room { body.writeInteger(UInt8(0)) }
+        if goal != 0 { body.writeMultipleIntegers(UInt8(0), goal) }
         var file = ByteBuffer(capacity: ReplicaFile.length)
         file.writeInteger(CRC32C.checksum(body.readableBytesSpan))
         file.writeImmutableBuffer(body)

@@ -19,10 +19,10 @@ extension VolumeStore {
         return isOpen && reading.status.problem == nil ? reading.usable : 0
     }
 
-    /// Counts bytes that were written beside the volumes, so that a full disk is noticed in time.
-    package func noteWritten(_ bytes: UInt64, inDirectory number: Int) {
-        space.gates[number].spend(bytes)
-    }
+    /// Measures a directory after a write beside the volumes, so that a full disk is noticed in time.
+    ///
+    /// Blocks.
+    package func measureDirectory(_ number: Int) { space.measure(number) }
 
     /// Creates a sealed replica of about `bytes` with the records that `fill` writes.
     ///

@@ -34,7 +34,8 @@ extension Directive {
                 Activation(
                     mode: try known(VolumeMode(message: message.mode), "mode"),
                     replication: message.hasReplication ? ReplicaPlacement(stored: stored) : nil,
-                    peers: message.urls))
+                    peers: message.urls,
+                    goal: ProtectionGoal(stored: UInt16(clamping: message.goal))))
         case .standBy:
             action = .standBy(
                 Standby(isMember: message.isMember, witnesses: message.urls, reason: message.reason)
@@ -72,6 +73,7 @@ extension Directive {
         case .activate(let activation):
             (code, message.urls) = (.activate, activation.peers)
             message.mode = UInt32(activation.mode.rawValue)
+            message.goal = UInt32(activation.goal?.stored ?? 0)
             if let wanted = activation.replication { message.replication = UInt32(wanted.stored) }
         case .standBy(let standby):
             (code, message.urls) = (.standBy, standby.witnesses)

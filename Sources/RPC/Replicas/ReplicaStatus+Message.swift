@@ -18,6 +18,7 @@ extension ReplicaStatus {
             configured = ReplicaPlacement(stored: UInt8(clamping: message.configured))
         }
         standby = message.standby
+        goal = ProtectionGoal(stored: UInt16(clamping: message.goal))
         if !message.base.isEmpty {
             (base, localSize) = (Encoding(bytes: message.base), message.localSize)
         }
@@ -40,6 +41,7 @@ extension ReplicaStatus {
             $0.hints = hints
             if let configured { $0.configured = UInt32(configured.stored) }
             $0.standby = standby
+            $0.goal = UInt32(goal?.stored ?? 0)
             $0.scrubbedAt = scrubbedAt
             $0.scrubOverdue = isScrubOverdue
             $0.keepsReplicaFile = true
@@ -54,8 +56,16 @@ extension ReplicaStatus {
 extension MasterPb_Heartbeat {
     /// The sender's level, of which each release reads the flags that it knows.
     package var level: ProtocolLevel {
-        get { !takesDirectives ? .basic : storesShards ? .shards : .directives }
-        set { (takesDirectives, storesShards) = (newValue >= .directives, newValue >= .shards) }
+        get {
+            guard takesDirectives else { return .basic }
+            return max(
+                storesShards ? .shards : .directives,
+                ProtocolLevel(message: protocolLevel) ?? .current)
+        }
+        set {
+            (takesDirectives, storesShards) = (newValue >= .directives, newValue >= .shards)
+            protocolLevel = UInt32(newValue.rawValue)
+        }
     }
 
     /// The replica statuses from the heartbeat's full volume list and its list of changed volumes.

@@ -90,8 +90,14 @@ package struct Activation: Sendable, Hashable {
     package var replication: ReplicaPlacement?
     /// `host:port` of the other members.
     package var peers: [String]
+    /// The goal to store, if the volume is encoded.
+    package var goal: ProtectionGoal?
 
-    package init(mode: VolumeMode, replication: ReplicaPlacement?, peers: [String]) {
+    package init(
+        mode: VolumeMode, replication: ReplicaPlacement?, peers: [String],
+        goal: ProtectionGoal? = nil
+    ) {
+        self.goal = goal
         self.mode = mode
         self.replication = replication
         self.peers = peers

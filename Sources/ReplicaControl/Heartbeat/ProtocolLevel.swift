@@ -6,9 +6,12 @@ package enum ProtocolLevel: UInt8, Sendable, Comparable {
     case directives
     /// Release 0.3: the server holds shards and thin replicas, and keeps `.replica` files.
     case shards
+    /// Release 0.4: the server reports room by directory, moves replicas between its directories,
+    /// and stores each ``ProtectionGoal``.
+    case directories
 
     /// The level of this release.
-    package static let current = ProtocolLevel.shards
+    package static let current = ProtocolLevel.directories
 
     package static func < (one: ProtocolLevel, other: ProtocolLevel) -> Bool {
         one.rawValue < other.rawValue

@@ -75,6 +75,8 @@ package struct ReplicaStatus: Sendable, Hashable {
 
     /// Whether the replica has ever been allowed to accept client writes.
     package var wasActive = false
+    /// The goal of the last activation; `nil` for a plain volume.
+    package var goal: ProtectionGoal?
     /// The last epoch in which the replica was a member, plus the catalog's id; 0 if none is
     /// stored.
     ///

@@ -45,6 +45,10 @@ public struct ServerReport: Sendable, Equatable {
     /// The number of times that an operator has changed ``isInMaintenance``.
     public var stateVersion: UInt32 = 0
     package var level = ProtocolLevel.basic
+    /// The name of the server's machine; empty if the host of ``url`` names it.
+    package var hostID = ""
+    /// The room of each directory, in the order of ``directorySlots``.
+    package var rooms: [DirectoryRoom] = []
     package var shards = ShardTable()
     package var unconvertedShards: [UnconvertedShardEntry] = []
     /// Why each volume that is or was on the server is missing from ``volumes``.

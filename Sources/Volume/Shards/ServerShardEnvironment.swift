@@ -115,8 +115,8 @@ struct ServerShardEnvironment: ShardEnvironment {
             isDraining: store.closedDirectories.contains(store.directoryIDs[directory]))
     }
 
-    func noteReserved(_ bytes: UInt64, in directory: Int) {
-        directories.store.noteWritten(bytes, inDirectory: directory)
+    func measure(_ directory: Int) {
+        directories.store.measureDirectory(directory)
     }
 
     var maintenanceRefusal: String? {

@@ -67,6 +67,8 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var clockLeadSeconds: Int64 = 0
     public var clockJumpSeconds: Int64 = 0
     public var isClockIndependent = false
+    public var protocolLevel: UInt32 = 0
+    public var hostID = ""
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -116,6 +118,8 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1018: try reader.read(&clockLeadSeconds)
         case 1019: try reader.read(&clockJumpSeconds)
         case 1020: try reader.read(&isClockIndependent)
+        case 1021: try reader.read(&protocolLevel)
+        case 1022: try reader.read(&hostID)
         default: reader.keep()
         }
     }
@@ -165,6 +169,8 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1018, clockLeadSeconds)
         writer.write(1019, clockJumpSeconds)
         writer.write(1020, isClockIndependent)
+        writer.write(1021, protocolLevel)
+        writer.write(1022, hostID)
     }
 }
 
@@ -232,6 +238,10 @@ public struct MasterPb_DiskTag: WireMessage {
     public var tags: [String] = []
     public var type = ""
     public var maxVolumeCount: Int64 = 0
+    public var fileSystem: UInt32 = 0
+    public var freeBytes: UInt64 = 0
+    public var usableBytes: UInt64 = 0
+    public var isOpen = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -240,6 +250,10 @@ public struct MasterPb_DiskTag: WireMessage {
         case 2: try reader.read(&tags)
         case 3: try reader.read(&type)
         case 4: try reader.read(&maxVolumeCount)
+        case 1000: try reader.read(&fileSystem)
+        case 1001: try reader.read(&freeBytes)
+        case 1002: try reader.read(&usableBytes)
+        case 1003: try reader.read(&isOpen)
         default: reader.keep()
         }
     }
@@ -248,6 +262,10 @@ public struct MasterPb_DiskTag: WireMessage {
         writer.write(2, tags)
         writer.write(3, type)
         writer.write(4, maxVolumeCount)
+        writer.write(1000, fileSystem)
+        writer.write(1001, freeBytes)
+        writer.write(1002, usableBytes)
+        writer.write(1003, isOpen)
     }
 }
 

@@ -28,6 +28,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
     public var keepsReplicaFile = false
     public var base: [UInt8] = []
     public var localSize: UInt64 = 0
+    public var goal: UInt32 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -51,6 +52,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         case 19: try reader.read(&keepsReplicaFile)
         case 20: try reader.read(&base)
         case 21: try reader.read(&localSize)
+        case 22: try reader.read(&goal)
         default: reader.keep()
         }
     }
@@ -74,6 +76,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         writer.write(19, keepsReplicaFile)
         writer.write(20, base)
         writer.write(21, localSize)
+        writer.write(22, goal)
     }
 }
 
@@ -125,6 +128,7 @@ public struct VolumeServerPb_Directive: WireMessage {
     public var hasReplication: Bool { _replication != nil }
     public mutating func clearReplication() { _replication = nil }
     private var _replication: UInt32?
+    public var goal: UInt32 = 0
     public var urls: [String] = []
     public var isMember = false
     public var reason = ""
@@ -148,6 +152,7 @@ public struct VolumeServerPb_Directive: WireMessage {
         case 5: try reader.read(&resetsChanges)
         case 6: try reader.read(&mode)
         case 7: try reader.read(&_replication)
+        case 20: try reader.read(&goal)
         case 8: try reader.read(&urls)
         case 9: try reader.read(&isMember)
         case 10: try reader.read(&reason)
@@ -183,6 +188,7 @@ public struct VolumeServerPb_Directive: WireMessage {
         writer.write(17, base)
         writer.write(18, acceptsLoss)
         writer.write(19, directory)
+        writer.write(20, goal)
     }
 }
 

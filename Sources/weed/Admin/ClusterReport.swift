@@ -62,6 +62,7 @@ struct ClusterReport: Decodable {
     var serversUp: Int?
     var serversDown: Int?
     var copies: [CopyCount]?
+    var encodedSurvive: Protection?
     var freeBytes: UInt64?
     var usable: [UsableSpace]?
 
@@ -110,6 +111,9 @@ struct ClusterReport: Decodable {
         }
         if !isHealthy, let copies, !copies.isEmpty {
             lines.append("Configured:      \(CopyCount.configured(copies))")
+        }
+        if let encodedSurvive {
+            lines.append("Encoded volumes: survive the loss of \(encodedSurvive)")
         }
         if let freeBytes, let usable {
             let choices = usable.map { space -> String in

@@ -182,6 +182,7 @@ struct DrainCommand: Previewable {
             Terminal.out("\(drain.name): drain cancelled")
         } else if drain.safeToRemove {
             Terminal.out("\(drain.name) is empty: safe to remove")
+            if let remark = drain.remark { Terminal.out("Note: \(remark).") }
         }
         guard isStop || drain.safeToRemove else { throw DrainCommand.failure(drain) }
     }
@@ -268,6 +269,7 @@ extension MoveReports.Drain {
             if !directory.isEmpty { $0.field("directory", directory) }
             $0.field("state", "\(state)")
             $0.field("safeToRemove", safeToRemove)
+            if let remark { $0.field("remark", remark) }
             $0.field("volumes", volumes)
             $0.field("volumesLeft", volumesLeft)
             $0.field("bytes", bytes)

@@ -1,3 +1,4 @@
+internal import ReplicaControl
 internal import ClusterClient
 internal import Flags
 internal import Model
@@ -10,6 +11,7 @@ extension VolumeAdmin {
             details: """
                 weed volume encode 3 5-7
                 weed volume encode -shards=4+2 -collection=pics
+                weed volume encode -survive=rack -all
 
                 Volumes stay online. Afterwards they take overwrites and deletes, but no new files. \
                 No server gets more shards than can be lost, so 10+4 needs four servers, and 4+2 \
@@ -32,9 +34,13 @@ extension VolumeAdmin {
         /// The kinds of job, as `/vol/job` names them.
         enum Kind: String { case encode, decode }
 
+        private static let outdatedLeader = CommandFailure(
+            "the leader's release does not know -survive: upgrade the masters")
+
         let kind: Kind
         let admin: AdminFlags
         let ratio: String?
+        let domain: String?
         let isAll: Bool
         let isForced: Bool
         let selection: ClusterVolumes
@@ -49,6 +55,13 @@ extension VolumeAdmin {
                     "shards", as: String.self,
                     "Data and parity shards, such as 4+2. Default: the volume's present ratio, else the "
                         + "master's -encodeShards.")
+            domain =
+                kind == .decode
+                ? nil
+                : flags.optional(
+                    "survive", as: String.self,
+                    "The loss to survive: server, rack or dataCenter. Also applies to volumes that are "
+                        + "encoded already. Default: what the volume must survive now.")
             // Variables such as `WEED_FORCE` may have been set for another command.
             isAll = flags.commandLineOnly {
                 $0.isOn(
@@ -74,6 +87,9 @@ extension VolumeAdmin {
                     "-shards: \"\(ratio)\" is not a ratio such as 10+4, with at least 1 of each kind "
                         + "and at most \(ShardRatio.totalLimit) in all")
             }
+            if let domain, FailureDomain(parsing: domain) == nil {
+                throw UsageError("-survive: \"\(domain)\" is not server, rack or dataCenter")
+            }
             guard try selection.isEmpty() == isAll else {
                 throw UsageError("specify volumes or -all")
             }
@@ -84,6 +100,7 @@ extension VolumeAdmin {
 
         private var parameters: [(String, String)] {
             [("force", "\(isForced)")] + (ratio.map { [("shards", $0)] } ?? [])
+                + (domain.map { [("survive", $0)] } ?? [])
         }
 
         /// Returns the named ids, or else those of the selected volumes that need the job.
@@ -93,6 +110,12 @@ extension VolumeAdmin {
             return try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.requireErasureCoding()
                 try await cluster.checkUnlocked()
+                if domain != nil, let id = selected.first,
+                    let volume = try await cluster.client.catalogVolume(id),
+                    !volume.members.isEmpty, volume.survives == nil
+                {
+                    throw Coding.outdatedLeader
+                }
                 if isNamed { return selected }
                 let inventory = try await cluster.inventory(
                     collection: selection.collection, isExhaustive: true)
@@ -107,7 +130,7 @@ extension VolumeAdmin {
             guard let present = volume.encoded?.ratio else {
                 return kind == .encode && volume.isNearlyFull
             }
-            return kind == .decode
+            return kind == .decode || domain != nil && domain != volume.encoded?.failureDomain
                 || ShardRatio(parsing: ratio ?? present) != ShardRatio(parsing: present)
         }
 
@@ -174,6 +197,7 @@ extension VolumeAdmin {
                     guard (volume.ratio != nil) == (kind == .encode) else {
                         throw CommandFailure("not \(kind)d: it has \(text); see `weed jobs \(id)`")
                     }
+                    if domain != nil, volume.failureDomain != domain { throw Coding.outdatedLeader }
                     return Coding.adding(job?.remark, to: text)
                 }
             }

@@ -1,3 +1,4 @@
+internal import Cluster
 internal import ClusterClient
 internal import Flags
 internal import Model
@@ -86,7 +87,7 @@ enum VolumeAdmin {
         private static func table(_ volumes: [ListedVolume]) -> String {
             var table = TextTable(
                 "VOLUME#", "COLLECTION", "REPLICATION", "TTL", "FILES#", "SIZE#", "GARBAGE#",
-                "REPLICAS", "SHARDS", "STATE")
+                "REPLICAS", "SHARDS", "SURVIVES", "STATE")
             for volume in volumes {
                 let info = volume.info
                 let holders = "on \(Quantity.count(volume.shardHolders.count, "server"))"
@@ -97,17 +98,21 @@ enum VolumeAdmin {
                     // Servers report neither the settings nor the files of these volumes.
                     table.add(
                         "\(volume.id)", info.collection, "", "", "", "", "",
-                        volume.unserved?.place ?? "", volume.unserved == nil ? holders : "", state)
+                        volume.unserved?.place ?? "", volume.unserved == nil ? holders : "", "",
+                        state)
                     continue
                 }
                 table.add(
-                    "\(volume.id)", info.collection, "\(info.replication)", "\(info.ttl)",
+                    "\(volume.id)", info.collection,
+                    volume.encoded?.decodedReplication ?? "\(info.replication)", "\(info.ttl)",
                     "\(volume.files)", Quantity.size(info.size),
-                    Quantity.size(info.deletedByteCount),
+                    Quantity.size(volume.shownGarbage),
                     volume.replicas.map(\.node.http).joined(separator: ", "),
-                    volume.encoded?.ratio.map { "\($0) \(holders)" } ?? "", state)
+                    volume.encoded?.ratio.map { "\($0) \(holders)" } ?? "",
+                    volume.encoded?.survives?.description ?? "", state)
             }
             table.omitIfBlank("SHARDS")
+            table.omitIfBlank("SURVIVES")
             return table.text
         }
 
@@ -122,6 +127,11 @@ enum VolumeAdmin {
 }
 
 extension ListedVolume {
+    /// The garbage without the 32-byte record that ends every thin replica, which no vacuum removes.
+    fileprivate var shownGarbage: UInt64 {
+        info.deletedByteCount - (encoded == nil ? 0 : min(32, info.deletedByteCount))
+    }
+
     fileprivate func write(to json: inout JSONWriter) {
         let info = info
         json.object {
@@ -155,6 +165,8 @@ extension CatalogVolume {
     fileprivate func writeShards(to json: inout JSONWriter) {
         if let ratio { json.field("ratio", ratio) }
         if let decodedReplication { json.field("decodedReplication", decodedReplication) }
+        if let failureDomain { json.field("failureDomain", failureDomain) }
+        if let survives { json.object("survives", survives.write) }
         json.field("diskBytes", diskSize)
         json.field("missingShards", missingShards.count)
         json.array("shards") { list in

@@ -67,6 +67,7 @@ struct StoreFlags {
     let dir: String?
     let dataCenter: String
     let rack: String
+    let hostID: String
     let idleTimeout: Int
     let sync: SyncChoice
 
@@ -77,6 +78,10 @@ struct StoreFlags {
         dataCenter = flags.value(
             "dataCenter", default: "", "This server's data center.")
         rack = flags.value("rack", default: "", "This server's rack.")
+        hostID = flags.value(
+            "hostId", default: "",
+            "This server's machine, if servers that share it have different addresses. Default: -ip."
+        )
         idleTimeout = flags.value(
             "idleTimeout", default: 30,
             "Seconds that a connection may be idle, or a download paused.")

@@ -182,6 +182,7 @@ struct VolumeSettings: Sendable {
     var sync: SyncChoice
     var dataCenter: String
     var rack: String
+    var hostID: String
     var masters: MasterList
     /// How long to keep serving after leaving the cluster at shutdown.
     var preStopSeconds: Int
@@ -240,6 +241,7 @@ struct VolumeSettings: Sendable {
         sync = store.sync
         dataCenter = store.dataCenter
         rack = store.rack
+        hostID = store.hostID
         self.masters = masters
         preStopSeconds = try Checked.seconds(
             flags.preStopSeconds, "\(prefix)preStopSeconds", 0...3600)

@@ -223,6 +223,7 @@ extension VolumeConfiguration {
         grpcPort = settings.ports.grpc
         dataCenter = settings.dataCenter
         rack = settings.rack
+        hostID = settings.hostID
         scrubPeriodSeconds = settings.scrubPeriodSeconds
         imageWorkers = settings.images.workers
         fixesOrientation = settings.images.fixesOrientation

@@ -1,0 +1,118 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Plans the job that turns an encoded volume into a plain one.
+struct DecodingPlanner<Map: ClusterMap> {
+    let planner: Planner<Map>
+    let set: ReplicaSet
+
+    /// The setting that the volume gets back.
+    private var replication: ReplicaPlacement {
+        self.set.row.encodings.plainReplication ?? self.set.row.replication
+    }
+
+    func decode(force: Bool) throws(Obstacle) -> Job {
+        guard set.isEncoded || set.row.encodings.plainReplication != nil else {
+            var job = Job(.decode, set, [])
+            job.remark = "it is not encoded"
+            return job
+        }
+        if force, !set.bases.allSatisfy(\.isComplete) { return try decodeWithLoss() }
+        try planner.requireRebasable(set)
+        let rewrites = RewritePlanner(planner: planner, set: set, isTemporary: false)
+        let sites = set.members.compactMap { rewrites.sites(for: $0).first }
+        guard let enough = [sites.filter(\.isInPlace), sites].first(where: areEnough) else {
+            return try moveToOtherServer(beside: sites, rewrites)
+        }
+        let staying = choose(among: enough.compactMap(\.member))
+        for base in staying.compactMap(\.base) where !force {
+            try ShardPlanner(planner: planner, set: set).requireReadable(
+                ShardSet(base, among: set.shards))
+        }
+        let keys = staying.map(\.server.key)
+        if let site = enough.first(where: { !$0.isInPlace && keys.contains($0.server.key) }) {
+            return rewrites.move(to: site, spare: [], .decode, then: .decoding)
+        }
+        return job(rebasing: staying, force: force, then: completion(keeping: staying))
+    }
+
+    /// Plans to give up the files that the shards cannot supply.
+    private func decodeWithLoss() throws(Obstacle) -> Job {
+        guard !planner.conditions.isWarmingUp else { throw Planner<Map>.warmingUp }
+        if set.responsive.isEmpty { try planner.requireRebasable(set) }
+        // Those that stay heal from those that go, which must then know which files they lack.
+        let rewrites = RewritePlanner(planner: planner, set: set, isTemporary: true)
+        for member in set.responsive
+        where member.base != nil && rewrites.sites(for: member).first?.isInPlace != true {
+            throw rewrites.shortage(
+                for: "a full replica, beside the thin one on \(member.server.url),")
+        }
+        // Members without a base may be unable to reconcile. Once they are full they can, and the
+        // checker completes the decode.
+        let canComplete = (try? planner.requireRebasable(set)) != nil
+        let rest = canComplete ? completion(keeping: choose(among: set.members)) : []
+        return job(rebasing: set.responsive, force: true, then: rest)
+    }
+
+    private func areEnough(_ sites: [RewriteSite]) -> Bool {
+        sites.count == set.members.count
+            || replication.fit(sites.map(\.server.location)) == replication.copies
+    }
+
+    /// Plans to move a thin replica that has no room to a server that has.
+    private func moveToOtherServer(beside sites: [RewriteSite], _ rewrites: RewritePlanner<Map>)
+        throws(Obstacle) -> Job
+    {
+        let (held, others) = (sites.map(\.server.location), rewrites.otherServers)
+        let all = held + others.map(\.server.location)
+        let main = all.filter { replication.fit(all, main: $0) == replication.copies }
+            .max { replication.fit(held, main: $0) < replication.fit(held, main: $1) }
+        guard let main,
+            let site = others.first(where: {
+                replication.fit(held + [$0.server.location], main: main)
+                    > replication.fit(held, main: main)
+            })
+        else {
+            throw rewrites.shortage(
+                for: "\(Quantity.count(replication.copies, "full replica")) (\(replication))")
+        }
+        let spare = set.members.filter { member in !sites.contains { $0.server === member.server } }
+        return rewrites.move(to: site, spare: spare, .decode, then: .decoding)
+    }
+
+    /// Returns the members that stay; those that are full already go last.
+    private func choose(among members: [ObservedReplica]) -> [ObservedReplica] {
+        var staying = members
+        while staying.count > replication.copies {
+            let least = planner.leastUseful(staying, replication)
+            let surplus = ([least] + staying).first { $0.base != nil } ?? least
+            staying.removeAll { $0.directory == surplus.directory }
+        }
+        return staying
+    }
+
+    /// Returns the steps that drop the other members and the shards.
+    private func completion(keeping staying: [ObservedReplica]) -> [Step] {
+        let drop = set.members.map(\.directory).filter { !staying.map(\.directory).contains($0) }
+        var change = MemberChange(drop: drop, replication: replication)
+        change.transition = .toPlain
+        change.retire = set.row.encodings.listed.map(\.encoding.id).filter {
+            !set.isUsedByOutsider($0, planner.scheduler.notes[set.id])
+        }
+        let removals: [Step] = drop.map { .remove($0, .proof) } + [.erasure(.removeRetired)]
+        return [.verify(without: drop), .reconfigure(change)] + removals
+    }
+
+    private func job(rebasing members: [ObservedReplica], force: Bool, then rest: [Step]) -> Job {
+        let thin = members.filter { $0.base != nil }
+        let rebases = thin.map { Step.erasure(.rebase($0.directory, .full(acceptsLoss: force))) }
+        var job = Job(.decode, set, rebases + rest, load: .compaction)
+        job.claims = thin.map {
+            RoomClaim($0.rewrittenSize, on: $0.server.key, in: $0.directory, for: set)
+        }
+        if !rest.isEmpty { job.replication = replication }
+        if force { job.expectedShards = set.bases.flatMap(\.sources) }
+        return job
+    }
+}

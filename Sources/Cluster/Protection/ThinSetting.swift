@@ -1,0 +1,91 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Chooses the replication setting with which thin replicas survive whatever their shards survive.
+struct ThinSetting {
+    /// The numbers of thin replicas that the leader chooses if it has the servers.
+    static let usualCopies = 3...5
+
+    private let current: ReplicaPlacement
+    /// The setting that the operator has asked for, which every choice covers.
+    private let asked: ReplicaPlacement
+    private let domain: FailureDomain
+    private let shards: Protection
+
+    init(_ row: VolumeRow, shards: Protection, domain: FailureDomain? = nil) {
+        let plain = row.encodings.plainReplication ?? row.replication
+        (current, asked) = (
+            row.replication, row.replication.covers(plain) ? plain : row.replication
+        )
+        (self.shards, self.domain) = (shards, domain ?? row.encodings.domain)
+    }
+
+    private var neededCopies: Int {
+        min(max(shards.servers, 1) + 1, ThinSetting.usualCopies.upperBound)
+    }
+
+    /// Returns how far a setting lags behind the shards, the most important measure first.
+    ///
+    /// The first two measures are promised: the failure domain, and the number of servers.
+    private func shortfall(of setting: ReplicaPlacement) -> [Int] {
+        let (centers, racks) = (Int(setting.otherDataCenters), Int(setting.otherRacks))
+        return [
+            FailureDomain(setting) < domain ? 1 : 0, neededCopies - setting.copies,
+            min(shards.dataCenters, 1) - centers,
+            min(shards.racks, neededCopies - 1) - centers - racks,
+        ].map { max(0, $0) }
+    }
+
+    /// Whether no setting could protect the volume better, which needs no look at the servers.
+    var isSufficient: Bool { shortfall(of: current).allSatisfy { $0 == 0 } }
+
+    func isStronger(_ setting: ReplicaPlacement) -> Bool {
+        shortfall(of: setting).lexicographicallyPrecedes(shortfall(of: current))
+    }
+
+    /// Returns whether `setting` keeps fewer promises than `other`.
+    func isWeaker(_ setting: ReplicaPlacement, than other: ReplicaPlacement) -> Bool {
+        shortfall(of: other).prefix(2).lexicographicallyPrecedes(shortfall(of: setting).prefix(2))
+    }
+
+    /// Returns the strongest setting that the servers can satisfy, with as few moves as possible.
+    func best(members: [Location], others: [Location]) -> ReplicaPlacement? {
+        let most = max(neededCopies, ThinSetting.usualCopies.lowerBound, current.copies)
+        let settings = (1...UInt8.max).map(ReplicaPlacement.init(stored:)).filter {
+            $0.copies <= most && $0.covers(asked)
+        }
+        var best: (rank: [Int], setting: ReplicaPlacement)?
+        for main in Set(members + others) {
+            let (all, held) = (
+                Neighborhood(of: main, members + others), Neighborhood(of: main, members)
+            )
+            for setting in settings where setting.fit(all) == setting.copies {
+                let changes = setting == current ? 0 : 1
+                let rank =
+                    shortfall(of: setting) + [
+                        -setting.copies, -setting.fit(held), changes, -Int(setting.stored),
+                    ]
+                if best.map({ rank.lexicographicallyPrecedes($0.rank) }) ?? true {
+                    best = (rank, setting)
+                }
+            }
+        }
+        return best?.setting
+    }
+}
+
+extension ReplicaSet {
+    /// Whether the thin replicas survive less than the shards, although their holders allow more.
+    var hasTooFewThinReplicas: Bool {
+        guard let base, base.isComplete, !members.isEmpty else { return false }
+        let choice = ThinSetting(row, shards: base.protection)
+        guard !choice.isSufficient else { return false }
+        var others: [ServerKey: Location] = [:]
+        for shard in base.intact { others[shard.server.key] = shard.server.location }
+        for member in members { others[member.server.key] = nil }
+        let best = choice.best(
+            members: members.map(\.server.location), others: Array(others.values))
+        return best.map { choice.isWeaker(row.replication, than: $0) } ?? false
+    }
+}

@@ -1,0 +1,118 @@
+internal import Allocation
+package import Model
+package import ReplicaControl
+
+/// The space of one data directory, as its server last reported it.
+package struct DiskRoom: Sendable, Hashable {
+    /// The directory, or `nil` for all directories of a server that reports only their sum.
+    package let directory: DirectoryID?
+    package var space: DirectoryRoom
+    package let freeSlots: Int
+    /// The total size of the directory's replicas and shards.
+    package let usedBytes: UInt64
+
+    package init(
+        _ directory: DirectoryID?, _ space: DirectoryRoom, freeSlots: Int, usedBytes: UInt64
+    ) {
+        (self.directory, self.space) = (directory, space)
+        (self.freeSlots, self.usedBytes) = (freeSlots, usedBytes)
+    }
+}
+
+/// What a server can still store on one type of disk; every planner asks this type.
+struct Room {
+    let server: ConnectedServer
+    private(set) var disks: [DiskRoom]
+
+    init(of server: ConnectedServer, diskType: String, _ planner: Planner<some ClusterMap>) {
+        (self.server, disks) = (server, planner.map.disks(of: server.key, diskType: diskType))
+        for (index, disk) in disks.enumerated() {
+            // The server learns of a drain only with the next response to a heartbeat.
+            guard let id = disk.directory, planner.map.isDrained(id, of: server) else { continue }
+            disks[index].space.isOpen = false
+        }
+        for claim in planner.scheduler.claims.on(server.key, now: planner.conditions.now)
+        where claim.diskType == diskType {
+            // A measurement may or may not include a claim, and the job may free as much again.
+            if planner.awaitsOtherJobs { giveBack(claim) } else { take(claim) }
+        }
+    }
+
+    /// Deducts a claim; one without a directory goes where there is most room.
+    mutating func take(_ claim: RoomClaim) {
+        let system = (claim.directory.flatMap(disk) ?? roomiest(needsSlot: false))?.space.fileSystem
+        for index in disks.indices where disks[index].space.fileSystem == system {
+            disks[index].space.usableBytes -= min(claim.bytes, disks[index].space.usableBytes)
+            disks[index].space.freeBytes -= min(claim.bytes, disks[index].space.freeBytes)
+        }
+    }
+
+    private mutating func giveBack(_ claim: RoomClaim) {
+        for index in disks.indices {
+            disks[index].space.usableBytes &+= claim.bytes
+            disks[index].space.freeBytes &+= claim.bytes
+        }
+    }
+
+    func disk(_ directory: DirectoryID) -> DiskRoom? {
+        disks.first { $0.directory ?? directory == directory }
+    }
+
+    /// Returns the directory that has the most room for a new replica.
+    func roomiest(needsSlot: Bool, where isAllowed: (DiskRoom) -> Bool = { _ in true }) -> DiskRoom?
+    {
+        disks.filter { $0.space.isOpen && (!needsSlot || $0.freeSlots > 0) && isAllowed($0) }
+            .max { $0.space.usableBytes < $1.space.usableBytes }
+    }
+
+    /// Returns how many files of `size` bytes fit; a file cannot span file systems.
+    func count(ofSize size: UInt64) -> Int {
+        var counts: [UInt32: UInt64] = [:]
+        for space in disks.map(\.space) where space.isOpen {
+            counts[space.fileSystem] = max(
+                counts[space.fileSystem] ?? 0, space.usableBytes / max(1, size))
+        }
+        return Int(clamping: counts.values.reduce(0, &+))
+    }
+
+    /// Returns why no directory can take `bytes`, or `nil` if one can.
+    func shortage(of bytes: UInt64, needsSlot: Bool) -> String? {
+        let found = roomiest(needsSlot: needsSlot)?.space.usableBytes ?? 0
+        guard found < max(1, bytes) else { return nil }
+        return "\(server.url) has too little free space: \(Quantity.size(bytes)) needed, "
+            + "\(Quantity.size(found)) found above its -minFreeSpace"
+    }
+}
+
+extension ObservedReplica {
+    /// An estimate of the replica's index and small files, which heartbeats do not report.
+    private var overhead: UInt64 { 1024 + 80 * min(info.fileCount, 1 << 40) }
+
+    /// The room that the replica needs on another disk.
+    var movedSize: UInt64 { min(localSize, 1 << 52) + overhead }
+    /// The room that a compacted full copy needs.
+    var rewrittenSize: UInt64 { min(liveSize, 1 << 52) + overhead }
+}
+
+extension Planner {
+    func room(on server: ConnectedServer, for set: ReplicaSet) -> Room {
+        Room(of: server, diskType: set.row.diskType, self)
+    }
+
+    /// A planner that counts on the room which other jobs may leave when they have ended.
+    var afterOtherJobs: Planner {
+        Planner(map: map, conditions: conditions, scheduler: scheduler, awaitsOtherJobs: true)
+    }
+
+    /// Plans a job, and has it wait instead of refusing it if only other jobs stand in its way.
+    func waitingForRoom<Plan>(_ plan: (Planner) throws(Obstacle) -> Plan) throws(Obstacle) -> Plan {
+        do {
+            return try plan(self)
+        } catch {
+            guard error.kind == .refused, !scheduler.claims.isEmpty,
+                (try? plan(afterOtherJobs)) != nil
+            else { throw error }
+            throw Obstacle.queue("other jobs are using the disk space that it needs")
+        }
+    }
+}

@@ -1,0 +1,61 @@
+internal import Allocation
+internal import Model
+
+/// Disk space that a job is going to fill.
+struct RoomClaim: Sendable {
+    let server: ServerKey
+    let diskType: String
+    /// The directory, or `nil` if the server chooses it.
+    let directory: DirectoryID?
+    let bytes: UInt64
+
+    init(
+        _ bytes: UInt64, on server: ServerKey, in directory: DirectoryID? = nil, for set: ReplicaSet
+    ) {
+        (self.server, diskType, self.directory, self.bytes) = (
+            server, set.row.diskType, directory, bytes
+        )
+    }
+}
+
+/// The claims of running jobs, and of ended jobs whose effect heartbeats may not show yet.
+struct RoomClaims: Sendable {
+    /// Servers measure their disks every second, and send a heartbeat at least every five.
+    private static let reportDelay = Duration.seconds(7)
+
+    private struct Entry {
+        let volume: VolumeID
+        let claim: RoomClaim
+        var expiresAt: Duration?
+    }
+
+    private var entries: [ServerKey: [Entry]] = [:]
+
+    var isEmpty: Bool { entries.isEmpty }
+
+    func on(_ server: ServerKey, now: Duration) -> [RoomClaim] {
+        entries[server]?.filter { $0.expiresAt ?? now >= now }.map(\.claim) ?? []
+    }
+
+    mutating func add(_ job: Job) {
+        for claim in job.claims {
+            entries[claim.server, default: []].append(Entry(volume: job.volume, claim: claim))
+        }
+    }
+
+    mutating func end(_ job: Job, now: Duration) {
+        for server in Set(job.claims.map(\.server)) {
+            entries[server] = entries[server]?.map { entry in
+                guard entry.volume == job.volume, entry.expiresAt == nil else { return entry }
+                return Entry(
+                    volume: job.volume, claim: entry.claim, expiresAt: now + RoomClaims.reportDelay)
+            }
+        }
+    }
+
+    mutating func removeExpired(now: Duration) {
+        entries = entries.mapValues { $0.filter { $0.expiresAt ?? now >= now } }.filter {
+            !$1.isEmpty
+        }
+    }
+}

@@ -1,0 +1,21 @@
+/// The free space of one data directory, by the measure that its server applies to new data.
+package struct DirectoryRoom: Sendable, Hashable {
+    /// The largest size that counts, so that sums cannot overflow.
+    private static let limit: UInt64 = 1 << 52
+
+    /// A number that is equal for the directories of a server that share their space.
+    package let fileSystem: UInt32
+    /// The free bytes, all of which a compaction may borrow.
+    package var freeBytes: UInt64
+    /// The free bytes above `-minFreeSpace`.
+    package var usableBytes: UInt64
+    /// Whether the directory takes new replicas and shards.
+    package var isOpen: Bool
+
+    package init(fileSystem: UInt32, freeBytes: UInt64, usableBytes: UInt64, isOpen: Bool) {
+        (self.fileSystem, self.isOpen) = (fileSystem, isOpen)
+        (self.freeBytes, self.usableBytes) = (
+            min(freeBytes, Self.limit), min(usableBytes, Self.limit)
+        )
+    }
+}
