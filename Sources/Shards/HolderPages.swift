@@ -26,6 +26,8 @@ final class HolderPages: PageSource {
     private let locations: [ShardLocation]
     private let access: ShardAccess
     private let isPatient: Bool
+    /// Whether the pages are for a job of the leader rather than for a client.
+    var isMaintenance = false
     private var unreachable: [PeerAddress] = []
     /// The last error of each shard.
     private var errors: [Int: String] = [:]
@@ -153,7 +155,9 @@ final class HolderPages: PageSource {
                 let read = ShardRead(
                     volume: format.volume, encoding: format.encoding, number: request.shard,
                     firstPage: request.pages.lowerBound, pageCount: request.pages.count)
-                round.append((index, ShardFetch(server: server, read: read)))
+                var fetch = ShardFetch(server: server, read: read)
+                fetch.isMaintenance = isMaintenance
+                round.append((index, fetch))
                 break
             }
         }

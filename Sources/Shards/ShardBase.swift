@@ -83,6 +83,7 @@ struct ShardBase: BaseSource {
         isPatient: Bool = false
     ) throws(BaseError) -> R {
         let pages = HolderPages(format, at: locations, access, isPatient: isPatient)
+        if case .listed = origin { pages.isMaintenance = true }
         var reader = ShardReader(format, from: pages)
         defer {
             if !pages.failedShards.isEmpty {

@@ -38,6 +38,8 @@ package struct ShardRead: Sendable, Hashable {
 package struct ShardFetch: Sendable, Hashable {
     package var server: PeerAddress
     package var read: ShardRead
+    /// Whether no client waits for the pages, so that the holder's maintenance rate applies.
+    package var isMaintenance = false
 
     package init(server: PeerAddress, read: ShardRead) {
         self.server = server

@@ -35,6 +35,16 @@ public final class MaintenanceBudget: Sendable {
         self.requests.withLock { $0 = requests }
     }
 
+    /// Counts `bytes` that were read for another server, and returns how long that one is to pause.
+    ///
+    /// The pause covers only earlier work, so that it does not add to the reader's own rate limit.
+    package func charge(served bytes: Int) -> Duration {
+        let now = ContinuousClock.now
+        let due = state.withLock { $0.settled } ?? now
+        _ = settle(bytes, took: .zero, now: now)
+        return max(.zero, due - now)
+    }
+
     /// Counts `bytes` of work that took `time` against the limit, and returns when to continue.
     func settle(
         _ bytes: Int, took time: Duration, now: ContinuousClock.Instant

@@ -1,3 +1,4 @@
+import Glibc
 import Model
 import Needles
 import Platform
@@ -5,6 +6,7 @@ import RPC
 import ReplicaControl
 import Shards
 import Replication
+import Synchronization
 import WireMessages
 
 /// The volumes, disks, clocks and network that a server's ``ShardHost`` runs on.
@@ -17,6 +19,8 @@ struct ServerShardEnvironment: ShardEnvironment {
     /// How long a page may take if there is no other way to get it.
     private static let patientTimeout = Duration.seconds(10)
     private static let lookupTimeout = Duration.seconds(2)
+    /// The longest pause that a holder can ask for, which bounds the delay of a cancellation.
+    private static let longestPauseMicroseconds: UInt64 = 5_000_000
 
     let server: ServerEnvironment
     let replicas: ReplicaHost
@@ -38,10 +42,16 @@ struct ServerShardEnvironment: ShardEnvironment {
     func fetch(_ fetches: [ShardFetch], isPatient: Bool) -> [ShardReadBatch.Outcome] {
         let timeout = isPatient ? Self.patientTimeout : Self.quickTimeout
         let outcomes = AwaitedValues<ShardReadBatch.Outcome>(count: fetches.count)
+        let pause = Atomic<UInt64>(0)
+        defer {
+            let microseconds = min(pause.load(ordering: .relaxed), Self.longestPauseMicroseconds)
+            if microseconds > 0 { usleep(UInt32(microseconds)) }
+        }
         for batch in ShardReadBatch.grouping(fetches) {
             server.channels.send(
                 batch.server, timeout: timeout, VolumeServerPb_Shards.readShards, batch.request
             ) { result in
+                pause.max((try? result.get().pauseMicroseconds) ?? 0, ordering: .relaxed)
                 for (index, position) in batch.positions.enumerated() {
                     outcomes.set(batch.outcome(index, of: result), at: position)
                 }

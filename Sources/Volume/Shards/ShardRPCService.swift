@@ -1,4 +1,5 @@
 import Model
+import Needles
 import Platform
 import RPC
 import ReplicaControl
@@ -24,7 +25,7 @@ struct ShardRPCService: Sendable {
         var fast = FastPath()
         fast.add(Methods.readShards, requestBytes: ShardReadBatch.requestBytes) {
             [host = shards.host] request, _ in
-            guard let reads = try? request.reads() else { return nil }
+            guard !request.isMaintenance, let reads = try? request.reads() else { return nil }
             var response = VolumeServerPb_ReadShardsResponse()
             for read in reads {
                 guard let pages = host.readCached(read) else { return nil }
@@ -42,6 +43,12 @@ struct ShardRPCService: Sendable {
         for read in try request.reads() {
             try Task.checkCancellation()
             response.append(await shards.read(read))
+        }
+        if request.isMaintenance {
+            // The caller pauses, because a late response would make this holder seem to hang.
+            let pause = shards.maintenance.charge(
+                served: response.pages.reduce(0) { $0 + $1.count })
+            response.pauseMicroseconds = UInt64(pause / .microseconds(1))
         }
         return response
     }

@@ -23,6 +23,7 @@ struct ShardReadBatch: Sendable {
     private init(like fetch: ShardFetch) {
         (server, encoding) = (fetch.server, fetch.read.encoding.id)
         (request.volumeID, request.encoding) = (fetch.read.volume, fetch.read.encoding.bytes)
+        request.isMaintenance = fetch.isMaintenance
     }
 
     /// Packs fetches into as few calls as the limits allow.

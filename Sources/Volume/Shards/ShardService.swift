@@ -53,6 +53,8 @@ final class ShardService: Sendable {
             maintenance: directories.store.maintenance, logger: logger)
     }
 
+    var maintenance: MaintenanceBudget { directories.store.maintenance }
+
     private var usableDirectories: [Int] {
         directories.all.indices.filter { !directories.store.directoryIDs[$0].isEmpty }
     }

@@ -224,6 +224,7 @@ public struct VolumeServerPb_ReadShardsRequest: WireMessage {
     public var volumeID: UInt32 = 0
     public var encoding: [UInt8] = []
     public var runs: [VolumeServerPb_ReadShardsRequest.Run] = []
+    public var isMaintenance = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -231,6 +232,7 @@ public struct VolumeServerPb_ReadShardsRequest: WireMessage {
         case 1: try reader.read(&volumeID)
         case 2: try reader.read(&encoding)
         case 3: try reader.read(&runs)
+        case 4: try reader.read(&isMaintenance)
         default: reader.keep()
         }
     }
@@ -238,6 +240,7 @@ public struct VolumeServerPb_ReadShardsRequest: WireMessage {
         writer.write(1, volumeID)
         writer.write(2, encoding)
         writer.write(3, runs)
+        writer.write(4, isMaintenance)
     }
 }
 
@@ -266,18 +269,21 @@ public struct VolumeServerPb_ReadShardsResponse: WireMessage {
 
     public var pages: [[UInt8]] = []
     public var failures: [VolumeServerPb_ReadShardsResponse.Failure] = []
+    public var pauseMicroseconds: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
         switch field {
         case 1: try reader.read(&pages)
         case 2: try reader.read(&failures)
+        case 3: try reader.read(&pauseMicroseconds)
         default: reader.keep()
         }
     }
     public func write(to writer: inout WireWriter) {
         writer.write(1, pages)
         writer.write(2, failures)
+        writer.write(3, pauseMicroseconds)
     }
 }
 

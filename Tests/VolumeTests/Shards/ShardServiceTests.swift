@@ -105,6 +105,27 @@ import WireMessages
         }
     }
 
+    @Test("A rebuild obeys the maintenance rate of the holders, and a client's read does not")
+    func holderRate() async throws {
+        try await ShardFixture.run {
+            $0.store.maintenanceBytesPerSecond = 10_000_000
+        } _: { fixture in
+            let content = try await fixture.put(file, bytes: 20_000)
+            let encoding = try await fixture.encode()
+            let budget = fixture.cluster[1].service.store.maintenance
+            let write = ShardWrite(
+                volume: VolumeName(collection: "cold", id: 3), diskType: "", encoding: encoding,
+                source: .shards([ShardLocation(number: 0, server: fixture.peer(1).address)]),
+                targets: [ShardLocation(number: 0, server: fixture.peer(0).address)])
+            _ = budget.charge(served: 10_000_000_000)
+            let began = ContinuousClock.now
+            #expect(try await fixture.cluster[0].send("GET", "/\(file)").body == content)
+            #expect(ContinuousClock.now - began < .seconds(5))
+            _ = try await fixture.peer(0).perform(.write(write)) { _ in }
+            #expect(ContinuousClock.now - began >= .seconds(5))
+        }
+    }
+
     @Test("A caller that is not admitted reads no pages, not even on the fast path")
     func permission() async throws {
         var encoding = Encoding(id: 7, ratio: .standard, startedAt: 1)
