@@ -94,7 +94,7 @@ extension HeartbeatClient {
     private func forgetClusterIfEmpty(for found: ForeignMaster) -> Bool {
         guard let report = state.withLock({ $0.report }), report.replicas.count == 0,
             report.openingVolumes.isEmpty, report.heldVolumes.isEmpty,
-            report.directoryProblems.isEmpty, report.closedDirectories.isEmpty,
+            report.problems.isEmpty, report.closedDirectories.isEmpty,
             report.shards.count == 0, report.unconvertedShards.isEmpty
         else { return false }
         logger.notice(
@@ -163,7 +163,7 @@ extension HeartbeatClient {
         }
         let master = look.leader ?? found.master
         // Do not disclose volumes or disks to a foreign cluster.
-        (report.volumes, report.diskSpace, report.directoryProblems) = ([], [:], [:])
+        (report.volumes, report.diskSpace, report.problems) = ([], [:], [])
         (report.shards, report.unconvertedShards) = (ShardTable(), [])
         let id = memory.topologyID
         var composer = HeartbeatComposer(

@@ -21,7 +21,7 @@ struct HeartbeatComposer {
     var hasClusterID: Bool
     private var sentVolumes = ReplicaTable()
     private var sentSlots: [DirectorySlots] = []
-    private var sentProblems: [String: String] = [:]
+    private var sentProblems: [DirectoryProblem] = []
     private var sentPeerFailures: [String: String] = [:]
     private var sentKeyHashes: [UInt32] = []
     private var sentFailedReload = false
@@ -72,7 +72,7 @@ struct HeartbeatComposer {
     private mutating func summary(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat
     {
         sentSlots = report.directorySlots
-        sentProblems = report.directoryProblems
+        sentProblems = report.problems
         sentPeerFailures = report.peerFailures
         sentKeyHashes = report.keyHashes
         sentFailedReload = report.hasFailedReload
@@ -117,7 +117,7 @@ struct HeartbeatComposer {
             $0.version = report.stateVersion
         }
         message.topologyID = topologyID
-        message.directoryProblems = report.directoryProblems
+        message.reportedProblems = report.problems
         message.peerFailures = report.peerFailures
         message.keyMarks = report.keyHashes
         message.isReloadFailing = report.hasFailedReload
@@ -127,7 +127,7 @@ struct HeartbeatComposer {
     }
 
     private func hasNewSummary(_ report: ServerReport) -> Bool {
-        report.directorySlots != sentSlots || report.directoryProblems != sentProblems
+        report.directorySlots != sentSlots || report.problems != sentProblems
             || report.stateVersion != sentState || report.heldVolumes != sentHeld
             || report.closedDirectories != sentClosed || report.peerFailures != sentPeerFailures
             || report.keyHashes != sentKeyHashes || report.hasFailedReload != sentFailedReload

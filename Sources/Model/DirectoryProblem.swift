@@ -1,28 +1,73 @@
-/// Builds and classifies the messages in which a volume server reports directory problems.
+/// A problem that a volume server reports for one of its data directories.
 ///
-/// Heartbeats carry them as text, and the master acts on key phrases. Those phrases are therefore
-/// part of the protocol, and must be written and matched only here.
-package enum DirectoryProblem {
-    private static let unusablePrefix = "not used"
-    private static let notServed = "not served"
-    private static let unavailable = "is unavailable"
-    private static let separator = "; "
+/// Masters act on ``kind``, and only show ``text``. Releases up to 0.3 exchange nothing but texts,
+/// and their masters look for the phrases that ``LegacyError`` lists, so the texts must keep those.
+package struct DirectoryProblem: Sendable, Equatable {
+    /// What is wrong; the numbers are those in heartbeats.
+    package enum Kind: UInt32, Sendable, CaseIterable {
+        /// Only a later release knows the problem.
+        case unknown = 0
+        /// The directory could not be opened.
+        case unusable = 1
+        /// The directory takes no writes, because its disk is full, read-only or stalled.
+        case unwritable = 2
+        /// Volumes are in a form that only SeaweedFS serves.
+        case unsupported = 3
+        /// Volumes could not be opened.
+        case unopenable = 4
+        /// Volumes are served from another directory of the server.
+        case duplicates = 5
+        /// Volumes that were in the directory are gone.
+        case missing = 6
+        /// Volumes are served, but their files are damaged or unlinked.
+        case damaged = 7
+        /// Replicas were deleted, but their files could not be removed.
+        case undeleted = 8
+    }
+
+    package let kind: Kind
+    /// The path of the directory.
+    package let directory: String
+    package let text: String
+    /// The affected volumes, which are listed only for ``Kind/undeleted``.
+    package let volumes: [VolumeID]
+
+    package init(_ kind: Kind, in directory: String, _ text: String, volumes: [VolumeID] = []) {
+        (self.kind, self.directory, self.text, self.volumes) = (kind, directory, text, volumes)
+    }
+
+    /// Whether the directory may hold needed data that the server does not serve.
+    package var hidesContent: Bool {
+        switch kind {
+        case .unknown, .unusable, .unsupported, .unopenable, .duplicates: true
+        case .unwritable, .missing, .damaged, .undeleted: false
+        }
+    }
+
+    /// Whether the problem is with the files of single volumes, and not with the directory.
+    package var isOfVolumes: Bool { [.unopenable, .damaged, .undeleted].contains(kind) }
+
+    /// The label under which the text is shown, and sent to earlier releases.
+    package var place: String {
+        if kind == .duplicates { return ProblemPlace.duplicates(in: directory) }
+        return isOfVolumes ? ProblemPlace.volumes(in: directory) : directory
+    }
 
     package static func unusable(_ reason: String) -> String {
-        "\(unusablePrefix), and its volumes are \(notServed): \(reason); restart the server once that is fixed"
+        "not used, and its volumes are not served: \(reason); restart the server once that is fixed"
     }
 
     package static func unsupported(volumes: String) -> String {
-        "\(notServed), as erasure-coded or in a remote tier: volumes \(volumes)"
+        "not served, as erasure-coded or in a remote tier: volumes \(volumes)"
     }
 
     package static func unopenable(_ id: VolumeID, _ reason: String) -> String {
-        "volume \(id) \(unavailable): \(reason)"
+        "volume \(id) is unavailable: \(reason)"
     }
 
     /// Returns the message for `files` that duplicate volumes which the server already has.
     package static func duplicates(files: String) -> String {
-        "\(notServed), because the server has another copy of the volume: \(files)"
+        "not served, because the server has another copy of the volume: \(files)"
     }
 
     package static func missing(volumes: String, in path: String) -> String {
@@ -31,21 +76,16 @@ package enum DirectoryProblem {
             + "weed volume forget or, if the masters keep no catalog, remove "
             + "\(path)/\(DirectoryRecord.missingListName)"
     }
+}
 
-    /// Returns whether a problem message implies that the server has volumes which it does not
-    /// serve.
-    ///
-    /// `place` is the key under which the heartbeat carried the message; see ``ProblemPlace``.
-    package static func hidesContent(_ report: String, at place: String) -> Bool {
-        report.hasPrefix(unusablePrefix) || report.contains(notServed)
-            || report.contains(unavailable)
-            // Release 0.1 uses this phrase for a volume that it cannot open.
-            || report.contains("cannot be used") && ProblemPlace.isVolumes(place)
+extension [DirectoryProblem] {
+    /// Creates problems of one kind from texts by directory, in a stable order.
+    package init(_ kind: DirectoryProblem.Kind, _ texts: [String: String]) {
+        self = texts.sorted(by: <).map { DirectoryProblem(kind, in: $0.key, $0.value) }
     }
 
-    /// Returns `report` without a trailing ``missing(volumes:in:)`` message.
-    package static func withoutMissingVolumes(_ report: String) -> String {
-        guard report.hasSuffix(DirectoryRecord.missingListName) else { return report }
-        return report.split(separator: separator).dropLast(2).joined(separator: separator)
+    /// The joined texts for each ``DirectoryProblem/place``.
+    package var texts: [String: String] {
+        Dictionary(map { ($0.place, $0.text) }) { "\($0); \($1)" }
     }
 }

@@ -8,6 +8,11 @@ package enum LegacyError {
         "the file is being changed through another server, try again"
     /// SeaweedFS's response to a delete with the wrong cookie.
     package static let wrongCookie = "File Random Cookie does not match."
+    /// Phrases that SeaweedFS's protocol has instead of codes, so weed's messages must contain them.
+    package static let missingVolume = "volume not found", lockHeld = "already locked by"
+    package static let warmingUp = "warming up", temporaryOutage = "temporarily unavailable"
+
+    package static func isLockRefusal(_ text: String) -> Bool { text.contains(lockHeld) }
 
     package static func isConcurrentChange(_ text: String) -> Bool { text == concurrentChange }
 
@@ -19,7 +24,7 @@ package enum LegacyError {
     }
 
     package static func isMissingVolume(_ text: String) -> Bool {
-        text.contains("volume not found")
+        text.contains(missingVolume)
     }
 
     package static func isDeletedFile(_ text: String) -> Bool { text.contains("already deleted") }
@@ -31,7 +36,7 @@ package enum LegacyError {
 
     /// Whether a failed volume lookup is worth retrying, as opposed to the volume not existing.
     package static func isTemporaryLookupFailure(_ text: String) -> Bool {
-        ["warming up", "temporarily unavailable"].contains(where: text.contains)
+        [warmingUp, temporaryOutage].contains(where: text.contains)
     }
 
     /// Whether `reason` says that a replica was made read-only on purpose, not by a fault.
@@ -41,6 +46,41 @@ package enum LegacyError {
     package static func isReadOnlyMark(_ reason: String) -> Bool {
         reason.hasPrefix("marked read") || reason.hasSuffix(" sets readOnly")
             || reason == "reported read only by its server"
+    }
+
+    /// Classifies the texts, by place, in which releases up to 0.3 report their directories.
+    package static func problems(_ texts: [String: String]) -> [DirectoryProblem] {
+        texts.sorted(by: <).flatMap { place, text -> [DirectoryProblem] in
+            if ProblemPlace.isDuplicates(place) {
+                let path = place.trimmingPrefix(ProblemPlace.duplicates(in: ""))
+                return [DirectoryProblem(.duplicates, in: String(path), text)]
+            }
+            let hidesContent = hidesContent(text, at: place)
+            if ProblemPlace.isVolumes(place) {
+                let path = String(place.trimmingPrefix(ProblemPlace.volumes(in: "")))
+                return [DirectoryProblem(hidesContent ? .unopenable : .damaged, in: path, text)]
+            }
+            let rest = withoutMissingVolumes(text)
+            let missing = String(text.dropFirst(rest.count).trimmingPrefix("; "))
+            return [
+                DirectoryProblem(hidesContent ? .unusable : .unwritable, in: place, rest),
+                DirectoryProblem(.missing, in: place, missing),
+            ].filter { !$0.text.isEmpty }
+        }
+    }
+
+    /// Whether the report of a directory implies that it has volumes which are not served.
+    package static func hidesContent(_ report: String, at place: String) -> Bool {
+        report.hasPrefix("not used") || report.contains("not served")
+            || report.contains("is unavailable")
+            // Release 0.1 uses this phrase for a volume that it cannot open.
+            || report.contains("cannot be used") && ProblemPlace.isVolumes(place)
+    }
+
+    /// Returns the report of a directory without its trailing list of missing volumes.
+    package static func withoutMissingVolumes(_ report: String) -> String {
+        guard report.hasSuffix(DirectoryRecord.missingListName) else { return report }
+        return report.split(separator: "; ").dropLast(2).joined(separator: "; ")
     }
 
     /// Whether a status message from a master of release 0.2 means that the job is queued.

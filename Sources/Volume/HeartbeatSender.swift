@@ -99,16 +99,8 @@ extension VolumeService {
             return volumes
         }
         let damage = damageProblems(of: volumes.damaged.sorted().compactMap { store.volume($0) })
-        var problems = store.unservedProblems.merging(damage) { "\($0); \($1)" }
-        problems.merge(store.duplicateProblems) { "\($0); \($1)" }
-        problems.merge(store.missingVolumeProblems) { "\($0); \($1)" }
         let findings = state.withLock { $0.heartbeatSender }?.findings.withLock { $0 }
-        problems.merge(findings ?? [:]) { "\($0); \($1)" }
         let types = configuration.store.directories.map(\.diskType)
-        for directory in statuses {
-            guard let problem = directory.problem else { continue }
-            problems[directory.path] = problem + (problems[directory.path].map { "; \($0)" } ?? "")
-        }
         var slots = zip(types, limits).map {
             DirectorySlots(diskType: $0, maxVolumes: $1)
         }
@@ -121,8 +113,11 @@ extension VolumeService {
             id: store.serverID, url: url, publicURL: publicURL,
             grpcPort: configuration.grpcPort > 0 ? configuration.grpcPort : port + 10_000,
             dataCenter: configuration.dataCenter, rack: configuration.rack,
-            directorySlots: slots, volumes: [],
-            directoryProblems: problems)
+            directorySlots: slots, volumes: [])
+        report.problems = store.problems
+        for texts in [damage, findings ?? [:]] {
+            report.problems += [DirectoryProblem](.damaged, texts)
+        }
         report.directoryIDs = store.directoryIDs
         report.directoryPaths = configuration.store.directories.map(\.path)
         report.closedDirectories = closed

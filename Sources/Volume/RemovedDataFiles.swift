@@ -78,7 +78,7 @@ extension VolumeService {
                     let lines = try? await queues.admin.run({ check.run() }),
                     let heartbeatSender = state.withLock({ $0.heartbeatSender })
                 else { return }
-                let place = ProblemPlace.volumes(in: queues.path)
+                let place = queues.path
                 let found = lines.isEmpty ? nil : lines.listed(5)
                 if heartbeatSender.findings.withLock({ exchange(&$0[place], with: found) }) != found
                 {

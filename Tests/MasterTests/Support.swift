@@ -83,7 +83,7 @@ extension Heartbeat {
             directorySlots[UInt32(number)] = slots
         }
         (volumes, problems, diskSpace) = (
-            report.volumes, report.directoryProblems, report.diskSpace
+            report.volumes, report.problems, report.diskSpace
         )
         (level, statuses, absences) = (
             report.level, report.statuses, report.absences

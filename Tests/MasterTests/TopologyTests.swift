@@ -296,7 +296,7 @@ import Testing
             var heartbeat = Heartbeat(server.report)
             heartbeat.topologyID = topologyID
             heartbeat.maxVolumes = ["": slots]
-            heartbeat.problems = slots == 0 ? ["/d": "disk full"] : [:]
+            heartbeat.problems = slots == 0 ? [.init(.unwritable, in: "/d", "disk full")] : []
             try topology.take(
                 heartbeat, from: ServerLink(connection: connection, peer: server))
         }

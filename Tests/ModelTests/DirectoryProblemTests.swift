@@ -17,16 +17,16 @@ import Testing
             "not served, as erasure-coded or in a remote tier: volumes 3",
         ]
         for report in written + released {
-            #expect(DirectoryProblem.hidesContent(report, at: "/d"))
+            #expect(LegacyError.hidesContent(report, at: "/d"))
         }
         for report in [missing, "the disk is full"] {
-            #expect(!DirectoryProblem.hidesContent(report, at: "/d"))
+            #expect(!LegacyError.hidesContent(report, at: "/d"))
         }
     }
 
     @Test func onlyTheListOfMissingVolumesIsRemoved() {
-        #expect(DirectoryProblem.withoutMissingVolumes(missing) == "")
-        #expect(DirectoryProblem.withoutMissingVolumes("it is full; \(missing)") == "it is full")
-        #expect(DirectoryProblem.withoutMissingVolumes("one; two; three") == "one; two; three")
+        #expect(LegacyError.withoutMissingVolumes(missing) == "")
+        #expect(LegacyError.withoutMissingVolumes("it is full; \(missing)") == "it is full")
+        #expect(LegacyError.withoutMissingVolumes("one; two; three") == "one; two; three")
     }
 }

@@ -65,7 +65,7 @@ import WireMessages
         }
         var hearing = Hearing(pair.master)
         var empty = report([])
-        empty.directoryProblems = [:]
+        empty.problems = []
         let shard = ShardID(volume: 1, encoding: 1, number: 0)
         if hasShard { empty.shards[shard] = ShardStatus(shard) }
         empty.level = .directives

@@ -50,10 +50,12 @@ final class Remembered: Sendable {
 }
 
 func report(_ volumes: [VolumeInfo], maxVolumes: Int = 8) -> ServerReport {
-    ServerReport(
+    var report = ServerReport(
         id: "uuid-1", url: "10.0.0.7:8080", publicURL: "files.example:80", grpcPort: 18080,
         dataCenter: "dc1", rack: "r1",
         directorySlots: [3, maxVolumes - 3].map {
             DirectorySlots(diskType: "", maxVolumes: $0)
-        }, volumes: volumes, directoryProblems: ["/d": "full"])
+        }, volumes: volumes)
+    report.problems = [DirectoryProblem(.unwritable, in: "/d", "full")]
+    return report
 }

@@ -28,7 +28,7 @@ extension AdminSession {
                 // A new leader has no lock state, and grants the lease again.
                 return .granted(try await lease(after: last, purpose))
             } catch {
-                return AdminSession.isLockRefusal("\(error)") ? .refused("\(error)") : .unanswered
+                return LegacyError.isLockRefusal("\(error)") ? .refused("\(error)") : .unanswered
             }
         }
         let result = try await held.hold(renewingEvery: AdminSession.renewal) {
@@ -70,16 +70,13 @@ extension AdminSession {
             MasterPb_Seaweed.getAdminLockStatus, .with { $0.lockName = AdminSession.lock })
         guard !status.isLocked else {
             throw AdminSession.lockFailure(
-                "\(leader.http): already locked by \(status.clientName): \(status.message)")
+                "\(leader.http): \(LegacyError.lockHeld) \(status.clientName): \(status.message)")
         }
     }
 
-    /// Returns whether an error says that the lock is held; SeaweedFS has no code for that.
-    private static func isLockRefusal(_ text: String) -> Bool { text.contains("already locked by") }
-
     /// Converts an error message to a failure, adding advice if the lock is held.
     private static func lockFailure(_ refusal: String) -> ClientFailure {
-        guard isLockRefusal(refusal) else { return ClientFailure(refusal) }
+        guard LegacyError.isLockRefusal(refusal) else { return ClientFailure(refusal) }
         // SeaweedFS's shell gives no purpose, which leaves a trailing colon.
         let text = refusal.hasSuffix(": ") ? String(refusal.dropLast(2)) : refusal
         return ClientFailure(

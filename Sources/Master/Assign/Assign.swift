@@ -73,7 +73,7 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
             "no writable volumes for \(layout), volume growth in progress"
                 + (why.map { "; the last attempt failed: \($0)" } ?? "")
         case .impossible(let layout, let why): "no writable volumes for \(layout): \(why)"
-        case .warmingUp: "master is warming up, topology is still loading"
+        case .warmingUp: "master is \(LegacyError.warmingUp), topology is still loading"
         case .overloaded(let limit):
             "\(limit) requests are already waiting for new volumes: try again"
         case .notLeader(let cause): "this master is not the leader: \(cause)"

@@ -178,7 +178,7 @@ extension MasterHandler {
         case .unavailable(let message):
             return (503, MasterHandler.unavailableRetry, refused(message))
         case .warmingUp(let seconds):
-            return (503, seconds, refused("service warming up, please retry"))
+            return (503, seconds, refused("service \(LegacyError.warmingUp), please retry"))
         }
     }
 
@@ -222,7 +222,7 @@ extension MasterHandler {
             reply.retryAfter = MasterHandler.unavailableRetry
             reply.send(request, exchange)
         case .warmingUp(let seconds):
-            var reply = Reply.error(503, "service warming up, please retry")
+            var reply = Reply.error(503, "service \(LegacyError.warmingUp), please retry")
             reply.retryAfter = seconds
             reply.send(request, exchange)
         }

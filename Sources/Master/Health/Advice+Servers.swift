@@ -61,7 +61,7 @@ extension Advice {
     }
 
     private var duplicates: HealthIssue? {
-        let lines = problems(where: ProblemPlace.isDuplicates)
+        let lines = problems { $0.kind == .duplicates }
         guard !lines.isEmpty else { return nil }
         return HealthIssue(
             .attention, "A volume server has a second copy of a volume", reasons: lines.limited,
@@ -71,9 +71,9 @@ extension Advice {
                 + "temporary one, and restart that server. To discard it, delete its files.")
     }
 
-    private func problems(where isWanted: (String) -> Bool) -> [String] {
+    private func problems(where isWanted: (DirectoryProblem) -> Bool) -> [String] {
         view.topology.sortedServers.flatMap { server in
-            server.problems.filter { isWanted($0.key) }.sorted { $0.key < $1.key }
+            server.problems.filter(isWanted).texts.sorted { $0.key < $1.key }
                 .map { "\(server.url), \($0): \($1)" }
         }
     }
@@ -90,10 +90,10 @@ extension Advice {
 
     /// Reports damaged replicas, using the server's own message if it has sent one.
     private var damage: HealthIssue? {
-        var lines = problems(where: ProblemPlace.isVolumes)
+        var lines = problems(where: \.isOfVolumes)
         let told = Set(
             view.topology.servers.values.filter {
-                $0.problems.keys.contains(where: ProblemPlace.isVolumes)
+                $0.problems.contains(where: \.isOfVolumes)
             }.map(\.url))
         for kind in [VolumeIssue.Kind.damaged, .incomplete] {
             for case let found in replicas(kind) where !told.contains(found.url) {
@@ -133,15 +133,14 @@ extension Advice {
     private var directories: HealthIssue? {
         var lines: [String] = []
         for server in view.topology.sortedServers {
-            for (path, problem) in server.problems.sorted(by: { $0.key < $1.key })
-            where !ProblemPlace.isVolumes(path) && !ProblemPlace.isDuplicates(path) {
+            let shown = server.problems.filter {
+                guard $0.kind == .missing else { return !$0.isOfVolumes && $0.kind != .duplicates }
                 // The server's message about a replaced disk lists missing volumes, which may have
                 // been repaired since. If the catalog knows the lost directory, it has current
                 // information on those volumes, so omit the list.
-                let isKnown = view.topology.remembersLostDirectory(path, at: server.url)
-                let text = isKnown ? DirectoryProblem.withoutMissingVolumes(problem) : problem
-                if !text.isEmpty { lines.append("\(server.url), \(path): \(text)") }
+                return !view.topology.remembersLostDirectory($0.directory, at: server.url)
             }
+            lines += shown.texts.sorted(by: <).map { "\(server.url), \($0): \($1)" }
         }
         guard !lines.isEmpty else { return nil }
         return HealthIssue(

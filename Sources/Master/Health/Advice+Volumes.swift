@@ -230,7 +230,7 @@ extension Advice {
 
     private var unwritable: HealthIssue? {
         // Skip causes that are already reported for the server, such as a full disk.
-        let told = Set(view.topology.servers.values.flatMap(\.problems.values))
+        let told = Set(view.topology.servers.values.flatMap(\.problems).map(\.text))
         var reasons: [(id: VolumeID, reason: String)] = []
         for (volume, issue, url) in replicas(.readOnly) + replicas(.settingsDiffer) {
             guard let info = issue.directory.flatMap(volume.set.replica(in:))?.info else {

@@ -96,9 +96,8 @@ struct Heartbeat: Sendable {
     var paths: [String] = []
     /// Whether an operator has closed the server to new volumes.
     var isInMaintenance: Bool?
-    /// Descriptions of the server's storage problems, such as a full disk or missing volumes, by
-    /// directory.
-    var problems: [String: String]?
+    /// The server's storage problems, such as a full disk or missing volumes.
+    var problems: [DirectoryProblem]?
     /// The errors in replicating to other servers, by peer address.
     var peerFailures: [String: String]?
     /// Short hashes of the server's write token keys (`TokenKeys.hashes`).

@@ -54,7 +54,7 @@ struct HeartbeatReader {
         if message.hasState { heartbeat.isInMaintenance = message.state.maintenance }
         if isFull {
             (heartbeat.problems, heartbeat.peerFailures) = (
-                message.directoryProblems, message.peerFailures
+                message.reportedProblems, message.peerFailures
             )
             heartbeat.keyHashes = message.keyMarks
             heartbeat.hasFailedReload = message.isReloadFailing

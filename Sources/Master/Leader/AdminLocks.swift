@@ -1,3 +1,5 @@
+import Model
+
 /// Named leases that admin tools hold while they change the cluster.
 ///
 /// All times are in nanoseconds, on the clock of ``now``.
@@ -82,7 +84,7 @@ enum AdminLockRefusal: Error, Sendable, Hashable, CustomStringConvertible {
 
     var description: String {
         switch self {
-        case .held(let client, let message): "already locked by \(client): \(message)"
+        case .held(let client, let message): "\(LegacyError.lockHeld) \(client): \(message)"
         case .tooMany: "the limit of \(AdminLocks.limit) admin locks is reached"
         }
     }

@@ -47,7 +47,7 @@ struct DirectoryStatus {
         json.field("VolumeIds", DirectoryStatus.ranges(ids))
         guard !server.problems.isEmpty else { return }
         json.object("Problems") {
-            for (directory, problem) in server.problems.sorted(by: <) {
+            for (directory, problem) in server.problems.texts.sorted(by: <) {
                 $0.field(directory, problem)
             }
         }

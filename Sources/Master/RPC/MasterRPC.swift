@@ -314,7 +314,7 @@ extension MasterCore {
             case .found(let places): response.locations = places.map { MasterPb_Location($0) }
             case .missing: response.error = "volume id \(number) not found"
             case .unavailable(let message): response.error = message
-            case .warmingUp: response.error = "service warming up, please retry"
+            case .warmingUp: response.error = "service \(LegacyError.warmingUp), please retry"
             }
         }
     }

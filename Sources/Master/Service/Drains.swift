@@ -60,6 +60,10 @@ extension DrainHealth {
     /// The path of the drained directory; empty if the whole server is drained.
     var path: String { directory?.path ?? "" }
 
+    fileprivate func covers(_ problem: DirectoryProblem) -> Bool {
+        directory == nil || problem.directory == path
+    }
+
     /// Returns whether this is the drain of `directory` on the server whose address or id is
     /// `node`.
     ///
@@ -104,18 +108,11 @@ extension Topology {
                         ? "convert each, as with weed volume encode \(first)"
                         : "move them with the SeaweedFS shell"))
         }
-        let names = drain.directory.map {
-            [$0.path, ProblemPlace.volumes(in: $0.path), ProblemPlace.duplicates(in: $0.path)]
-        }
-        for (path, problem) in server.problems.sorted(by: { $0.key < $1.key })
-        where names?.contains(path) ?? true {
-            // A problem blocks the drain only if the directory may hold volumes that the server
-            // cannot report. A full or read-only disk can still be emptied.
-            if DirectoryProblem.hidesContent(problem, at: path) {
-                problems.append("\(path): \(problem)")
-            }
-        }
+        // A problem blocks the drain only if the directory may hold volumes that the server cannot
+        // report. A full or read-only disk can still be emptied.
         return problems
+            + server.problems.filter { $0.hidesContent && drain.covers($0) }
+            .map { "\($0.place): \($0.text)" }
     }
 
     /// Returns whether the catalog records a directory at this path that no connected server has.

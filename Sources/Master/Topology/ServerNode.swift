@@ -69,9 +69,8 @@ struct ServerNode: ProtocolPeer {
     var unconvertedShards = UnconvertedShards()
     /// The volumes present in more than one directory, with the indexes of those directories.
     var duplicateVolumes: [VolumeID: [UInt32]] = [:]
-    /// The problems that the server reports for its directories, keyed as ``ProblemPlace``
-    /// describes.
-    private(set) var problems: [String: String] = [:]
+    /// The problems that the server reports for its directories.
+    private(set) var problems: [DirectoryProblem] = []
     /// The errors in replicating to other servers, by peer address.
     private(set) var peerFailures: [String: String] = [:]
     /// Short hashes of the server's write token keys (`TokenKeys.hashes`); empty if not reported.
@@ -323,7 +322,7 @@ struct ServerNode: ProtocolPeer {
         if isLeaving { text += ", it is stopping" }
         if isSilent { text += ", it is not responding" }
         if avoidedUntil != nil { text += ", it failed recently: \(avoidedFor)" }
-        for (directory, problem) in problems.sorted(by: { $0.key < $1.key }) {
+        for (directory, problem) in problems.texts.sorted(by: { $0.key < $1.key }) {
             text += ", \(directory): \(problem)"
         }
         return text

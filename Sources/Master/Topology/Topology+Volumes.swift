@@ -29,7 +29,8 @@ extension Topology {
         }
         // Volume servers and SeaweedFS filers recognize "temporarily unavailable".
         return exists || isAbsentUnconvertedVolume(id)
-            ? "volume id \(id) is temporarily unavailable: no connected server serves it" : nil
+            ? "volume id \(id) is \(LegacyError.temporaryOutage): no connected server serves it"
+            : nil
     }
 
     /// Returns whether a volume exists but has not been adopted into the catalog yet.

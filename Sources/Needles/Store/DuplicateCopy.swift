@@ -9,18 +9,17 @@ struct DuplicateCopy: Sendable, Equatable {
 }
 
 extension VolumeStore {
-    /// One message for each directory that has duplicate volumes, keyed by
-    /// `ProblemPlace.duplicates(in:)`.
-    package var duplicateProblems: [String: String] {
+    /// One problem for each directory that has duplicate volumes.
+    var duplicateProblems: [DirectoryProblem] {
         let copies = table.state.withLock { Array($0.duplicates.values.joined()) }
         var problems: [String: String] = [:]
         for (number, copies) in Dictionary(grouping: copies, by: \.directory) {
             let files = copies.sorted { $0.name.id < $1.name.id }.map { "\($0.name).dat" }
-            problems[ProblemPlace.duplicates(in: configuration.directories[number].path)] =
+            problems[configuration.directories[number].path] =
                 DirectoryProblem.duplicates(
                     files: files.listed(UnservedVolume.maximumListedVolumes))
         }
-        return problems
+        return [DirectoryProblem](.duplicates, problems)
     }
 
     /// Stops reporting a directory's duplicates whose data files have been removed.

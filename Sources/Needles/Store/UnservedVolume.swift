@@ -83,24 +83,44 @@ extension VolumeStore {
     ///
     /// Messages about unsupported volumes are keyed by the directory's path. Messages about failed
     /// volumes are keyed by `ProblemPlace.volumes(in:)`.
-    public var unservedProblems: [String: String] {
-        let unserved = Dictionary(grouping: unservedVolumes, by: \.directory).mapValues {
+    public var unservedProblems: [String: String] { closedVolumeProblems.texts }
+
+    /// The problems of all directories, except for damage in open volumes.
+    package var problems: [DirectoryProblem] {
+        let refusals = zip(directoryStatuses, space.failures).compactMap { status, failure in
+            status.problem.map {
+                DirectoryProblem(failure == nil ? .unwritable : .unusable, in: status.path, $0)
+            }
+        }
+        // Masters up to release 0.3 expect the missing volumes at the end of a directory's text.
+        let missing = [DirectoryProblem](.missing, missingVolumeProblems)
+        return refusals + closedVolumeProblems + duplicateProblems + missing
+    }
+
+    private var closedVolumeProblems: [DirectoryProblem] {
+        let unsupported = Dictionary(grouping: unservedVolumes, by: \.directory).mapValues {
             DirectoryProblem.unsupported(
                 volumes: $0.map(\.id).listed(UnservedVolume.maximumListedVolumes))
         }
-        var failed: [String: [VolumeID: String]] = [:]
-        table.state.withLock { state in
-            for (id, slot) in state.slots.notOpen {
-                guard case .failed(let directory, _, let reason) = slot else { continue }
-                let place = ProblemPlace.volumes(in: configuration.directories[directory].path)
-                failed[place, default: [:]][id] = reason
+        var problems = [DirectoryProblem](.unsupported, unsupported)
+        let (slots, undeleted) = table.state.withLock { ($0.slots.notOpen, $0.slots.undeleted) }
+        for kind in [DirectoryProblem.Kind.unopenable, .undeleted] {
+            var failed: [Int: [(id: VolumeID, text: String)]] = [:]
+            for case (let id, .failed(let directory, _, let reason)) in slots
+            where undeleted.contains(id) == (kind == .undeleted) {
+                failed[directory, default: []].append((id, DirectoryProblem.unopenable(id, reason)))
+            }
+            for (directory, found) in failed.sorted(by: { $0.key < $1.key }) {
+                let volumes = found.sorted { $0.id < $1.id }
+                let text = volumes.map(\.text)
+                    .listed(UnservedVolume.maximumListedFailures, separator: "; ")
+                problems.append(
+                    DirectoryProblem(
+                        kind, in: configuration.directories[directory].path, text,
+                        volumes: kind == .undeleted ? volumes.map(\.id) : []))
             }
         }
-        let reasons = failed.mapValues { volumes in
-            volumes.sorted { $0.key < $1.key }.map { DirectoryProblem.unopenable($0, $1) }
-                .listed(UnservedVolume.maximumListedFailures, separator: "; ")
-        }
-        return unserved.merging(reasons) { first, _ in first }
+        return problems
     }
 
     /// Returns the volume if it is stored in a form that only SeaweedFS can serve.

@@ -164,9 +164,7 @@ extension VolumeStore {
         } catch {
             let reason = "its files could not be removed, delete it again: \(error)"
             logger.error("volume \(id): \(reason)")
-            table.state.withLock { state in
-                state.slots[id] = .failed(directory: slot.directory, slot.name, reason)
-            }
+            table.state.withLock { $0.slots.failDeletion(of: slot, reason) }
             changed()
             throw error
         }

@@ -21,9 +21,8 @@ public struct ServerReport: Sendable, Equatable {
     public var directorySlots: [DirectorySlots]
     /// The volumes that the server is serving.
     package var replicas = ReplicaTable()
-    /// An error message for each data directory that accepts no new volumes or cannot serve all of
-    /// its volumes.
-    public var directoryProblems: [String: String]
+    /// Why data directories accept no new volumes, or cannot serve all of their volumes.
+    package var problems: [DirectoryProblem] = []
     /// The total and free bytes by disk type; empty if unknown.
     public var diskSpace: [String: DiskSpace] = [:]
     /// The persistent id of each data directory, in the order of ``directorySlots``.
@@ -64,8 +63,7 @@ public struct ServerReport: Sendable, Equatable {
     /// Creates a report.
     public init(
         id: String, url: String, publicURL: String, grpcPort: Int, dataCenter: String = "",
-        rack: String = "", directorySlots: [DirectorySlots], volumes: [VolumeInfo],
-        directoryProblems: [String: String] = [:]
+        rack: String = "", directorySlots: [DirectorySlots], volumes: [VolumeInfo]
     ) {
         self.id = id
         self.url = url
@@ -74,7 +72,6 @@ public struct ServerReport: Sendable, Equatable {
         self.dataCenter = dataCenter
         self.rack = rack
         self.directorySlots = directorySlots
-        self.directoryProblems = directoryProblems
         self.volumes = volumes
     }
 

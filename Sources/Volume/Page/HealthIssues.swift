@@ -45,14 +45,13 @@ extension VolumeService {
         for (id, files) in damaged.sorted(by: { $0.key < $1.key }) {
             guard let volume = store.volume(id) else { continue }
             let directory = configuration.store.directories[Int(volume.info.diskID)].path
-            let place = ProblemPlace.volumes(in: directory)
             let ids = files.sorted { $0.key < $1.key }.listed(8, separator: " ")
-            lines[place, default: []].append(
+            lines[directory, default: []].append(
                 "volume \(id) has \(Quantity.count(files.count, "damaged file")) (\(ids))")
         }
         for (volume, text) in gaps(in: volumes) {
             let directory = configuration.store.directories[Int(volume.info.diskID)].path
-            lines[ProblemPlace.volumes(in: directory), default: []].append(text)
+            lines[directory, default: []].append(text)
         }
         return lines.mapValues { $0.listed(5) }
     }

@@ -88,7 +88,7 @@ extension VolumeRPCService {
                 try shards.read(key, cookie: nil)
             }
         }
-        return try await read(id, absent: "volume not found \(id)") { volume in
+        return try await read(id, absent: "\(LegacyError.missingVolume) \(id)") { volume in
             if volume.mayBeOutdated(key) {
                 throw RPCError(code: .dataLoss, message: volume.gapRefusal)
             }

@@ -69,6 +69,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var isClockIndependent = false
     public var protocolLevel: UInt32 = 0
     public var hostID = ""
+    public var problems: [MasterPb_DirectoryProblem] = []
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -120,6 +121,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1020: try reader.read(&isClockIndependent)
         case 1021: try reader.read(&protocolLevel)
         case 1022: try reader.read(&hostID)
+        case 1040: try reader.read(&problems)
         default: reader.keep()
         }
     }
@@ -171,6 +173,32 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1020, isClockIndependent)
         writer.write(1021, protocolLevel)
         writer.write(1022, hostID)
+        writer.write(1040, problems)
+    }
+}
+
+/// weed extension: one problem of a data directory. Sources/Model/DirectoryProblem.swift lists the kinds.
+public struct MasterPb_DirectoryProblem: WireMessage {
+    public var kind: UInt32 = 0
+    public var directory = ""
+    public var text = ""
+    public var volumeIds: [UInt32] = []
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&kind)
+        case 2: try reader.read(&directory)
+        case 3: try reader.read(&text)
+        case 4: try reader.read(&volumeIds)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, kind)
+        writer.write(2, directory)
+        writer.write(3, text)
+        writer.write(4, volumeIds)
     }
 }
 

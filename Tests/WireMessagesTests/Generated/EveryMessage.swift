@@ -18,6 +18,7 @@ let everyMessage: [String: any WireMessage.Type] = [
     "master_pb.CollectionStatisticsResponse": MasterPb_CollectionStatisticsResponse.self,
     "master_pb.DataCenterInfo": MasterPb_DataCenterInfo.self,
     "master_pb.DataNodeInfo": MasterPb_DataNodeInfo.self,
+    "master_pb.DirectoryProblem": MasterPb_DirectoryProblem.self,
     "master_pb.DisableVacuumRequest": MasterPb_DisableVacuumRequest.self,
     "master_pb.DisableVacuumResponse": MasterPb_DisableVacuumResponse.self,
     "master_pb.DiskInfo": MasterPb_DiskInfo.self,

@@ -1,0 +1,42 @@
+import Model
+import RPC
+import ReplicaControl
+import Testing
+import WireMessages
+
+@testable import Master
+
+@Suite(.timeLimit(.minutes(2))) struct ProblemReportTests {
+    @Test(arguments: ["reworded", "not used, not served, and it is unavailable"])
+    func onlyTheKindOfAProblemBlocksADrain(text: String) async throws {
+        let (core, server) = (try await makeCore(), FakeServer("a:1"))
+        let harmless: [DirectoryProblem.Kind] = [.unwritable, .missing, .damaged, .undeleted]
+        for kind in DirectoryProblem.Kind.allCases {
+            var (message, report) = (MasterPb_Heartbeat(), server.report)
+            message.reportedProblems = [DirectoryProblem(kind, in: "/data", text)]
+            report.problems = message.reportedProblems
+            try await core.report(report, from: server)
+            for path in ["", "/data"] {
+                let state = try await core.startDrain("a:1", path).state
+                #expect(state == (harmless.contains(kind) ? .done : .stuck), "\(kind)")
+            }
+        }
+    }
+
+    @Test func otherReleasesAreUnderstood() {
+        let problems: [DirectoryProblem] = [
+            .init(.unwritable, in: "/a", "it is full; free space"),
+            .init(.missing, in: "/a", DirectoryProblem.missing(volumes: "3", in: "/a")),
+            .init(.unusable, in: "/b", DirectoryProblem.unusable("no access")),
+            .init(.duplicates, in: "/a", DirectoryProblem.duplicates(files: "4.dat")),
+            .init(.unopenable, in: "/a", DirectoryProblem.unopenable(5, "bad superblock")),
+            .init(.damaged, in: "/c", "volume 6 has 1 damaged file"),
+        ]
+        var message = MasterPb_Heartbeat()
+        message.reportedProblems = problems
+        message.problems[0].kind = 999
+        #expect(message.reportedProblems[0].hidesContent)
+        message.problems = []
+        #expect(message.reportedProblems == problems)
+    }
+}
