@@ -23,6 +23,19 @@ import WireMessages
         }
     }
 
+    @Test(arguments: ["", "/data"])
+    func filesThatCannotBeRemovedDoNotBlockADrain(path: String) async throws {
+        let (core, server) = (try await makeCore(), FakeServer("a:1"))
+        var report = server.report
+        report.problems = [DirectoryProblem(.undeleted, in: "/data", "read-only", volumes: [3])]
+        for (id, state) in [(3, .done), (4, .stuck)] as [(VolumeID, DrainState)] {
+            report.absences[id] = .failed
+            try await core.report(report, from: server)
+            let drain = try await core.startDrain("a:1", path)
+            #expect(drain.state == state && drain.remarks.joined().contains("cannot be removed"))
+        }
+    }
+
     @Test func otherReleasesAreUnderstood() {
         let problems: [DirectoryProblem] = [
             .init(.unwritable, in: "/a", "it is full; free space"),

@@ -197,6 +197,34 @@ extension Encoding {
         }
     }
 
+    @Test func theDrainOfShardsIsListedWhileTheirServerIsAway() async throws {
+        try await withMasters { masters in
+            let core = try await startEncoded(masters)
+            core.disconnected(servers[5].id)
+            try await core.setDrained(DrainKey.server(id: servers[5].id, directories: []), true)
+            let reports = core.drainReports(try core.requireLeader())
+            #expect(reports.map(\.state) == [.away])
+            #expect(reports.first?.drain.problems.joined().contains("volume 3") == true)
+        }
+    }
+
+    @Test(arguments: [0, 5]) func theDrainOfAMountPointCoversItsDisk(index: Int) async throws {
+        try await withMasters { masters in
+            let core = try await startEncoded(masters)
+            core.disconnected(servers[index].id)
+            let empty = FakeServer("empty:1")
+            var report = empty.report
+            report.url = "s\(index):1"
+            try await core.take(Heartbeat(report), from: ServerLink(empty))
+            for _ in 0..<2 {
+                #expect(try await core.startDrain(report.url, "/data").state == .away)
+            }
+            #expect(core.drainReports(try core.requireLeader()).count == 1)
+            _ = try await core.stopDrain(report.url, "/data")
+            #expect(core.topology.drains.isEmpty)
+        }
+    }
+
     @Test func anEmptyDataFileDoesNotHideUnconvertedShards() async throws {
         let core = try await makeCore()
         servers[0].add(VolumeInfo(id: 3, collection: "c", size: 8))

@@ -8,6 +8,8 @@ final class StallingDisk: Disk {
     private let stalled = Mutex<String?>(nil)
     /// Reads and writes that have begun to wait.
     let blockedTransfers = Atomic(0)
+    /// Whether removals fail, as on a read-only file system.
+    let refusesRemoval = Atomic(false)
 
     /// Stalls a directory; `nil` lets everything go on.
     func stall(_ directory: String?) { stalled.withLock { $0 = directory } }
@@ -41,7 +43,12 @@ final class StallingDisk: Disk {
     func rename(_ path: String, to new: String) throws(DiskError) {
         try at(path).rename(path, to: new)
     }
-    func remove(_ path: String) throws(DiskError) { try at(path).remove(path) }
+    func remove(_ path: String) throws(DiskError) {
+        guard !refusesRemoval.load(ordering: .relaxed) else {
+            throw DiskError(call: "unlink", path: path, code: EROFS)
+        }
+        try at(path).remove(path)
+    }
     func syncDirectory(_ path: String) throws(DiskError) { try at(path).syncDirectory(path) }
     func list(_ path: String) throws(DiskError) -> [String] { try at(path).list(path) }
     func exists(_ path: String) -> Bool { at(path).exists(path) }

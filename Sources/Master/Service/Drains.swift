@@ -41,11 +41,18 @@ struct DrainReport: Sendable {
         remarks = Set(moves.map(\.remark)).filter { !$0.isEmpty }.sorted()
         guard let server = health.server.flatMap({ view.topology.servers[$0.key] }) else {
             state = .away
-            drain.problems = [
-                view.topology.server(at: health.url)?.isLeaving == false
-                    ? "the server is running without that directory" : "the server is not connected"
-            ]
+            drain.problems =
+                [
+                    view.topology.server(at: health.url)?.isLeaving == false
+                        ? "the server is running without that directory"
+                        : "the server is not connected"
+                ] + health.problems
             return
+        }
+        let undeleted = server.problems.filter { $0.kind == .undeleted && health.covers($0) }
+        remarks += undeleted.map {
+            "the files of deleted replicas stay in \($0.directory), because they cannot be removed "
+                + "(volumes \($0.volumes.listed(8)))"
         }
         drain.problems += view.topology.unlistedContent(of: health, on: server)
         if drain.isSafeToRemove {
@@ -53,6 +60,16 @@ struct DrainReport: Sendable {
         } else if !drain.isBusy, drain.stuck.count == drain.volumes.count {
             state = .stuck
         }
+    }
+
+    /// Adds the unfinished drain of a disconnected directory that was at the same path.
+    fileprivate mutating func include(_ away: DrainHealth) {
+        let volumes = away.volumes.map(\.id)
+        drain.problems.append(
+            "the disk that was at \(away.path) is not connected"
+                + (volumes.isEmpty ? "" : ", and has volumes \(volumes.listed(8))"))
+        drain.problems += away.problems.filter { !drain.problems.contains($0) }
+        if state == .done { state = .away }
     }
 }
 
@@ -74,6 +91,17 @@ extension DrainHealth {
     }
 }
 
+extension DirectoryRow {
+    /// Returns whether both directories are or were at one path of one server.
+    ///
+    /// The empty mount point of an unmounted disk is a directory of its own, but an operator knows
+    /// both by the same name.
+    fileprivate func sharesPath(with other: DirectoryRow?) -> Bool {
+        guard let other, url == other.url || serverID == other.serverID else { return false }
+        return path.withoutTrailingSlash == other.path.withoutTrailingSlash
+    }
+}
+
 extension String {
     fileprivate var withoutTrailingSlash: Substring {
         count > 1 && hasSuffix("/") ? dropLast() : self[...]
@@ -84,7 +112,9 @@ extension Topology {
     /// Describes data that a drain does not move, such as unopened volumes.
     fileprivate func unlistedContent(of drain: DrainHealth, on server: ServerNode) -> [String] {
         var problems: [String] = []
-        let counted = Set(drain.volumes.map(\.id))
+        // A replica that only awaits the removal of its files is no longer needed.
+        let undeleted = server.problems.filter { $0.kind == .undeleted }.flatMap(\.volumes)
+        let counted = Set(drain.volumes.map(\.id) + undeleted)
         let others = (drain.server?.directories ?? []).map(\.id).filter {
             $0 != drain.directory?.id ?? $0
         }
@@ -115,6 +145,14 @@ extension Topology {
             .map { "\($0.place): \($0.text)" }
     }
 
+    /// Returns the drain keys of a connected directory, and of those that were at its path.
+    fileprivate func drainKeys(at directory: DirectoryRow) -> [DirectoryID] {
+        let away = catalog.directories.values.filter {
+            directory.sharesPath(with: $0) && server(holding: $0.id) == nil
+        }
+        return ([directory] + away).map { DrainKey.directory($0.name) }
+    }
+
     /// Returns whether the catalog records a directory at this path that no connected server has.
     func remembersLostDirectory(_ path: String, at url: String) -> Bool {
         catalog.directories.values.contains {
@@ -127,7 +165,7 @@ extension MasterCore {
     /// Returns all drains, except those whose server or directory was emptied and then removed.
     func drainReports(_ view: LeaderView) -> [DrainReport] {
         let drains = DrainHealth.all(view.topology, view.scheduler, view.conditions)
-            .filter { $0.server != nil || !$0.volumes.isEmpty }
+            .filter { $0.server != nil || !$0.isSafeToRemove }
         let sizes = drains.map { ($0.keys[0], $0.volumes.count, $0.bytes) }
         let progress = shared.withLock { shared in
             sizes.map { key, volumes, bytes in
@@ -138,7 +176,17 @@ extension MasterCore {
                 return progress
             }
         }
-        return zip(drains, progress).map { DrainReport($0, $1, view) }
+        var reports: [DrainReport?] = zip(drains, progress).map { DrainReport($0, $1, view) }
+        // A path has one report, so that an empty mount point cannot answer for its disk.
+        for (index, away) in drains.enumerated() where away.server == nil {
+            let connected = drains.firstIndex {
+                $0.server != nil && away.directory?.sharesPath(with: $0.directory) == true
+            }
+            guard let connected else { continue }
+            reports[connected]?.include(away)
+            reports[index] = nil
+        }
+        return reports.compactMap(\.self)
     }
 
     /// Begins to drain the directory `path` of a server, or the whole server if `path` is empty.
@@ -146,7 +194,12 @@ extension MasterCore {
         let view = try requireLeader()
         // Check for an existing drain first, because its server may be disconnected.
         if let known = drainReports(view).first(where: { $0.drain.isNamed(node, path) }) {
-            return known
+            guard known.drain.server != nil, let directory = known.drain.directory else {
+                return known
+            }
+            // Another disk may have been at the path since the drain began.
+            try await setDrains(view.topology.drainKeys(at: directory), isDrained: true)
+            return try drainReport(of: known.drain.url, path)
         }
         let server = try view.server(named: node)
         var keys = DrainKey.server(id: server.id, directories: server.directories.map(\.name))
@@ -159,7 +212,7 @@ extension MasterCore {
                     "\(server.url) has no directory \"\(path)\"; it has "
                         + server.directories.map(\.path).joined(separator: ", "))
             }
-            keys = [DrainKey.directory(directory.name)]
+            keys = view.topology.drainKeys(at: directory)
         }
         // Record the totals before the drain starts, because small volumes move immediately.
         var progress = DrainProgress(view.conditions)
@@ -174,9 +227,13 @@ extension MasterCore {
         }
         shared.withLock { [progress, keys] in $0.leader?.drainProgress[keys[0]] = progress }
         try await setDrains(keys, isDrained: true)
+        return try drainReport(of: server.url, path)
+    }
+
+    private func drainReport(of url: String, _ path: String) throws(Refusal) -> DrainReport {
         let reports = drainReports(try requireLeader())
-        guard let report = reports.first(where: { $0.drain.isNamed(server.url, path) }) else {
-            throw Refusal(503, "\(server.url) has disconnected: try again")
+        guard let report = reports.first(where: { $0.drain.isNamed(url, path) }) else {
+            throw Refusal(503, "\(url) has disconnected: try again")
         }
         return report
     }
@@ -185,16 +242,18 @@ extension MasterCore {
     func stopDrain(_ node: String, _ path: String) async throws(Refusal) -> DrainReport {
         let view = try requireLeader()
         let url = view.topology.server(named: node)?.url ?? node
-        guard let place = DrainHealth.places(view.topology).first(where: { $0.isNamed(url, path) })
-        else {
+        let places = DrainHealth.places(view.topology)
+        guard let place = places.first(where: { $0.isNamed(url, path) }) else {
             _ = try view.server(named: node)
             throw Refusal(406, "\(node) \(path) is not being drained")
         }
         var report =
             drainReports(view).first { $0.drain.keys == place.keys }
             ?? DrainReport(place, DrainProgress(view.conditions), view)
-        try await setDrains(place.keys, isDrained: false)
-        shared.withLock { $0.leader?.drainProgress[place.keys[0]] = nil }
+        let others = places.filter { $0.directory?.sharesPath(with: place.directory) == true }
+        let keys = place.keys + others.flatMap(\.keys)
+        try await setDrains(keys, isDrained: false)
+        shared.withLock { for key in keys { $0.leader?.drainProgress[key] = nil } }
         report.state = .stopped
         return report
     }

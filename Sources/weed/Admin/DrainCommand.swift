@@ -213,8 +213,10 @@ struct DrainCommand: Previewable {
                 MoveReports.Drains.self, "GET", "/vol/drains", place.parameters,
                 retriesUnreachable: true
             ).drains
-            guard let next = found.first(where: { $0.directory == place.directory }) else {
-                throw CommandFailure("the drain of \(drain.name) was cancelled")
+            guard let next = found.first(where: { place.isDirectory($0.directory) }) else {
+                throw CommandFailure(
+                    "the drain of \(drain.name) was cancelled, or it is disconnected and has nothing "
+                        + "that is needed; see `weed status`")
             }
             if next.state != .running { blocked += ContinuousClock.now - start }
             if next.volumesLeft < drain.volumesLeft { blocked = .zero }
