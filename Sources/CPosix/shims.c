@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -74,3 +75,12 @@ void weed_name_thread(const char *name) {
 }
 
 int weed_syncfs(int fd) { return syncfs(fd); }
+
+uint64_t weed_file_identity(const char *path) {
+    // Inodes are reused at once, and device numbers can change with a reboot.
+    const unsigned wanted = STATX_INO | STATX_BTIME;
+    struct statx status;
+    if (statx(AT_FDCWD, path, 0, wanted, &status) != 0 || (status.stx_mask & wanted) != wanted) return 0;
+    uint64_t created = (uint64_t)status.stx_btime.tv_sec * 1000000000 + status.stx_btime.tv_nsec;
+    return created == 0 ? 0 : created ^ status.stx_ino * 0x9e3779b97f4a7c15;
+}

@@ -64,6 +64,21 @@ import Testing
         }
     }
 
+    @Test func `a replica that was replaced at its address is copied in full`() async throws {
+        let world = try await makeWorld("a")
+        try await world.cluster.volume(1).vacuum()
+        let runs: [(epoch: UInt64, fileID: UInt64, kind: String)] = [
+            (1, 0, "full"), (2, 0, "full"), (2, 7, "unchanged"), (3, 7, "unchanged"),
+            (3, 8, "full"),
+        ]
+        for run in runs {
+            world.cluster.change(1) { ($0.epoch, $0.fileID) = (run.epoch, run.fileID) }
+            let console = RecordingConsole()
+            _ = try await world.backUp(BackupOptions(), console)
+            #expect(console.text.contains(run.kind), "\(run)")
+        }
+    }
+
     @Test func `a disk with room for one more volume takes a new copy of all`() async throws {
         var world = try await makeWorld("a", "b", "c", "d")
         _ = try await world.backUp(BackupOptions(keeping: 1))

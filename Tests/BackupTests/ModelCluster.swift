@@ -16,6 +16,9 @@ final class ModelCluster: Sendable {
         /// A server whose replica is mounted and has not been accepted.
         var unlisted: PeerAddress?
         var isDeleted = false
+        var epoch: UInt64 = 1
+        /// The identity that the servers report for the data file.
+        var fileID: UInt64 = 0
         var isDown = false
         var isErasureCoded = false
     }

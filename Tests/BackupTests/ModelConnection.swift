@@ -66,7 +66,7 @@ extension ModelConnection: BackupSource {
         try await request {
             cluster[id].map {
                 VolumeMembers(
-                    info: $0.info, nodes: $0.isDown ? [] : $0.members, epoch: 1,
+                    info: $0.info, nodes: $0.isDown ? [] : $0.members, epoch: $0.epoch,
                     isDeleted: $0.isDeleted)
             }
         }
@@ -75,7 +75,9 @@ extension ModelConnection: BackupSource {
     func status(of id: VolumeID, on node: PeerAddress) async throws -> VolumeTransfer.FileStatus {
         try await request {
             let info = try cluster.volume(id).info
+            let fileID = cluster[id]?.fileID ?? 0
             return .with {
+                $0.datFileID = fileID
                 ($0.volumeID, $0.collection, $0.datFileSize) = (id, info.collection, info.size)
                 ($0.compactionRevision, $0.version, $0.gapBytes) = (
                     UInt32(info.compactRevision), 3, 0

@@ -14,9 +14,13 @@ struct SourceReplica: Sendable {
     let status: VolumeTransfer.FileStatus
     let cluster: any BackupSource
 
+    private var fileID: String? {
+        status.datFileID == 0 ? nil : String(status.datFileID, radix: 16)
+    }
+
     func position(length: UInt64, anchor: [UInt8]) -> SourcePosition {
         SourcePosition(
-            node: node.http, grpcPort: node.grpcPort, epoch: epoch,
+            node: node.http, grpcPort: node.grpcPort, epoch: epoch, fileID: fileID,
             revision: status.compactionRevision, length: length,
             anchor: Data(anchor))
     }
@@ -31,8 +35,16 @@ struct SourceReplica: Sendable {
     func continues(_ position: SourcePosition) async throws -> Bool {
         // Replicas share append times after a copy or an encode, and a vacuum sorts records by key.
         // Two replicas can therefore reach one revision with the same anchor and different files.
-        guard node.http == position.node || position.revision == 0 else { return false }
+        guard isSource(of: position) || position.revision == 0 else { return false }
         return try await hasAnchor(of: position)
+    }
+
+    /// Returns whether `position` was taken from this replica, and not from one that it replaced.
+    private func isSource(of position: SourcePosition) -> Bool {
+        guard node.http == position.node else { return false }
+        // The epoch changes with every replacement too, but often needlessly, as after a restart.
+        guard let fileID, let earlier = position.fileID else { return epoch == position.epoch }
+        return fileID == earlier
     }
 
     /// Returns whether the data file has the revision and the anchor of `position`.

@@ -122,6 +122,8 @@ struct SourcePosition: Codable, Sendable, Equatable {
     var grpcPort: Int?
     /// The volume's epoch in the catalog, which changes when a replica is replaced or reconciled.
     var epoch: UInt64?
+    /// The identity of the data file on `node`, if the server reported one.
+    var fileID: String?
     var revision: UInt32
     var length: UInt64
     /// The last bytes of the data file before the offset `length`, at most ``anchorBytes``.

@@ -66,6 +66,9 @@ int weed_watch_mapped_files(void);
 /// The type of the file system that holds a path, as statfs(2) lists them; -1 and errno.
 int64_t weed_file_system_type(const char *path);
 
+/// A number made of a file's inode and time of creation; 0 if the file system does not report both.
+uint64_t weed_file_identity(const char *path);
+
 /// Blocks every signal that is not a fault of the calling thread's own.
 void weed_block_signals(void);
 

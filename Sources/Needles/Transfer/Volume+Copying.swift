@@ -72,6 +72,11 @@ extension Volume {
         state.withLock { DataSnapshot($0.generation.data, length: $0.end) }
     }
 
+    /// The identity of the data file, which no copy of it shares; 0 if it is unknown.
+    ///
+    /// Blocks.
+    package var dataFileID: UInt64 { FileIdentity.of(paths.data) }
+
     /// When the last record was appended, in Unix nanoseconds; 0 if there are no records.
     public var lastAppend: UInt64 { state.withLock { $0.counts.lastAppend } }
 

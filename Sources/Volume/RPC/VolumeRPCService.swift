@@ -268,10 +268,13 @@ extension VolumeRPCService {
         await service.learnOffsetWidth()
         // Read the index size before the data size. A write in between then makes the index size
         // outdated, which `copyFile` detects.
-        let index = try await run(on: disk(volume.id)) { _ in try volume.legacyIndex().length }
+        let (index, fileID) = try await run(on: disk(volume.id)) { _ in
+            (try volume.legacyIndex().length, volume.dataFileID)
+        }
         let info = volume.info
         return .with {
             $0.volumeID = info.id
+            $0.datFileID = fileID
             $0.datFileTimestampSeconds = UInt64(clamping: info.modifiedAtSecond)
             $0.idxFileTimestampSeconds = UInt64(clamping: info.modifiedAtSecond)
             $0.idxFileSize = index

@@ -407,6 +407,7 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
     public var hasPlainSize: Bool { _plainSize != nil }
     public mutating func clearPlainSize() { _plainSize = nil }
     private var _plainSize: UInt64?
+    public var datFileID: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -426,6 +427,7 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
         case 1002: try reader.read(&isReadOnlyForGaps)
         case 1003: try reader.read(&gapEnd)
         case 1004: try reader.read(&_plainSize)
+        case 1005: try reader.read(&datFileID)
         default: reader.keep()
         }
     }
@@ -445,6 +447,7 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
         writer.write(1002, isReadOnlyForGaps)
         writer.write(1003, gapEnd)
         writer.write(1004, _plainSize)
+        writer.write(1005, datFileID)
     }
 }
 
