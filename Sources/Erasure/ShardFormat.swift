@@ -120,3 +120,16 @@ package struct ShardFormat: Sendable, Equatable {
         unsafe crc32_iscsi(UnsafeMutableRawPointer(mutating: bytes), CInt(count), state)
     }
 }
+
+extension ShardFormat {
+    /// Returns the data shards that hold a range of the base.
+    package func shards(holding range: Range<UInt64>) -> Set<Int> {
+        var (shards, rest) = (Set<Int>(), range)
+        while !rest.isEmpty {
+            let extent = layout.extent(at: rest.lowerBound, limit: rest.count)
+            shards.insert(extent.shard)
+            rest = rest.dropFirst(extent.length)
+        }
+        return shards
+    }
+}

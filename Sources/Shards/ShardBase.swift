@@ -45,6 +45,18 @@ struct ShardBase: BaseSource {
         }
     }
 
+    func lacksAll(of range: Range<UInt64>) -> Bool {
+        guard case .leader(let known, let access) = origin,
+            let listed = try? known.refresh(access.store.environment)
+        else { return false }
+        let present = (0..<format.encoding.ratio.total).filter { shard in
+            listed.contains { $0.number == shard }
+                || !access.store.copies(of: format.id(of: shard)).isEmpty
+        }
+        return present.count < format.encoding.ratio.data
+            && format.shards(holding: range).isDisjoint(with: present)
+    }
+
     /// Runs `work` with short deadlines, and if that fails with fresh locations and long deadlines.
     func withReader<R>(_ work: Work<R>) throws(BaseError) -> R {
         switch origin {

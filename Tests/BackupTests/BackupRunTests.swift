@@ -79,6 +79,22 @@ import Testing
         }
     }
 
+    @Test func `the last whole generation of a deleted volume stays with the partial ones`()
+        async throws
+    {
+        let world = try await makeWorld("a")
+        for _ in 1...3 { _ = try await world.backUp() }
+        let history = world.directory().history(of: 1)
+        var partial = try history.backup(3)
+        partial.content?.damaged = ["1,0100000007"]
+        try history.commit(partial.content, of: partial.info, generation: 3)
+        try world.cluster.delete(1)
+        _ = try await world.backUp(BackupOptions(keeping: 2))
+        #expect(try world.generations(of: 1) == [2, 3, 4])
+        _ = try await world.backUp()
+        #expect(try world.generations(of: 1).isEmpty)
+    }
+
     @Test func `a disk with room for one more volume takes a new copy of all`() async throws {
         var world = try await makeWorld("a", "b", "c", "d")
         _ = try await world.backUp(BackupOptions(keeping: 1))

@@ -284,6 +284,47 @@ def moves(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     files.read_all()
 
 
+def salvage(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
+    """With too few shards, export and backup save every readable file, and no better generation is lost."""
+    def check_export(name: str, *source: str) -> None:
+        cluster.offline("export", *source, f"-o={name}/", code=1)
+        saved = {digest(path.read_bytes()) for path in (cluster.base / name).rglob("*") if path.is_file()}
+        check(saved == readable, f"{name} has {len(saved)} files, and {len(readable)} are readable")
+
+    cluster.start(3)
+    volume = fill(cluster, files)
+    encode(cluster, volume)
+    files.delete_some(0.1)
+    for name in ("whole", "resumed"):
+        cluster.run("backup -generations=1", f"-dir={name}")
+    # Without the record of its generation, the next run takes the same number, as after an interruption.
+    for path in (cluster.base / "resumed").rglob("1.json"):
+        if '"started"' in path.read_text():
+            path.unlink()
+    # The first and the last page of the volume are among the lost ones.
+    lost = [path for path in cluster.shards() if path.suffix in (".s00", ".s03", ".s04")]
+    servers = cluster.servers
+    for server in servers:
+        cluster.stop(server)
+    for path in lost:
+        path.unlink()
+    cluster.join(*servers)
+    cluster.wait("a readable file", lambda: any(files.request("GET", fid).status == 200 for fid in files.live()))
+    readable = {digest(answer.body) for fid in files.live() if (answer := files.request("GET", fid)).status == 200}
+    check(len(readable) < len(files.live()), "no file is lost")
+    check_export("export", cluster.master_flag)
+    cluster.run("backup -dir=partial", code=1, says="backed up in part")
+    check_export("export-of-backup", "-dir=partial")
+    cluster.run("backup -dir=whole", says="unchanged")
+    for _run in range(2):
+        cluster.run("backup -dir=whole -full", code=1, says="backed up in part")
+    cluster.run("backup -dir=resumed -full", code=1, says="is kept instead")
+    cluster.offline("export", "-dir=resumed")
+    cluster.run("restore -dir=whole -generation=2 -overwrite")
+    files.read_all()
+    cluster.run("backup -dir=partial", says="is complete")
+
+
 def offline(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     """Tools that need a replica's files refuse a thin one, and none of them harms it."""
     cluster.start(3)
@@ -561,7 +602,7 @@ def unconverted(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
 
 SCENARIOS = {scenario.__name__: scenario for scenario in (
     five_servers, three_servers, reads, commands, moves, offline, expiry, policy, secure, kills, stalled, shutdown,
-    full_disk, few_servers, disasters, unconverted)}
+    full_disk, few_servers, disasters, salvage, unconverted)}
 
 
 def main() -> None:

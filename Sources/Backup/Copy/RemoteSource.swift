@@ -78,6 +78,7 @@ package struct RemoteSource: BackupSource {
     ) async throws -> [UInt8]? {
         var request = VolumeServerPb_CopyFileRequest(".dat", of: status)
         (request.startOffset, request.stopOffset) = (range.lowerBound, range.upperBound)
+        request.acceptsLoss = true
         return try await cluster.channels.call(node, timeout: AdminSession.timeout) {
             [request] client in
             try await client.serverStreaming(VolumeServerPb_VolumeServer.copyFile, request) {
@@ -97,6 +98,7 @@ package struct RemoteSource: BackupSource {
         var transfer = VolumeTransfer(from: node, cluster.channels, to: target) { try $0() }
         // Do not catch up with concurrent writes. The next backup will copy them.
         transfer.allowedLag = .max
+        transfer.acceptsLoss = true
         transfer.bytesPerSecond = bytesPerSecond
         transfer.onProgress = onProgress
         return transfer

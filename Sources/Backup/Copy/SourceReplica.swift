@@ -1,6 +1,7 @@
 internal import ClusterClient
 internal import FoundationEssentials
 internal import Model
+internal import Needles
 internal import WireMessages
 
 /// An in-sync replica from which a volume can be backed up.
@@ -55,7 +56,15 @@ struct SourceReplica: Sendable {
         guard status.compactionRevision == position.revision, status.datFileSize >= position.length,
             isUnchanged || status.version == 3
         else { return false }
-        return try await anchor(at: position.length)?.elementsEqual(position.anchor) ?? isUnchanged
+        guard let anchor = try await anchor(at: position.length) else { return isUnchanged }
+        // The backup of a volume stays complete if shards are lost after they were copied.
+        if isLost(anchor) { return fileID != nil && fileID == position.fileID }
+        return anchor.elementsEqual(position.anchor)
+    }
+
+    /// Returns whether an anchor was read from a page that lacked shards, and so proves nothing.
+    private func isLost(_ anchor: [UInt8]) -> Bool {
+        status.isThin && DataSnapshot.hasFiller(anchor)
     }
 
     /// Describes the evidence that the data file was rolled back since `position`, if there is any.
@@ -71,7 +80,7 @@ struct SourceReplica: Sendable {
         }
         if status.compactionRevision < position.revision { return "is from before its last vacuum" }
         guard let anchor = try await anchor(at: position.length),
-            !anchor.elementsEqual(position.anchor)
+            !anchor.elementsEqual(position.anchor), !isLost(anchor), !isLost(Array(position.anchor))
         else { return nil }
         return "no longer has the last record that was backed up"
     }

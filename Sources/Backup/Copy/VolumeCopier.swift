@@ -87,9 +87,9 @@ struct VolumeCopier {
         guard !options.isFull, let newest = try history.newest(), let content = newest.content,
             newest.name == name, history.hasAll(of: content),
             (try? VolumeImage.ttl(of: history.path(of: content.file))) == info.ttl,
-            // Do not extend a backup with damaged files if there are several replicas, because a
-            // full copy may find those files intact.
-            content.damaged.isEmpty || sources.count == 1
+            // Do not extend a backup with damaged files if there are several replicas, or shards
+            // that may have returned, because a full copy may find those files intact.
+            content.damaged.isEmpty || sources.count == 1 && !sources[0].status.isThin
         else { return nil }
         return content
     }

@@ -120,6 +120,14 @@ struct VolumeSaver {
             meter.advance(UInt64(count))
         }
         let (content, kind) = try await copier.run(onSource: onSource)
+        // An interrupted run of this generation may have saved the only copy of the lost files.
+        if let saved = try? history.backup(generation).content, content.hasLost(since: saved),
+            let loss = content.loss
+        {
+            try history.discardIncoming()
+            return .partial(
+                "\(loss); the earlier copy of the interrupted run is kept instead, so run it again")
+        }
         try history.commit(
             content, of: members.info, generation: generation, servedAs: served.replication)
         let difference =

@@ -122,7 +122,8 @@ struct VolumeHistory: Sendable {
         // Prune nothing if a kept metadata file is unreadable, since it may name any data file.
         guard kept.allSatisfy({ $0 != nil }) else { return [] }
         var removed: [Int] = []
-        let isWhole = kept.last??.content?.isWhole ?? true
+        // The deletion of a volume does not make up for what its last backup lacks.
+        let isWhole = kept.compactMap { $0?.content }.last?.isWhole ?? true
         for index in 0..<oldest {
             if !isWhole, let content = backups[index]?.content,
                 backups[index + 1]?.content?.hasLost(since: content) == true

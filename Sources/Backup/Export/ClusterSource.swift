@@ -126,6 +126,7 @@ extension AdminSession {
             for (ending, file) in [(".idx", rows), (".dat", data)] {
                 var request = VolumeServerPb_CopyFileRequest(ending, of: status)
                 (request.volumeID, request.collection) = (name.id, name.collection)
+                request.acceptsLoss = true
                 try await client.serverStreaming(VolumeServerPb_VolumeServer.copyFile, request) {
                     pieces in
                     var length: UInt64 = 0

@@ -95,7 +95,8 @@ package struct RemoteTarget: RestoreTarget {
     package func stat(_ key: NeedleKey, in volume: VolumeName, on node: PeerAddress) async
         -> FileStatus
     {
-        await ReplicaReader(address: node, channels: cluster.channels).stat(key, in: volume)
+        await ReplicaReader(address: node, channels: cluster.channels)
+            .stat(key, in: volume, acceptsLoss: true)
     }
 
     package func write(

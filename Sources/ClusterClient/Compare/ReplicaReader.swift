@@ -48,13 +48,18 @@ package struct ReplicaReader: Sendable {
     }
 
     /// Asks the server to read and verify a file, and returns the file's status.
-    package func stat(_ key: NeedleKey, in volume: VolumeName) async -> FileStatus {
+    ///
+    /// With `acceptsLoss`, a file that lacks shards is unreadable instead of unreachable.
+    package func stat(
+        _ key: NeedleKey, in volume: VolumeName, acceptsLoss: Bool = false
+    ) async -> FileStatus {
         do throws(PeerError) {
             let found = try await channels.call(
                 address, timeout: ReplicaReader.timeout, Methods.volumeNeedleStatus,
                 .with {
                     $0.volumeID = volume.id
                     $0.needleID = key
+                    $0.acceptsLoss = acceptsLoss
                 })
             var status = FileStatus(
                 .there(cookie: found.cookie, checksum: found.crc, size: found.size))

@@ -27,7 +27,8 @@ extension VolumeTransfer {
                 try await channels.readIndex(
                     of: name, on: replica, timeout: VolumeTransfer.healTimeout
                 ) { if left.contains($0.key) { rows[$0.key] = $0 } }
-                for row in left.sorted().compactMap({ rows[$0] }) where !row.isDelete {
+                // A base that lacks shards ends the loop, so the records after it come first.
+                for row in rows.values.sorted(by: { $0.offset > $1.offset }) where !row.isDelete {
                     guard let record = try await record(at: row, of: name.id, on: replica),
                         try await replace(row.key, with: record)
                     else { continue }

@@ -70,6 +70,8 @@ package struct VolumeTransfer: Sendable {
     package var budget: MaintenanceBudget?
     /// The destination server, to which the source should replay changes made during the transfer.
     package var receiver = ""
+    /// Whether files that lack shards arrive damaged, instead of failing the transfer.
+    package var acceptsLoss = false
 
     package init(
         from source: PeerAddress, _ channels: PeerChannels, to target: any TransferTarget,
@@ -102,6 +104,7 @@ package struct VolumeTransfer: Sendable {
             try await blocking { [target] in try target.grow(to: end) }
             var request = VolumeServerPb_CopyFileRequest(".dat", of: first)
             (request.startOffset, request.stopOffset, request.holder) = (copied, end, receiver)
+            request.acceptsLoss = acceptsLoss
             try await fetch(request) { [target] in try target.write($0, at: $1) }
             copied = end
             let next = try await self.status(after: first, copied: copied)

@@ -9,7 +9,7 @@ final class BaseReader: Sendable {
     static let piece = 4 << 20
     /// The number of loaded ranges that are kept, because a scan goes back within a record.
     private static let keptRanges = 3
-    private static let filler: UInt8 = 0xa5
+    static let filler: UInt8 = 0xa5
 
     let volume: VolumeID
     let encoding: Encoding
@@ -17,6 +17,8 @@ final class BaseReader: Sendable {
     ///
     /// Every other failure becomes ``NeedleError/baseUnreachable(_:)``.
     private let fillsDamage: Bool
+    /// Whether pages read as filler even if the shards that they lack may return.
+    private let fillsMissing: Bool
     private let wasOutage = Atomic(false)
     private let readsAhead: Bool
     private let origin: (any BaseSource)?
@@ -25,10 +27,10 @@ final class BaseReader: Sendable {
     /// Creates a reader; `source` is `nil` outside a server.
     init(
         _ encoding: Encoding, of volume: VolumeID, fillsDamage: Bool = true,
-        readsAhead: Bool = false, source: (any BaseSource)?
+        fillsMissing: Bool = false, readsAhead: Bool = false, source: (any BaseSource)?
     ) {
         (self.encoding, self.volume, self.fillsDamage) = (encoding, volume, fillsDamage)
-        self.readsAhead = readsAhead
+        (self.fillsMissing, self.readsAhead) = (fillsMissing, readsAhead)
         origin = source
     }
 
@@ -36,6 +38,11 @@ final class BaseReader: Sendable {
     func strict(readsAhead: Bool) -> BaseReader {
         BaseReader(
             encoding, of: volume, fillsDamage: false, readsAhead: readsAhead, source: origin)
+    }
+
+    /// Another reader of the same base, which fails only while a known holder does not answer.
+    var acceptingLoss: BaseReader {
+        BaseReader(encoding, of: volume, fillsMissing: true, source: origin)
     }
 
     /// Returns whether a header begins in a page that was beyond repair, so that its key is lost.
@@ -93,17 +100,23 @@ final class BaseReader: Sendable {
     private func fetch(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64)
         throws(DiskError)
     {
+        var isAllLost = false
         do throws(BaseError) {
             return try unsafe source().read(into: buffer, at: offset)
         } catch {
             let isOutage = if case .unreachable = error { true } else { false }
             wasOutage.store(isOutage, ordering: .relaxed)
-            guard fillsDamage, case .damaged = error else { throw failure(error) }
+            switch error {
+            case .damaged where fillsDamage: break
+            case .missing where fillsMissing:
+                isAllLost = origin?.lacksAll(of: offset..<offset + UInt64(buffer.count)) == true
+            default: throw failure(error)
+            }
         }
         // The range is halved until single pages fail, so that no intact page is given up.
         let page = UInt64(encoding.pageSize)
         let (first, last) = (offset / page, (offset + UInt64(buffer.count) - 1) / page)
-        guard first < last else {
+        guard first < last, !isAllLost else {
             unsafe buffer.initializeMemory(as: UInt8.self, repeating: Self.filler)
             return
         }

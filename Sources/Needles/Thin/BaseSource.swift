@@ -10,6 +10,13 @@ package protocol BaseSource: Sendable {
 
     /// Checks that the redundancy of the whole base agrees with its content.
     func verify(isCancelled: () -> Bool) throws(BaseError)
+
+    /// Returns whether no page of a range can be read, if that is known without trying each.
+    func lacksAll(of range: Range<UInt64>) -> Bool
+}
+
+extension BaseSource {
+    package func lacksAll(of range: Range<UInt64>) -> Bool { false }
 }
 
 /// Why a ``BaseSource`` did not supply a range.

@@ -154,7 +154,8 @@ package final class DetachedCopy: Sendable {
         let loss = try checked.withLock { (checked) throws(NeedleError) -> Loss in
             var loss = Loss()
             for (key, entry) in (checked?.damaged ?? [:]).ascending {
-                let cookie = try data.header(at: entry.offset)?.cookie ?? 0
+                let header = try data.header(at: entry.offset)
+                let cookie = header.map { BaseReader.isFiller($0) ? 0 : $0.cookie } ?? 0
                 loss.damaged.append(FileID(volume: paths.name.id, key: key, cookie: cookie))
             }
             try checked?.complete()

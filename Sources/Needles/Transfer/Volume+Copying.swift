@@ -35,6 +35,19 @@ public struct DataSnapshot: Sendable {
         return DataSnapshot(thin.local, length: thin.localOffset(length), revision: revision)
     }
 
+    /// The same state, in which pages that lack shards read as filler, like those beyond repair.
+    package var acceptingLoss: DataSnapshot {
+        guard let thin = file as? ThinFile else { return self }
+        let file = ThinFile(thin.table.header, local: thin.local, base: thin.base.acceptingLoss)
+        return DataSnapshot(file, length: length, revision: revision)
+    }
+
+    /// Returns whether a short range, aligned like a record, seems to begin or end in a lost page.
+    package static func hasFiller(_ bytes: [UInt8]) -> Bool {
+        let word = repeatElement(BaseReader.filler, count: 8)
+        return bytes.starts(with: word) || bytes.suffix(8).elementsEqual(word)
+    }
+
     /// Fills `buffer`, with zeros beyond ``length``.
     ///
     /// Blocks.
@@ -76,6 +89,11 @@ extension Volume {
     ///
     /// Blocks.
     package var dataFileID: UInt64 { FileIdentity.of(paths.data) }
+
+    /// Whether the last failed read of the base met a holder that did not answer, and so may pass.
+    package var isBaseInOutage: Bool {
+        state.withLock { $0.generation.data }.thin?.base.isInOutage ?? false
+    }
 
     /// When the last record was appended, in Unix nanoseconds; 0 if there are no records.
     public var lastAppend: UInt64 { state.withLock { $0.counts.lastAppend } }

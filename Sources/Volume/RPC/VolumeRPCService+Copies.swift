@@ -34,7 +34,8 @@ extension VolumeRPCService {
         let volume = try VolumeRPCService.volume(
             id, service.store,
             otherwise: RPCError(code: .notFound, message: "not found volume id \(id)"))
-        let data = request.acceptsThin ? volume.snapshot.local : volume.snapshot
+        let plain = request.acceptsLoss ? volume.snapshot.acceptingLoss : volume.snapshot
+        let data = request.acceptsThin ? plain.local : plain
         let revision = request.compactionRevision
         guard revision == VolumeRPCService.anyRevision || revision == UInt32(data.revision) else {
             throw RPCError(code: .unknown, message: "volume \(id) is compacted")

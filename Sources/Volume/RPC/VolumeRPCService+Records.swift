@@ -65,7 +65,7 @@ extension VolumeRPCService {
         request: VolumeServerPb_VolumeNeedleStatusRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeNeedleStatusResponse {
         let (id, key) = (request.volumeID, request.needleID)
-        guard let needle = try await liveFile(key, in: id) else {
+        guard let needle = try await liveFile(key, in: id, acceptsLoss: request.acceptsLoss) else {
             if context.isSeaweedFS, let volume = service.store.volume(id) {
                 try await toolGuard.requireCurrent(volume)
             }
@@ -82,7 +82,9 @@ extension VolumeRPCService {
         }
     }
 
-    private func liveFile(_ key: NeedleKey, in id: VolumeID) async throws -> StoredNeedle? {
+    private func liveFile(
+        _ key: NeedleKey, in id: VolumeID, acceptsLoss: Bool
+    ) async throws -> StoredNeedle? {
         if let shards = service.unconverted.host.volume(id) {
             return try await UnconvertedRPCService(server: self).run {
                 try shards.read(key, cookie: nil)
@@ -92,7 +94,17 @@ extension VolumeRPCService {
             if volume.mayBeOutdated(key) {
                 throw RPCError(code: .dataLoss, message: volume.gapRefusal)
             }
-            return try volume.cookie(of: key).flatMap { try volume.read(key, cookie: $0.cookie) }
+            do {
+                return try volume.cookie(of: key).flatMap {
+                    try volume.read(key, cookie: $0.cookie)
+                }
+            } catch let error as NeedleError
+                where acceptsLoss && error.isBaseUnreachable && !volume.isBaseInOutage
+            {
+                throw RPCError(
+                    code: .dataLoss,
+                    message: "volume \(id): too few shards are left for needle \(key)")
+            }
         }
     }
 

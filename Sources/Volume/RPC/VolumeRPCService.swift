@@ -293,6 +293,7 @@ extension VolumeRPCService {
             $0.gapBytes = gaps.bytes
             $0.isReadOnlyForGaps = gaps.isReadOnly
             $0.gapEnd = gaps.end
+            $0.isThin = volume.base != nil
         }
     }
 }

@@ -81,6 +81,7 @@ public struct VolumeServerPb_CopyFileRequest: WireMessage {
     public var startOffset: UInt64 = 0
     public var holder = ""
     public var acceptsThin = false
+    public var acceptsLoss = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -95,6 +96,7 @@ public struct VolumeServerPb_CopyFileRequest: WireMessage {
         case 1001: try reader.read(&startOffset)
         case 1002: try reader.read(&holder)
         case 1003: try reader.read(&acceptsThin)
+        case 1004: try reader.read(&acceptsLoss)
         default: reader.keep()
         }
     }
@@ -109,6 +111,7 @@ public struct VolumeServerPb_CopyFileRequest: WireMessage {
         writer.write(1001, startOffset)
         writer.write(1002, holder)
         writer.write(1003, acceptsThin)
+        writer.write(1004, acceptsLoss)
     }
 }
 
@@ -408,6 +411,7 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
     public mutating func clearPlainSize() { _plainSize = nil }
     private var _plainSize: UInt64?
     public var datFileID: UInt64 = 0
+    public var isThin = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -428,6 +432,7 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
         case 1003: try reader.read(&gapEnd)
         case 1004: try reader.read(&_plainSize)
         case 1005: try reader.read(&datFileID)
+        case 1006: try reader.read(&isThin)
         default: reader.keep()
         }
     }
@@ -448,6 +453,7 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
         writer.write(1003, gapEnd)
         writer.write(1004, _plainSize)
         writer.write(1005, datFileID)
+        writer.write(1006, isThin)
     }
 }
 
@@ -533,18 +539,21 @@ public struct VolumeServerPb_VolumeInfo: WireMessage {
 public struct VolumeServerPb_VolumeNeedleStatusRequest: WireMessage {
     public var volumeID: UInt32 = 0
     public var needleID: UInt64 = 0
+    public var acceptsLoss = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
         switch field {
         case 1: try reader.read(&volumeID)
         case 2: try reader.read(&needleID)
+        case 1001: try reader.read(&acceptsLoss)
         default: reader.keep()
         }
     }
     public func write(to writer: inout WireWriter) {
         writer.write(1, volumeID)
         writer.write(2, needleID)
+        writer.write(1001, acceptsLoss)
     }
 }
 
