@@ -40,8 +40,26 @@ struct CompactCommand: Previewable {
         }
     }
 
+    /// Returns the volumes to compact, without the erasure-coded ones unless they are named.
+    ///
+    /// Only a cluster can compact those, so it is no failure that a directory has some.
+    private func selectedVolumes() throws(CommandFailure) -> [VolumeOnDisk] {
+        guard selection.ids.isEmpty else {
+            return try selection.volumes(missing: CommandFailure.state)
+        }
+        let (found, omitted) = (try selection.dataFiles(), try selection.omittedVolumes())
+        Omissions.note(omitted.filter { !$0.isInShards }.omission)
+        let encoded = found.filter(\.isThin).map(\.name) + omitted.filter(\.isInShards).map(\.name)
+        if !encoded.isEmpty {
+            Terminal.error(
+                "weed: skipped the erasure-coded volumes, which only their cluster can vacuum: "
+                    + Set(encoded.map(\.id)).sorted().ranges)
+        }
+        return found.filter { !$0.isThin }
+    }
+
     func preview(_ preview: Preview) throws {
-        let volumes = try selection.volumes(missing: CommandFailure.state)
+        let volumes = try selectedVolumes()
         for volume in volumes {
             preview.add(volume: volume.name.id) {
                 let found = try volume.survey()
@@ -54,7 +72,7 @@ struct CompactCommand: Previewable {
     }
 
     func run() throws {
-        let volumes = try selection.volumes(missing: CommandFailure.state)
+        let volumes = try selectedVolumes()
         try selection.reportLocked(on: volumes, as: output) { volume, lock throws(NeedleError) in
             let report = try OfflineCompaction.run(
                 in: lock,

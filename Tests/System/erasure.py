@@ -332,6 +332,7 @@ def offline(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     encode(cluster, volume)
     files.delete_some(0.2)
     cluster.offline("compare", server.address, cluster.servers[1].address, says="identical")
+    cluster.grow("plain", "-replication=002")
     cluster.stop(server)
     place = [f"-dir={server.directory}", "-collection=cold", f"-volumeId={volume}"]
     cluster.offline("index", "stats", *place)
@@ -339,6 +340,11 @@ def offline(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     cluster.offline("compare", server.directory, cluster.servers[0].address, code=78, says="erasure-coded")
     for command in ("fix", "compact"):
         cluster.offline(command, *place, code=78, says="weed volume decode")
+    only_shards = cluster.base / "only-shards"
+    only_shards.mkdir()
+    shutil.copy(server.shards()[0], only_shards)
+    for words, result in (([place[0]], "revision: 1"), ([place[0], "-dryRun"], "would keep"), ([f"-dir={only_shards}"], "no matching")):
+        check(result in cluster.offline("compact", *words, says="skipped the erasure-coded"), f"compact {words} does not say {result}")
     cluster.join(server)
     cluster.settle(6)
     cluster.offline("compare", server.address, cluster.servers[0].address, says="identical")

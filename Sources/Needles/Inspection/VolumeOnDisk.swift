@@ -1,4 +1,6 @@
+internal import Bytes
 package import Model
+internal import Platform
 
 /// A volume that an offline command works on.
 package struct VolumeOnDisk {
@@ -11,6 +13,14 @@ package struct VolumeOnDisk {
     }
 
     package var dataPath: String { "\(directory)/\(name).dat" }
+
+    /// Whether the data file can be read, and is a thin replica of an erasure-coded volume.
+    package var isThin: Bool {
+        guard let file = try? PosixDisk().open(dataPath, .read),
+            let start = try? readBuffer(file, at: 0, count: ThinHeader.signatureLength)
+        else { return false }
+        return ThinHeader.begins(Array(start.readableBytesView))
+    }
 
     /// Opens the index and the data file for inspection.
     package func inspector() throws(NeedleError) -> IndexInspector {
