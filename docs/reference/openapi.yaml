@@ -1089,7 +1089,7 @@ paths:
         | `kind` | Parameters | Question |
         |---|---|---|
         | `move` | Optional `source`, `target` | As `/vol/move`. |
-        | `drain` | `node` | Where would a drain of this server move the replica? |
+        | `drain` | `node`, optional `directory` | Could a drain move the shards and the replica from there? |
         | `placement` | `replication` | Are there servers for every replica of this setting? |
         | `forgetServer` | `node`, and no `volumeId` | As `/vol/server/forget`. The response has no `plan`. |
       x-permission: {master: admin}
@@ -1104,6 +1104,7 @@ paths:
                    move, drain, placement, forgetServer]
         - $ref: "#/components/parameters/onlyVolume"
         - {name: node, in: query, description: The server of the replica., schema: {type: string}}
+        - {name: directory, in: query, description: The path of the directory to drain., schema: {type: string}}
         - {name: source, in: query, description: The server to move from., schema: {type: string}}
         - {name: target, in: query, description: The server to move to., schema: {type: string}}
         - {name: replication, in: query, description: The new setting., schema: {$ref: "#/components/schemas/Replication"}}

@@ -13,6 +13,8 @@ package protocol ClusterMap {
     /// The replicated state outside the catalog: the active drains, and the members of repaired
     /// volumes in the format that predates the catalog.
     var legacyMembership: LegacyMembership { get }
+    /// The ``DrainKey`` keys of all active drains.
+    var drains: [DirectoryID] { get }
     /// The highest id with which a reported volume may be adopted (added to the catalog).
     var acceptedVolumeID: VolumeID { get }
     var volumeSizeLimit: UInt64 { get }
@@ -222,7 +224,6 @@ extension ClusterMap {
         return members.count == row.members.count ? members.sorted { $0.url < $1.url } : nil
     }
 
-    /// The ``DrainKey`` keys of all active drains.
     package var drains: [DirectoryID] { legacyMembership.members[LegacyMembership.drained] ?? [] }
 
     /// Whether a whole server is being drained.

@@ -5,8 +5,8 @@ internal import ReplicaControl
 /// The question of a dry run, which the planner of the real job answers.
 package enum PlanQuery: Sendable {
     case job(JobRequest)
-    /// The move with which a drain would take the member off a server.
-    case drain(ServerKey)
+    /// Whether a drain could take the volume off a server, or off its directory at `path`.
+    case drain(ConnectedServer, path: String)
     /// Whether the checker would find servers for every replica of another setting.
     case placement(ReplicaPlacement)
 
@@ -22,12 +22,9 @@ package enum PlanQuery: Sendable {
         }
         switch self {
         case .job(let request): return try scheduler.preview(request, for: id, map, conditions)
-        case .drain(let key):
-            let set = try replicas()
-            guard let member = set.members.first(where: { $0.server.key == key }) else {
-                throw Obstacle(.refused, "the server has no open member of volume \(id)")
-            }
-            return try planner.drain(member, of: set)
+        case .drain(let server, let path):
+            return try DrainPreview(map, server: server, path: path).plan(
+                replicas().id, on: server.key, scheduler, conditions)
         case .placement(let replication):
             let set = try replicas()
             try planner.requirePlaces(for: set, as: replication)

@@ -192,7 +192,8 @@ extension LeaderView {
     fileprivate func query(_ parameters: Parameters) throws(Refusal) -> PlanQuery {
         switch parameters["kind"] {
         case "move": .job(try move(parameters))
-        case "drain": .drain(try server(named: try parameters.node()).key)
+        case "drain":
+            .drain(try server(named: try parameters.node()), path: parameters["directory"])
         case "placement": .placement(try parameters.requiredReplication())
         default: .job(try request(parameters))
         }

@@ -133,22 +133,30 @@ struct DrainCommand: Previewable {
                 let replicas = volume.replicas.filter { place.contains($0.node, $0.directory) }
                 let shards = volume.shards.filter { place.contains($0.node, $0.directory) }
                 if !replicas.isEmpty || !shards.isEmpty { count += 1 }
+                let path =
+                    place.directory.isEmpty
+                    ? nil : replicas.first?.directory ?? shards.first?.directory
+                let query: KeyValuePairs<String, String?> = ["node": place.node, "directory": path]
                 if !shards.isEmpty {
-                    preview.add(volume: volume.volume) {
+                    await preview.ask(volume: volume.volume) {
                         let size = Quantity.size(shards.reduce(0) { $0 + $1.size })
-                        return
-                            "\(Quantity.count(shards.count, "shard")) would be moved off \(place.node) "
-                            + "(\(size)), if other servers can take more"
+                        let line =
+                            "\(Quantity.count(shards.count, "shard")) would be moved off \(place.node) (\(size))"
+                        // The plan for a member covers the shards too.
+                        guard !replicas.contains(where: { $0.role == .member }) else {
+                            return line + ", if other servers or disks can take more"
+                        }
+                        return try await cluster.planned("drain", volume.volume, query) { _ in line
+                        }
                     }
                 }
                 for replica in replicas {
                     await preview.ask(volume: volume.volume) {
                         let line =
-                            "would be moved off \(replica.node) (\(Quantity.size(replica.diskSize)))"
+                            "would be moved off \(replica.node)\(path.map { ":\($0)" } ?? "") (\(Quantity.size(replica.diskSize)))"
                         guard replica.role == .member else { return line }
-                        return try await cluster.planned(
-                            "drain", volume.volume, ["node": replica.node]
-                        ) { _ in line }
+                        return try await cluster.planned("drain", volume.volume, query) { _ in line
+                        }
                     }
                 }
             }
