@@ -447,6 +447,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         if case .remove(_, let rule, let isTool) = scheduler.running[id]?.request {
             isForced = isForced || rule == .force || isTool && catalog[id]?.members.count ?? 0 <= 1
         }
+        // A replica that cannot be opened cannot be compared, so this command needs `-yes`.
+        if case .discard = scheduler.running[id]?.request { isForced = true }
         return Permit(
             isForced: isForced, verifiedAt: verifications[id], authority: catalog.authority)
     }

@@ -54,9 +54,10 @@ struct EncodingPlanner<Map: ClusterMap> {
         guard row.encodings.listed.count < VolumeEncodings.limit / 2 else {
             throw Obstacle(.refused, "its earlier shards are still in use: see weed cluster status")
         }
-        func rank(_ member: ObservedReplica) -> (UInt32, Int, Double) {
+        func rank(_ member: ObservedReplica) -> (UInt32, Int, Int, Double) {
             (
                 member.status?.damagedFiles ?? 0, member.base == nil ? 0 : 1,
+                note?.failedTargets.firstIndex(of: member.server.key) ?? -1,
                 planner.fill(member.server.key, row.diskType)
             )
         }

@@ -64,12 +64,9 @@ struct ShardPlanner<Map: ClusterMap> {
         holders: [ConnectedServer] = []
     ) -> [ShardPlacement.Candidate] {
         let centers = (set.members.map(\.server) + holders).map(\.groups.dataCenter)
-        let failed = holders.isEmpty ? [] : (note?.failedTargets ?? []).suffix(1)
         return map.connectedServers.compactMap { server in
             let held = holders.count { $0.key == server.key }
-            let free =
-                failed.contains(server.key)
-                ? 0 : (try? room(on: server, ratio, bytes: bytes, beside: claim)) ?? 0
+            let free = (try? room(on: server, ratio, bytes: bytes, beside: claim)) ?? 0
             guard held + free > 0 else { return nil }
             return ShardPlacement.Candidate(
                 server: server, room: held + free, held: held,
@@ -263,11 +260,20 @@ struct ShardPlanner<Map: ClusterMap> {
     /// Returns the strongest placement that the servers allow for existing shards.
     private func ideal(for shards: ShardSet, _ domain: FailureDomain) -> ShardPlacement {
         let (present, encoding) = (placement(of: shards), shards.encoding)
-        var ideal = ShardPlacement(encoding.ratio, domain)
-        _ = ideal.place(
-            present.kept.map(\.number),
-            on: candidates(encoding.ratio, bytes: encoding.baseSize, holders: present.holders))
-        return ideal
+        func place(on pool: [ShardPlacement.Candidate]) -> ShardPlacement {
+            var ideal = ShardPlacement(encoding.ratio, domain)
+            _ = ideal.place(present.kept.map(\.number), on: pool)
+            return ideal
+        }
+        let all = candidates(encoding.ratio, bytes: encoding.baseSize, holders: present.holders)
+        let best = place(on: all)
+        guard let failed = all.firstIndex(where: { $0.server.key == note?.failedTargets.last })
+        else { return best }
+        // A server to which a write has failed gets further shards only if nothing else helps.
+        var others = all
+        others[failed].room = others[failed].held
+        let cautious = place(on: others)
+        return cautious.keepsRule && cautious.strength > present.strength ? cautious : best
     }
 
     /// Throws unless moves can make the shards survive the loss of `domain`.

@@ -190,6 +190,7 @@ package struct DrainHealth: Sendable {
         }
         if here.contains(where: { $0.role == .joining }), volume.job != nil { isBusy = true }
         let wasHere = !here.isEmpty || directories.contains { set.row[$0] != nil }
+        if wasHere, volume.has(.misplaced), volume.note?.obstacle.isEmpty != false { isBusy = true }
         if wasHere, set.isLive, !set.isWhole, server != nil {
             problems.append(
                 "volume \(set.id) has only \(set.members.count) of \(set.wanted) replicas elsewhere"

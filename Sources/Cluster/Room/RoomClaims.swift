@@ -21,7 +21,7 @@ struct RoomClaim: Sendable {
 /// The claims of running jobs, and of ended jobs whose effect heartbeats may not show yet.
 struct RoomClaims: Sendable {
     /// Servers measure their disks every second, and send a heartbeat at least every five.
-    private static let reportDelay = Duration.seconds(7)
+    static let reportDelay = Duration.seconds(7)
 
     private struct Entry {
         let volume: VolumeID

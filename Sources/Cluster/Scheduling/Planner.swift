@@ -224,9 +224,11 @@ struct Planner<Map: ClusterMap> {
         // Ignore all draining members, so that they do not tie the volume to their rack.
         let staying = set.members.filter { $0.directory != member.directory && !map.isDrained($0) }
         let center = member.server.location.dataCenter
+        // If the staying members' rack has too few servers, they follow to another one.
         let target = try target(
             for: set, staying: staying, near: center, mustComplete: set.isWellPlaced,
-            level: .directives)
+            level: .directives,
+            toward: staying.isEmpty ? nil : relocation(of: set, members: staying))
         var job = move(.drain, member, of: set, to: target)
         if target.location.dataCenter != center {
             job.remark =

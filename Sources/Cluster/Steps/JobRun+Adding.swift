@@ -104,7 +104,9 @@ extension JobRun {
             if error.kind != .stale { updateNote { $0.addFailedTarget(member.server.key) } }
             throw error
         }
-        guard try await awaitReport({ $0.row[new] == .member && $0.isActive }) else {
+        // If the server fails now, the job ends at once, so that the replica can rejoin.
+        try await awaitReport { $0.row[old] != .member && ($0.isActive || !$0.isWhole) }
+        guard case let now = try currentReplicas(), now.row[new] == .member, now.isActive else {
             throw StepError(.unreachable, "\(member.server.url) did not resume its moved replica")
         }
     }

@@ -36,6 +36,7 @@ struct JobRun: Sendable {
     /// The job's steps, including those that were planned while it ran.
     private var steps: [Step]
     private var position = 0
+    private var hasReplanned = false
 
     private init(job: Job, environment: any ClusterEnvironment) {
         (self.job, self.environment, steps) = (job, environment, job.steps)
@@ -57,7 +58,7 @@ struct JobRun: Sendable {
             while run.position < run.steps.count {
                 let step = run.steps[run.position]
                 try await run.enter(step)
-                try await run.perform(step)
+                try await run.performOrReplan(step)
                 run.position += 1
             }
             environment.log(isRoutine ? .debug : .info, "\(name) done")
@@ -97,6 +98,26 @@ struct JobRun: Sendable {
                 .failed,
                 "volume \(id): the \(step.name) step timed out waiting for the admin lock or a "
                     + "reconfiguration: unlock the shell, and try again")
+        }
+    }
+
+    /// Performs a step, and plans an encode once more if its shards could not be written.
+    ///
+    /// The volume may have grown, or a disk may have filled, since the heartbeats behind the plan.
+    private mutating func performOrReplan(_ step: Step) async throws(StepError) {
+        do {
+            try await perform(step)
+        } catch {
+            guard case .erasure(.write(_, let ratio, let domain, _)) = step, error.kind == .failed,
+                !hasReplanned
+            else { throw error }
+            environment.log(
+                .warning, "volume \(id): choosing servers for its shards again: \(error)")
+            let asked = steps.contains(.plan(.protection)) ? domain : nil
+            steps[(position + 1)...] = [
+                .pause(RoomClaims.reportDelay), .plan(.encoding(ratio, asked)),
+            ]
+            hasReplanned = true
         }
     }
 
