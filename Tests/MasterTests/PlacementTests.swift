@@ -125,6 +125,20 @@ import Testing
         #expect(placed > 100 && refused > 100)
     }
 
+    @Test func replicasOfOneRackGoToDifferentHosts() throws {
+        var random = SeededGenerator(seed: 1)
+        let servers = (0..<6).map {
+            Candidate(
+                key: $0, url: "\($0)", dataCenter: "d", rack: "r", free: 5, host: $0 < 5 ? "a" : "b"
+            )
+        }
+        for round in 0..<100 {
+            let setting = ReplicaPlacement(stored: UInt8(1 + round % 3))
+            let chosen = try Placement(servers, replication: setting).choose(random: &random)
+            #expect(chosen.contains(5) && Set(chosen).count == setting.copies)
+        }
+    }
+
     @Test func freeSlotsAreWeights() throws {
         var random = SeededGenerator(seed: 1)
         let servers = [

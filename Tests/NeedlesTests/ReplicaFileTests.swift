@@ -49,6 +49,25 @@ import Testing
         return store.volume(7)?.replicaFile
     }
 
+    @Test func aGoalIsStoredBehindThePeers() throws {
+        var (bytes, file) = (Self.whole, expected)
+        bytes.replaceSubrange(0..<4, with: [0x5c, 0x4f, 0x2c, 0x45])
+        (bytes[32], bytes[510], bytes[511], file.goal) = (3, 2, 10, 0x020a)
+        try make(in: "a", [1])
+        #expect(try read(bytes) == file && file.bytes(lastAppend: 5) == bytes)
+        for length in 1...40 {
+            file.peers = Array(repeating: String(repeating: "p", count: length), count: 300)
+            let stored = try #require(try read(file.bytes(lastAppend: 5)))
+            #expect(stored.goal == file.goal && Set(stored.peers) == Set(file.peers))
+        }
+    }
+
+    @Test func theIndexLocationIsABarePath() throws {
+        try make(in: "a", nil)
+        try scratch.write("a/index.location", Array("/ssd/indexes".utf8))
+        #expect(try IndexLocation.read(in: scratch.file("a")) == "/ssd/indexes")
+    }
+
     @Test func theFormatIsStable() throws {
         try make(in: "a", [1])
         #expect(expected.bytes(lastAppend: 5) == Self.whole)

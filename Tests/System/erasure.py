@@ -284,6 +284,35 @@ def moves(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     files.read_all()
 
 
+def growth(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
+    """Protection follows the servers up and down, and the failure domain outlives the master."""
+    def await_protection(**losses: int) -> None:
+        cluster.wait(f"protection {losses}", lambda: losses.items() <= cluster.row(volume)["survives"].items())
+        cluster.settle(6)
+
+    cluster.start(2)
+    volume = fill(cluster, files, count=10)
+    cluster.run("volume encode -shards=3+3", volume)
+    await_protection(servers=1, hosts=0, racks=0)
+    cluster.run("volume encode -survive=rack", volume, code=1, says="needs 2 racks")
+    cluster.join(*(cluster.new_server(f"-rack={rack}", f"-hostId={rack}") for rack in "abbb"))
+    await_protection(servers=3)
+    cluster.run("status", says="survive the loss of 3 servers")
+    cluster.run("volume encode -survive=rack", volume)
+    cluster.masters[0].kill()
+    shutil.rmtree(cluster.masters[0].directory)
+    cluster.masters[0].start()
+    cluster.await_servers()
+    await_protection(servers=3, hosts=1, racks=1)
+    row = cluster.row(volume)
+    check((row["failureDomain"], row["decodedReplication"]) == ("rack", "001"), f"the new master has {row}")
+    for server in cluster.servers[:3:-1]:
+        cluster.run("drain", server.address, says="instead of")
+        cluster.destroy(server)
+    await_protection(servers=1, racks=1)
+    files.read_all()
+
+
 def salvage(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     """With too few shards, export and backup save every readable file, and no better generation is lost."""
     def check_export(name: str, *source: str) -> None:
@@ -607,7 +636,7 @@ def unconverted(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
 
 
 SCENARIOS = {scenario.__name__: scenario for scenario in (
-    five_servers, three_servers, reads, commands, moves, offline, expiry, policy, secure, kills, stalled, shutdown,
+    five_servers, three_servers, reads, commands, moves, growth, offline, expiry, policy, secure, kills, stalled, shutdown,
     full_disk, few_servers, disasters, salvage, unconverted)}
 
 

@@ -1,0 +1,111 @@
+import Allocation
+import Model
+import ReplicaControl
+import Testing
+
+@testable import Cluster
+
+/// The cases of protection, room and drains that ``UnevenCluster`` rarely or never meets.
+@Suite(.serialized) struct ProtectionTests {
+    /// Runs a script on a 4+2 volume in one rack.
+    private func play(
+        servers: Int, ttl: TimeToLive = .none, sourceLocation: SourceLocation = #_sourceLocation,
+        _ script: @escaping @Sendable (World, Leader, VolumeID) throws -> Void
+    ) {
+        World.play(racks: [servers], seeds: 1...1, hasErasure: true, sourceLocation: sourceLocation)
+        { world in
+            let id = try world.makeVolume(1, ttl: ttl, on: [0, 1])
+            let job = try world.perform(
+                .encode(ShardRatio(data: 4, parity: 2), force: false), for: id)
+            guard job.state == .done, let leader = world.leader else {
+                throw World.Unmet(description: job.error)
+            }
+            try script(world, leader, id)
+        }
+    }
+
+    @Test(arguments: [(3, 0), (4, 1), (6, 1), (7, 2), (13, 3), (14, 4), (50, 4)])
+    func tenPlusFourSurvivesWhatTheManualSays(servers: Int, losses: Int) {
+        #expect(Protection.limit(of: .standard, over: servers) == losses)
+    }
+
+    @Test func anUnmountedShardKeepsItsServerFromBeingRemoved() {
+        play(servers: 6) { world, leader, id in
+            let machine = world.machines.filter { !$0.has(id) }[0]
+            machine.removeDisk()
+            machine.start()
+            world.drain([machine])
+            try world.run(for: 10 * second)
+            func verdicts() -> [Bool] {
+                DrainHealth.all(leader, leader.scheduler, leader.conditions).map(\.isSafeToRemove)
+                    + [
+                        (try? Executor(leader).forgettableDirectories(of: machine.address.http))
+                            != nil
+                    ]
+            }
+            try world.expect(verdicts() == [false, false], "two refusals")
+            try world.perform(.repair, for: id)
+            try world.expect(verdicts() == [true, true], "no refusal after the rebuild")
+            let remarks = DrainHealth.all(leader, leader.scheduler, leader.conditions)[0].remarks
+            try world.expect(remarks.count == 1, "a remark that five servers survive less")
+        }
+    }
+
+    @Test(arguments: [1, 3]) func aVolumeThatExpiresWithoutSomeServersLeavesNoShards(away: Int) {
+        play(servers: 3, ttl: TimeToLive(minutes: 1)) { world, _, id in
+            for machine in world.machines.prefix(away) { machine.stop() }
+            try world.run(for: 100 * second)
+            for machine in world.machines { machine.start() }
+            try world.wait(for: "the shards to go") { world.shards[id].files.isEmpty }
+        }
+    }
+
+    @Test(arguments: [(3, true), (6, false)])
+    func thinReplicasMayBeLoweredOnlyToWhatTheShardsSurvive(servers: Int, isAllowed: Bool) {
+        play(servers: servers) { world, _, id in
+            let job = try? world.perform(.setReplication(ReplicaPlacement(stored: 1)), for: id)
+            try world.run(for: 10 * second)
+            try world.expect((job?.state == .done) == isAllowed, "another answer")
+            try world.expect(
+                world.holders(of: id).count == (isAllowed ? 2 : 3), "a lasting setting")
+        }
+    }
+
+    @Test func jobsThatFitOnlyOneAfterTheOtherWait() {
+        World.play(racks: [3], seeds: 1...1, hasErasure: true) { world in
+            world.oracle.padding = 14_000
+            let ids = try (0..<3).map { try world.makeVolume(0, on: [$0]) }
+            for machine in world.machines {
+                machine.sizes = [0]
+                machine.leave(105 << 10, in: 0)
+            }
+            // Each encode takes half a volume from every server, and frees a whole one on its own.
+            world.machines[2].leave(140 << 10, in: 0)
+            try world.run(for: 6 * second)
+            for id in ids {
+                world.submit(.encode(ShardRatio(data: 2, parity: 1), force: false), id)
+            }
+            try world.run(for: 60 * second)
+            let ended = world.leader?.scheduler.ended.filter { $0.kind == .encode } ?? []
+            try world.expect(
+                ended.map(\.state) == [.done, .done, .done], "three encodes: \(ended.map(\.error))")
+        }
+    }
+
+    @Test func balancingEvensOutTheDisksOfOneServer() {
+        World.play(racks: [1], directories: 2, seeds: 1...1) { world in
+            let machine = world.machines[0]
+            (world.oracle.padding, machine.sizes) = (14_000, [500 << 10, 500 << 10])
+            world.setDrains([DrainKey.directory(machine.directories[1].name)])
+            let ids = try (0..<5).map { _ in try world.makeVolume(0, on: [0]) }
+            world.drain([])
+            try world.run(for: 6 * second)
+            world.leader?.scheduler.requestBalance()
+            try world.wait(for: "balancing to end") {
+                world.leader?.scheduler.balance.isRunning == false
+            }
+            let moved = ids.count { machine.directory(of: $0).id == machine.directories[1].id }
+            try world.expect(moved == 2, "two moves, and not \(moved)")
+        }
+    }
+}
