@@ -152,8 +152,8 @@ struct DrainCommand: Previewable {
                 }
                 for replica in replicas {
                     await preview.ask(volume: volume.volume) {
-                        let line =
-                            "would be moved off \(replica.node)\(path.map { ":\($0)" } ?? "") (\(Quantity.size(replica.diskSize)))"
+                        let name = replica.node + (path.map { ":\($0)" } ?? "")
+                        let line = "would be moved off \(name) (\(Quantity.size(replica.diskSize)))"
                         guard replica.role == .member else { return line }
                         return try await cluster.planned("drain", volume.volume, query) { _ in line
                         }
