@@ -15,7 +15,9 @@ package protocol ShardEnvironment: Sendable {
     ) throws(StepError) -> UInt64
     func room(in directory: Int) -> ShardRoom
     /// Measures a directory that has a new shard, so that uploads stop before the disk is full.
-    func measure(_ directory: Int)
+    ///
+    /// Returns whether ``room(in:)`` is certain to include that shard from now on.
+    func measure(_ directory: Int) -> Bool
     func isStalled(_ directory: Int) -> Bool
     /// Waits for a read from a local disk; returns `nil` after the deadline of ``fetch(_:isPatient:)``.
     func readDisk<R: Sendable>(
@@ -44,8 +46,8 @@ package protocol ShardEnvironment: Sendable {
 }
 
 extension ShardEnvironment {
-    /// Does nothing, which suits disks whose free space is not cached.
-    package func measure(_ directory: Int) {}
+    /// Promises nothing, so that a shard counts against its directory until it is finished.
+    package func measure(_ directory: Int) -> Bool { false }
 
     /// Reads on the calling thread, which suits disks that cannot hang.
     package func readDisk<R: Sendable>(

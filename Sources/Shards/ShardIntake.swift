@@ -70,7 +70,7 @@ final class ShardIntake: Sendable {
 
     /// Notes that a shard's file has its full size.
     func noteReserved(_ copy: ShardCopy) {
-        store.environment.measure(copy.directory.number)
+        guard store.environment.measure(copy.directory.number) else { return }
         claims.withLock { $0[copy.identity]?.isMeasured = true }
     }
 

@@ -22,6 +22,8 @@ struct ShardNetwork: ShardEnvironment {
 
     func statusChanged() { server.statusChanged() }
 
+    func measure(_ directory: Int) -> Bool { true }
+
     func isStalled(_ directory: Int) -> Bool { false }
 
     func isLocal(_ address: PeerAddress) -> Bool { address == server.machine.address }

@@ -59,6 +59,8 @@ final class Holder: ShardEnvironment, @unchecked Sendable {
     private unowned let all: Holders
     let address: PeerAddress
     var disk = SimulatedDisk()
+    /// Whether ``rooms`` is kept up to date with the incoming shards.
+    var measures = false
     var rooms = [ShardRoom(usableBytes: 1 << 30), ShardRoom(usableBytes: 1 << 29)]
     var condition = Condition.up
     var isDiskStalled = false
@@ -149,6 +151,8 @@ final class Holder: ShardEnvironment, @unchecked Sendable {
     }
 
     func room(in directory: Int) -> ShardRoom { rooms[directory] }
+
+    func measure(_ directory: Int) -> Bool { measures }
     func isStalled(_ directory: Int) -> Bool { isDiskStalled }
     func isLocal(_ server: PeerAddress) -> Bool { server == address }
     func statusChanged() {}

@@ -87,6 +87,16 @@ import Testing
         for sink in [first, second] { sink.cancel() }
     }
 
+    @Test func spaceThatIsFreedDuringATransferCanBeUsed() throws {
+        empty.measures = true
+        empty.rooms = [
+            ShardRoom(usableBytes: all.sample.format.fileSize), ShardRoom(usableBytes: 0),
+        ]
+        let sinks = try [0, 1].map { try empty.host.receive(all.sample.upload($0)) }
+        #expect(empty.files.count == 2)
+        for sink in sinks { sink.cancel() }
+    }
+
     @Test func aReceiverChecksWhatItIsSent() throws {
         let (sample, host) = (all.sample, empty.host)
         let sink = try host.receive(sample.upload(0))

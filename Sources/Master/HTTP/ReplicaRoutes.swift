@@ -127,8 +127,8 @@ extension LeaderView {
             json.field("isFull", volume.set.isFull(limit: topology.sizeLimit(of: volume.set)))
         }
         if let base = volume.set.base {
-            json.field("ratio", base.encoding.ratio.description)
             json.field("failureDomain", volume.set.row.encodings.domain.description)
+            json.field("ratio", base.encoding.ratio.description)
         }
         if let plain = volume.set.row.encodings.plainReplication {
             json.field("decodedReplication", plain.description)

@@ -125,8 +125,9 @@ struct ServerShardEnvironment: ShardEnvironment {
             isDraining: store.closedDirectories.contains(store.directoryIDs[directory]))
     }
 
-    func measure(_ directory: Int) {
+    func measure(_ directory: Int) -> Bool {
         directories.store.measureDirectory(directory)
+        return true
     }
 
     var maintenanceRefusal: String? {
