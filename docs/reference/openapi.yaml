@@ -2878,5 +2878,5 @@ components:
           type: integer
           format: int64
           description: >-
-            An upper bound of what can still be stored. It ignores `-minFreeSpace`, and servers that share a file system each
+            An upper bound of what can still be stored above `-minFreeSpace`. Servers that share a file system each
             count it. A server's `-max` is inferred from its slots, which is not always possible.

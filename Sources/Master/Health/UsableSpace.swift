@@ -22,7 +22,11 @@ struct UsableSpace {
                 .multipliedReportingOverflow(by: topology.volumeSizeLimit)
             let limit = overflow ? UInt64.max : product
             let unused = limit - min(limit, capacity.usedBytes)
-            return (facts.location, min(capacity.freeBytes ?? 0, unused))
+            let spaces = server.diskRooms(key.diskType).map {
+                ($0.space.fileSystem, $0.space.usableBytes)
+            }
+            let usable = Self.sum(Array(Dictionary(spaces, uniquingKeysWith: max).values))
+            return (facts.location, min(capacity.freeBytes ?? 0, usable, unused))
         }
         bytes = Self.bytes(key.replication, on: rooms)
     }
