@@ -14,9 +14,9 @@ package protocol ShardEnvironment: Sendable {
         _ extraction: ShardExtraction, from base: any BaseSource, isCancelled: () -> Bool
     ) throws(StepError) -> UInt64
     func room(in directory: Int) -> ShardRoom
-    /// Measures a directory that has a new shard, so that uploads stop before the disk is full.
+    /// Measures a directory now, which also stops uploads if its disk is full.
     ///
-    /// Returns whether ``room(in:)`` is certain to include that shard from now on.
+    /// Returns whether ``room(in:)`` is certain to include all that was reserved before.
     func measure(_ directory: Int) -> Bool
     func isStalled(_ directory: Int) -> Bool
     /// Waits for a read from a local disk; returns `nil` after the deadline of ``fetch(_:isPatient:)``.

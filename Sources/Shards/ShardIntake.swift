@@ -33,7 +33,7 @@ final class ShardIntake: Sendable {
         let types = ["", "hdd"].contains(upload.diskType) ? ["", "hdd"] : [upload.diskType]
         let measured = claims.withLock { Set($0.filter(\.value.isMeasured).keys) }
         let rooms = directories.filter { types.contains($0.diskType) }
-            .map { ($0, store.environment.room(in: $0.number)) }
+            .map { ($0, room(in: $0.number)) }
         let siblings = format.encoding.checksums.indices.filter { $0 != upload.number }
             .compactMap { store.copies(of: format.id(of: $0)).first?.directory.number }
         let (token, now) = (store.environment.random(), store.wallSeconds)
@@ -66,6 +66,13 @@ final class ShardIntake: Sendable {
                 id: name.id, directory: directory.number, bytesLeft: free - format.fileSize)
             return ShardCopy(name, in: directory, token: token, checkedAt: now)
         }
+    }
+
+    /// Measures a usable directory anew, because a vacuum may just have written a full replica.
+    private func room(in directory: Int) -> ShardRoom {
+        let environment = store.environment
+        if !environment.isStalled(directory) { _ = environment.measure(directory) }
+        return environment.room(in: directory)
     }
 
     /// Notes that a shard's file has its full size.
