@@ -272,7 +272,12 @@ public final class HeartbeatClient: Sendable {
         _ master: PeerAddress, volumeSizeLimit: UInt64, metrics: MetricsGateway? = nil,
         closed: Set<String> = [], catalogAuthority: UInt64 = 0
     ) {
-        state.withLock { $0.authorityObserver }?(catalogAuthority)
+        // The observer may ask for a report at once, whose reply must have the new directories.
+        let observer = state.withLock { state in
+            if volumeSizeLimit > 0 { state.membership?.closedDirectories = closed }
+            return state.authorityObserver
+        }
+        observer?(catalogAuthority)
         let (isNew, waiters) = state.withLock { state in
             let isNew = state.membership?.master != master
             state.firstResponseTimeout = HeartbeatClient.responseTimeout

@@ -55,7 +55,11 @@ extension VolumeService {
     /// Starts the heartbeats, and the periodic checks for expired, missing and removed volumes.
     func beginReports() {
         let period = Duration.seconds(max(1, configuration.heartbeatSeconds))
-        master?.observeCatalogAuthority { [replicas] in replicas.follow(.init(authority: $0)) }
+        master?.observeCatalogAuthority {
+            self.replicas.follow(.init(authority: $0))
+            // The response may also close a directory, which the next report takes over.
+            self.reportSoon()
+        }
         let dataFiles = directories.all.indices.map { RemovedDataFiles(in: $0, of: self) }
         // Capture the service strongly: a weak reference would slow its reference counting in every
         // request.

@@ -75,8 +75,8 @@ extension MasterRPC {
         }
     }
 
-    /// Sends another response whenever the list of masters or the catalog's authority (its id)
-    /// changes.
+    /// Sends another response whenever the list of masters, the catalog's authority (its id) or the
+    /// server's drained directories change.
     private func sendChanges(
         after greeted: Greeted, on connection: ConnectionID,
         _ response: RPCWriter<MasterPb_HeartbeatResponse>
@@ -87,6 +87,8 @@ extension MasterRPC {
             func isOutdated() -> Bool {
                 ![sent.masters, []].contains(core.masters.memberNames)
                     || core.catalogAuthority != sent.catalogAuthority
+                    || core.shared.withLock { $0.topology.drainedDirectories(of: greeted.server) }
+                        != Set(sent.closedDirectories)
             }
             await core.masters.raftStatusChanged.wait(within: nil, unless: isOutdated)
             guard isOutdated() else { continue }

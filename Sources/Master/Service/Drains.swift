@@ -261,6 +261,8 @@ extension MasterCore {
     private func setDrains(_ keys: [DirectoryID], isDrained: Bool) async throws(Refusal) {
         do throws(PeerError) {
             try await setDrained(keys, isDrained)
+            // A server takes no new data until it has confirmed the drain of a directory.
+            masters.raftStatusChanged.notifyAll()
         } catch {
             throw Refusal(503, "\(error)")
         }
