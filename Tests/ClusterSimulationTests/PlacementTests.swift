@@ -1,18 +1,56 @@
+import ReplicaControl
 import Allocation
 import Model
 import Testing
 
 @testable import Cluster
+@testable import DiskSupport
 
 /// Where repairs, drains and balancing take replicas.
 ///
 /// The third rack is in a data center of its own.
 @Suite(.serialized) struct PlacementTests {
+    @Test(arguments: [false, true]) func aMemberThatChangesDisksUnderWritesNeedsNoOperator(
+        crashes: Bool
+    ) {
+        World.play(racks: [3], directories: 2, seeds: 1...4) { world in
+            let (id, machine) = (try world.makeVolume(2, on: [0, 1, 2]), world.machines[0])
+            for _ in 0..<4 {
+                let old = machine.directory(of: id)
+                world.setDrains([DrainKey.directory(old.name)])
+                try world.wait(for: "the move") { world.leader?.scheduler.running[id] != nil }
+                for number in 0..<20 {
+                    world.timeline.after(number * 700) {
+                        guard let server = world.machines[1].server else { return }
+                        world.change(number % History.keyCount, of: id, on: server) { _ in }
+                    }
+                }
+                try world.wait(for: "the switch") { machine.directory(of: id).id != old.id }
+                if crashes {
+                    try world.run(for: world.pick(0...8) * millisecond)
+                    machine.crash()
+                    try world.put(0, in: id, on: 1)
+                    machine.start()
+                }
+                try world.waitForOrder(id, on: [0, 1, 2])
+            }
+            let files = try machine.directories.flatMap { try machine.disk.list($0.path) }
+            let hasFailed = world.leader?.scheduler.ended.contains { $0.state != .done }
+            try world.expect(
+                crashes || hasFailed == false && !files.contains { $0.contains(".displaced") },
+                "clean moves")
+        }
+    }
+
     @Test func aLoneServerDrainsADiskAndSurvivesAPowerCut() {
         World.play(racks: [1], directories: 2, catching: [.moveSync]) { world in
             let (id, machine) = (try world.makeVolume(0, on: [0]), world.machines[0])
             let (old, files) = (machine.directory(of: id), world.contents(id, on: 0))
             world.setDrains([DrainKey.directory(old.name)])
+            try world.wait(for: "the move") {
+                world.lookup(id).isEmpty || world.register.catalog[id]?[old.id] != .member
+            }
+            try world.expect(!world.lookup(id).isEmpty, "a lookup at every moment")
             try world.waitForOrder(id, on: [0])
             machine.cutPower()
             machine.start()

@@ -349,7 +349,8 @@ extension World {
             let current = row.members.first.flatMap(machine(with:))?.server?.contents(row.id)
             for machine in machines where row[machine.directory] == .joining {
                 guard let own = machine.server?.contents(row.id), own != current else { continue }
-                row.moveMember(from: machine.directory, to: machine.directory)
+                let others = row.replicas.filter { $0.directory != machine.directory }
+                row = row.with(others + [CatalogReplica(machine.directory, .member)])
             }
         }
         if plant == .singleMark {

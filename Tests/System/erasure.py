@@ -307,7 +307,7 @@ def growth(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     row = cluster.row(volume)
     check((row["failureDomain"], row["decodedReplication"]) == ("rack", "001"), f"the new master has {row}")
     for server in cluster.servers[:3:-1]:
-        cluster.run("drain", server.address, says="instead of")
+        cluster.run("drain", server.address, says="on the remaining")
         cluster.destroy(server)
     await_protection(servers=1, racks=1)
     files.read_all()

@@ -269,9 +269,12 @@ extension VolumeRow {
         (self[directory], mode) = (.member, .compatibility)
     }
 
-    /// Follows a member whose files were moved to another directory of its server.
-    package mutating func moveMember(from old: DirectoryID, to new: DirectoryID) {
-        (self[old], self[new]) = (nil, .member)
+    /// Follows a member or an excluded replica whose files were moved within its server.
+    ///
+    /// With epochs, the old directory stays listed as the evidence that the move is known.
+    package mutating func followMove(from old: DirectoryID, to new: DirectoryID) {
+        self[new] = self[old]
+        self[old] = mode == .epochs ? .retired : nil
     }
 
     /// Goes on without some members.

@@ -90,7 +90,7 @@ package struct DrainHealth: Sendable {
                 guard after < before, after > 0 else { return nil }
                 return
                     "on the remaining \(left) servers, \(ratio) volumes survive the loss of at most "
-                    + "\(Quantity.count(after, "server")) instead of \(before)"
+                    + "\(Quantity.count(after, "server")), where \(servers.count) allow \(before)"
             }
         }.sorted()
     }

@@ -53,7 +53,9 @@ struct ReplicaEvidence {
     func provesStale(_ directory: DirectoryID, _ replica: ObservedReplica?) -> Bool {
         guard !isCatalogOutdated else { return false }
         if let replica {
-            guard let status = replica.status, !status.isOutsideCatalog else { return false }
+            guard let status = replica.status, !set.row.isUnreliable(about: replica) else {
+                return false
+            }
             // A replica with an epoch from another catalog may have changes unknown to this one.
             let stored = ReplicaEvidence.storedEpoch(status, authority: set.authority)
             guard status.storedEpoch == 0 || stored != nil else { return false }
@@ -75,13 +77,12 @@ struct ReplicaEvidence {
     }
 }
 
-extension ReplicaStatus {
-    /// Whether the replica's catalog role is unreliable, because it accepted unreplicated changes
-    /// or its files came from another directory.
-    var isOutsideCatalog: Bool { hasUnreplicatedChanges || movedFrom != 0 }
-}
-
 extension ObservedReplica {
+    /// The directory of the same server from which the replica has just been moved, if any.
+    var formerDirectory: DirectoryID? {
+        server.directories.first { $0.id.bits == status?.movedFrom }?.id
+    }
+
     /// Whether a member's files may have been swapped for others since its last activation.
     var mayBeForeign: Bool {
         guard let status, supports(.shards) else { return false }
@@ -90,6 +91,16 @@ extension ObservedReplica {
 }
 
 extension VolumeRow {
+    /// Returns whether a replica's role proves nothing, because it has accepted unreplicated
+    /// changes, or its files came from another directory in a move that the row has not followed.
+    func isUnreliable(about replica: ObservedReplica) -> Bool {
+        guard let status = replica.status else { return false }
+        let isFollowed =
+            self[replica.directory] == .excluded
+            && replica.formerDirectory.flatMap { self[$0] } == .retired
+        return status.hasUnreplicatedChanges || status.movedFrom != 0 && !isFollowed
+    }
+
     /// Drops the missing members; only a witness shows that the others have all their changes.
     mutating func abandonMissing(of set: ReplicaSet) {
         let hasWitness = mode == .epochs && set.responsive.contains(where: \.isWitness)

@@ -286,6 +286,11 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
             return members.contains(where: \.server.isSilent)
                 ? responsive + members.filter(\.server.isSilent) : members
         }
+        // A member that has moved to another disk serves before the catalog has followed it.
+        let moved = unlisted.filter { replica in
+            missing.contains { $0.directory == replica.formerDirectory }
+        }
+        guard moved.isEmpty else { return moved }
         let serving = replicas.filter { $0.role == nil }.compactMap(\.observed)
             .filter { !$0.supports(.directives) }
         return Array(

@@ -18,6 +18,7 @@ extension Checker {
     mutating func bookkeeping() -> CatalogChange? {
         var row = set.row
         guard !ReplicaEvidence(set).isCatalogOutdated else { return .put(caughtUpRow) }
+        followExcludedReplicas(&row)
         unlistForeignReplicas(&row)
         if running == nil {
             endCreation(&row)
@@ -73,6 +74,15 @@ extension Checker {
         return row
     }
 
+    /// Keeps the role of a replica that was excluded while it changed its directory.
+    private func followExcludedReplicas(_ row: inout VolumeRow) {
+        guard row.mode == .epochs, row.stage == .established else { return }
+        for replica in set.unlisted {
+            guard let old = replica.formerDirectory, row[old] == .excluded else { continue }
+            row.followMove(from: old, to: replica.directory)
+        }
+    }
+
     /// Removes *foreign* replicas from the row, so that they become unlisted replicas.
     ///
     /// A replica is foreign if it accepted unreplicated changes, if its data file was swapped for
@@ -86,7 +96,8 @@ extension Checker {
                 row.stage == .deleted
                 ? running == nil && !observed.info.collection.isExactly(row.collection)
                 : row.stage == .established && replica.role != .member
-                    && observed.status.map { $0.isOutsideCatalog && !note.isOutdated($0) } == true
+                    && row.isUnreliable(about: observed)
+                    && observed.status.map(note.isOutdated) == false
             if isForeign { row.unlist(replica.directory) }
         }
         // Unlist a member whose files came from another server, so that they are not overwritten.
@@ -150,7 +161,7 @@ extension Checker {
                 return row[replica.directory] != .member && isSuccessor(replica, of: member)
             }
             if let successor {
-                row.moveMember(from: member.directory, to: successor.directory)
+                row.followMove(from: member.directory, to: successor.directory)
             } else if set.members.contains(where: { $0.server.key == member.server?.key }) {
                 // Adoption has already admitted the replica under its new directory.
                 row.unlist(member.directory)

@@ -158,6 +158,14 @@ struct Reconfiguration: Sendable {
             && fenced.contains { set.row[$0.directory] == .member && $0.replica.isWitness }
     }
 
+    /// Returns whether the volume's other job is moving a replica between its server's directories.
+    private func isBeingMoved(_ replica: ObservedReplica) -> Bool {
+        let running = try? job.environment.withState { scheduler, _, _ in scheduler.running[id] }
+        guard case .moveToDirectory(let old, _) = running?.step else { return false }
+        return running?.servers.contains(replica.server.key) == true
+            && [replica.directory, replica.formerDirectory].contains(old)
+    }
+
     func requireSameMembers(_ row: VolumeRow) throws(StepError) {
         guard row.stage != .deleted, Set(row.members) == Set(set.row.members),
             row.mode == set.row.mode
@@ -268,6 +276,11 @@ struct Reconfiguration: Sendable {
         let all = members + outsiders
         var results = await all.inParallel { replica throws(StepError) in
             try await fence(replica, Reconfiguration.fenceTimeout)
+        }
+        // A member that has just switched disks is back with its next heartbeat.
+        for case (let member, .failure(let error)) in zip(members, results)
+        where [.stale, .notFound].contains(error.kind) && isBeingMoved(member) {
+            throw StepError(.stale, error.description)
         }
         let responded = results.prefix(members.count).compactMap { try? $0.get().replica }
         let isEnough = canFormEpoch(responded) && change.isEmpty
@@ -460,9 +473,10 @@ struct Reconfiguration: Sendable {
                 isMember: true, witnesses: source.isWitness ? [source.server.url] : [])
             try await job.direct(replica, .standBy(notice), epoch: epoch)
         }
+        let mayBeForeign = replica.mayBeForeign && !isBeingMoved(replica)
         let mirror = Reconciliation(
             .mirror, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
-            savesDisplaced: isMember && (isMerged || !source.isWitness || replica.mayBeForeign))
+            savesDisplaced: isMember && (isMerged || !source.isWitness || mayBeForeign))
         report(try await job.direct(replica, .reconcile(mirror), epoch: epoch), of: target)
     }
 
