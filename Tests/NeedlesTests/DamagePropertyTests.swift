@@ -26,6 +26,8 @@ import Testing
         (174_805_590_172_771, true),
         // The first record lost its key, and the rebuild reported no gap.
         (174_805_590_177_011, true),
+        // The copy of a volume that had lost every file reported no loss.
+        (265_160_096_608_469, false),
     ])
     func seedsThatFailedOnceHold(seed: UInt64, isThin: Bool) throws {
         let run = try DamageCase(seed: seed, pool: pool, isThin: isThin)

@@ -51,10 +51,12 @@ struct LegacyIndex {
     ///
     /// Matching entries against records is only a fallback here, because those records
     /// may be damaged. If exactly one entry width yields only offsets below `length`, that width is
-    /// used. Returns `nil` if the index is empty or the width cannot be determined.
-    init?(received file: any DiskFile, data: DataFile, length: UInt64) throws(NeedleError) {
+    /// used. Returns `nil` if the width cannot be determined, or the index is unexpectedly empty.
+    init?(received file: any DiskFile, data: DataFile, length: UInt64, mayBeEmpty: Bool = false)
+        throws(NeedleError)
+    {
         let bytes = try disk { () throws(DiskError) in try file.length() }
-        guard bytes > 0 else { return nil }
+        guard bytes > 0 || mayBeEmpty else { return nil }
         var fitting: [Int] = []
         for width in [16, 17] where bytes % UInt64(width) == 0 {
             var fits = true

@@ -84,7 +84,12 @@ struct CopyCheck {
         }
         let length = try disk { () throws(DiskError) in try data.file.length() }
         try data.thin?.repairTable(paths: paths, on: target)
-        guard let rows = try LegacyIndex(received: rows, data: data, length: length) else {
+        // A source that has lost all its files must still pass on the record of that loss.
+        let hasLoss = origin.gaps?.bytes ?? 0 > 0
+        guard
+            let rows = try LegacyIndex(
+                received: rows, data: data, length: length, mayBeEmpty: hasLoss)
+        else {
             return nil
         }
         CopyCheck.discard(paths)
