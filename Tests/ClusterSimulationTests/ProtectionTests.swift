@@ -71,6 +71,19 @@ import Testing
         }
     }
 
+    @Test func anOperatorsHigherSettingIsKeptOrRefused() {
+        World.play(racks: [4, 2], seeds: 1...1, hasErasure: true) { world in
+            let id = try world.makeVolume(1, on: [4, 5])
+            try world.perform(.encode(ShardRatio(data: 4, parity: 2), force: false), for: id)
+            for (stored, fits) in [(UInt8(3), true), (4, false)] {
+                let job = try? world.perform(
+                    .setReplication(ReplicaPlacement(stored: stored)), for: id)
+                try world.expect((job != nil) == fits, "a refusal of what does not fit")
+                try world.waitForOrder(id, on: [0, 1, 2, 3])
+            }
+        }
+    }
+
     @Test func jobsThatFitOnlyOneAfterTheOtherWait() {
         World.play(racks: [3], seeds: 1...1, hasErasure: true) { world in
             world.oracle.padding = 14_000

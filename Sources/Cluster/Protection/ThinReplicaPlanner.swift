@@ -12,16 +12,25 @@ struct ThinReplicaPlanner<Map: ClusterMap> {
         planner.healthyMembers(self.set).filter { !planner.map.isDrained($0.server) }
     }
 
-    /// Returns the best setting for the members and the other servers in the shards' data centers.
-    private func best(_ choice: ThinSetting, near holders: [ConnectedServer]) -> ReplicaPlacement? {
+    /// Returns where further members can go, within the data centers of members and `holders`.
+    private func vacancies(near holders: [ConnectedServer]) -> [Location] {
         let centers = Set((holders + set.members.map(\.server)).map(\.groups.dataCenter))
         // Room that other jobs need for a while must not decide a lasting setting.
-        let (planner, staying) = (planner.afterOtherJobs, staying)
-        let others = planner.map.connectedServers.filter { server in
+        let planner = planner.afterOtherJobs
+        return planner.map.connectedServers.filter { server in
             centers.contains(server.groups.dataCenter) && server.supports(.shards)
                 && planner.canHoldMember(server, of: set, asThin: true)
-        }
-        return choice.best(members: staying.map(\.server.location), others: others.map(\.location))
+        }.map(\.location)
+    }
+
+    private func best(_ choice: ThinSetting, near holders: [ConnectedServer]) -> ReplicaPlacement? {
+        choice.best(members: staying.map(\.server.location), others: vacancies(near: holders))
+    }
+
+    private func hasServers(for setting: ReplicaPlacement) -> Bool {
+        let anywhere = setting.otherDataCenters > 0 ? planner.map.connectedServers : []
+        return setting.fit(staying.map(\.server.location) + vacancies(near: anywhere))
+            == setting.copies
     }
 
     /// Returns the setting for shards in this placement, which is never below the current one.
@@ -39,6 +48,7 @@ struct ThinReplicaPlanner<Map: ClusterMap> {
     /// Throws if the leader would at once undo an operator's setting.
     func requireLasting(_ wanted: ReplicaPlacement) throws(Obstacle) {
         guard let base = set.base, base.isComplete else { return }
+        if wanted.copies > set.members.count { try planner.requirePlaces(for: set, as: wanted) }
         var row = set.row
         row.configure(wanted)
         let choice = ThinSetting(row, shards: base.protection)
@@ -53,12 +63,13 @@ struct ThinReplicaPlanner<Map: ClusterMap> {
                 + "over racks")
     }
 
-    /// Returns a setting with at least `least` replicas that suits the remaining servers better.
+    /// Returns a setting with at least `least` replicas, if the current one lacks servers.
     ///
     /// The leader chose the current setting for servers that may since have been lost or drained.
     func substitute(atLeast least: Int) -> ReplicaPlacement? {
         guard set.row.encodings.plainReplication != nil, set.canFence, set.hasSource,
-            !planner.conditions.isWarmingUp, let base = set.base, base.isComplete
+            !planner.conditions.isWarmingUp, let base = set.base, base.isComplete,
+            !hasServers(for: set.row.replication)
         else { return nil }
         let choice = ThinSetting(set.row, shards: base.protection)
         guard let best = best(choice, near: base.intact.map(\.server)), best != set.row.replication,
