@@ -157,7 +157,7 @@ final class Coordination: Sendable {
                 noteRefusal(by: first)
                 return finish(.failure(.replicas("\(first): \(reason)")))
             }
-            count(1, epoch) { $0.replies.append((first, reply)) }
+            recordReplies(1, epoch) { $0.replies.append((first, reply)) }
             apply(stamp, isRepeated: isRepeated, with: peers.filter { $0 != first })
         }
     }
@@ -196,11 +196,13 @@ final class Coordination: Sendable {
         let isConditional = change.isConditional
         let apply = { @Sendable [change] done in change.apply(isRepeated: isRepeated, done) }
         host.apply(change.key, stamp, to: replica, apply) { [self] result in
-            var parts = 1
+            var count = 1
+            // The peers get a conditional change only if it has succeeded here. Otherwise no reply
+            // of theirs is awaited.
             if isConditional {
-                if case .success = result { send(stamp, to: peers) } else { parts += peers.count }
+                if case .success = result { send(stamp, to: peers) } else { count += peers.count }
             }
-            count(parts, stamp.epoch) { $0.local = result }
+            recordReplies(count, stamp.epoch) { $0.local = result }
         }
         if !isConditional { send(stamp, to: peers) }
     }
@@ -208,15 +210,16 @@ final class Coordination: Sendable {
     private func send(_ stamp: ChangeStamp, to peers: [String]) {
         for peer in peers {
             change.send(to: peer, stamp) { [self] reply in
-                count(1, stamp.epoch) { $0.replies.append((peer, reply)) }
+                recordReplies(1, stamp.epoch) { $0.replies.append((peer, reply)) }
             }
         }
     }
 
-    private func count(_ parts: Int, _ epoch: UInt64, _ note: (inout Progress) -> Void) {
+    /// Notes `count` of the awaited replies; after the last one, finishes or retries the change.
+    private func recordReplies(_ count: Int, _ epoch: UInt64, _ note: (inout Progress) -> Void) {
         let all = progress.withLock { progress -> Progress? in
             note(&progress)
-            progress.pending -= parts
+            progress.pending -= count
             return progress.pending == 0 ? progress : nil
         }
         guard let all, let local = all.local else { return }

@@ -219,9 +219,11 @@ package final class ReplicaHost: Sendable {
         guard let replica = replica(volume) else { return nil }
         let admitted = replica.state.withLock { state -> (isNew: Bool, drains: UInt64)? in
             guard !needsMember || state.standby?.isMember != false else { return nil }
-            defer { state.admitUnreplicated() }
+            let isNew = !state.isUnmanaged && !state.status.hasUnreplicatedChanges
+            state.admitUnreplicated()
+            // A fence that is already waiting for earlier changes must not wait for this one too.
             state.admittedLate += 1
-            return (!state.isUnmanaged && !state.status.hasUnreplicatedChanges, state.drains)
+            return (isNew, state.drains)
         }
         if admitted?.isNew == true { environment.statusChanged() }
         return admitted.map { Admission(replica: replica, drains: $0.drains) }
@@ -346,23 +348,28 @@ package final class ReplicaHost: Sendable {
         return .afterLocalError(others: others, mayForward: mayForward)
     }
 
+    /// Returns where to serve a read, and the state's generation, whose change ends a pending rule.
     private func readRule(_ replica: Replica) -> (rule: ReadRule, generation: UInt64) {
         let hasLeft = hasLeftCluster.load(ordering: .sequentiallyConsistent)
-        let (rule, generation) = replica.state.withLock { state -> (ReadRule, UInt64) in
-            if state.isUnmanaged || state.status.isWitness || state.status.phase.isServing {
-                guard hasLeft, let members = state.otherMembers else { return (.local, 0) }
-                return (.remembered(members, epoch: state.stampEpoch), 0)
-            }
-            guard let standby = state.standby else { return (.pending, state.generation) }
-            if standby.isMember, standby.witnesses.isEmpty {
-                return (hasLeft ? .pending : .unconfirmed, 0)
-            }
-            return (.witnesses(standby.witnesses, isMember: standby.isMember), 0)
+        let (known, generation) = replica.state.withLock {
+            (ReplicaHost.ruleFromLeader($0, hasLeft: hasLeft), $0.generation)
         }
-        guard case .pending = rule,
-            hasLeft || environment.now >= replica.openedAt + ReplicaHost.readTimeout
-        else { return (rule, generation) }
-        return (ReplicaHost.ruleWithoutLeader(replica.volume), generation)
+        if let known { return (known, generation) }
+        let awaitsLeader = !hasLeft && environment.now < replica.openedAt + ReplicaHost.readTimeout
+        return (awaitsLeader ? .pending : ReplicaHost.ruleWithoutLeader(replica.volume), generation)
+    }
+
+    /// Returns the read rule that follows from the leader's directives, or `nil` if none does.
+    ///
+    /// A server that `hasLeft` the cluster no longer hears whether its replicas are excluded.
+    private static func ruleFromLeader(_ state: Replica.State, hasLeft: Bool) -> ReadRule? {
+        if state.isUnmanaged || state.status.isWitness || state.status.phase.isServing {
+            guard hasLeft, let members = state.otherMembers else { return .local }
+            return .remembered(members, epoch: state.stampEpoch)
+        }
+        guard let standby = state.standby else { return nil }
+        if standby.isMember, standby.witnesses.isEmpty { return hasLeft ? nil : .unconfirmed }
+        return .witnesses(standby.witnesses, isMember: standby.isMember)
     }
 
     /// Returns the read rule for an inactive replica that does not hear from a leader.

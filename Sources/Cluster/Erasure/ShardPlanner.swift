@@ -55,6 +55,7 @@ struct ShardPlanner<Map: ClusterMap> {
         guard capacity.freeVolumes > 0 else {
             throw refusal("has no free volume slot: raise its -max")
         }
+        // One volume slot holds as many shards as a volume has data shards.
         return min(min(capacity.freeVolumes, ratio.total) * ratio.data, room.count(ofSize: size))
     }
 
@@ -297,9 +298,14 @@ struct ShardPlanner<Map: ClusterMap> {
             if present.keepsRule { return nil }
             throw crowding(of: shards)
         }
-        var vacant = ideal.holders
-        let surplus = present.kept.filter { shard in
-            vacant.firstIndex { $0.key == shard.server.key }.map { vacant.remove(at: $0) } == nil
+        // A shard stays if its server has a place in the ideal; the others take the places left.
+        var (vacant, surplus) = (ideal.holders, [ObservedShard]())
+        for shard in present.kept {
+            if let place = vacant.firstIndex(where: { $0.key == shard.server.key }) {
+                vacant.remove(at: place)
+            } else {
+                surplus.append(shard)
+            }
         }
         return move(
             .placement, zip(surplus, vacant).map { ($0, ShardTarget($0.number, on: $1)) },

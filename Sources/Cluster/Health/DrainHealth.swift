@@ -69,7 +69,7 @@ package struct DrainHealth: Sendable {
                 || scheduler.running.values.contains { $0.shards.contains { $0.server == address } }
             for id in ids.sorted() {
                 guard let set = ReplicaSet(includingShards: id, in: map) else { continue }
-                drains[index].count(VolumeHealth(set, map, scheduler, conditions), conditions)
+                drains[index].assess(VolumeHealth(set, map, scheduler, conditions), conditions)
             }
         }
         return drains
@@ -103,6 +103,8 @@ package struct DrainHealth: Sendable {
         var drains: [DrainHealth] = []
         func add(_ url: String, _ id: String, _ rows: [DirectoryRow], _ server: ConnectedServer?) {
             let whole = rows.flatMap { DrainKey.server(id: $0.serverID, directories: [$0.name]) }
+            // A server with new disks may run at the address of a drained one. The drain then covers
+            // only the old, disconnected directories.
             if whole.contains(where: keys.contains) {
                 drains.append(
                     DrainHealth(
@@ -143,7 +145,8 @@ package struct DrainHealth: Sendable {
         self.directories = directories
     }
 
-    private mutating func count(_ volume: VolumeHealth, _ conditions: Conditions) {
+    /// Lists a volume that still has data to move, or else checks that it can do without this place.
+    private mutating func assess(_ volume: VolumeHealth, _ conditions: Conditions) {
         let set = volume.set
         let here = set.replicas.filter { directories.contains($0.directory) }
         guard !volume.has(.expired) else { return }
@@ -168,6 +171,11 @@ package struct DrainHealth: Sendable {
             stuck[set.id] = obstacle(to: shards, of: volume, conditions)
             return
         }
+        checkShardsElsewhere(rest, of: set)
+        checkReplicasElsewhere(of: volume, leaving: here)
+    }
+
+    private mutating func checkShardsElsewhere(_ rest: [ShardSet], of set: ReplicaSet) {
         let domain = set.row.encodings.domain
         if hasUnknownContent, !rest.allSatisfy(\.isComplete) {
             problems.append("volume \(set.id) lacks shards, which may be here")
@@ -178,6 +186,13 @@ package struct DrainHealth: Sendable {
                 "the shards of volume \(set.id) on the other servers do not survive the loss of a \(domain.noun)"
             )
         }
+    }
+
+    /// Checks that the non-members `here` have nothing of their own, and that the members suffice.
+    private mutating func checkReplicasElsewhere(
+        of volume: VolumeHealth, leaving here: [ReplicaSet.Replica]
+    ) {
+        let set = volume.set
         for replica in here {
             guard
                 let issue = volume.issues(in: replica.directory).first(where: { $0.kind != .stale })
@@ -190,7 +205,8 @@ package struct DrainHealth: Sendable {
         }
         if here.contains(where: { $0.role == .joining }), volume.job != nil { isBusy = true }
         let wasHere = !here.isEmpty || directories.contains { set.row[$0] != nil }
-        if wasHere, volume.has(.misplaced), volume.note?.obstacle.isEmpty != false { isBusy = true }
+        let isBlocked = volume.note?.obstacle.isEmpty == false
+        if wasHere, volume.has(.misplaced), !isBlocked { isBusy = true }
         if wasHere, set.isLive, !set.isWhole, server != nil {
             problems.append(
                 "volume \(set.id) has only \(set.members.count) of \(set.wanted) replicas elsewhere"

@@ -136,22 +136,22 @@ package struct Balance: Sendable {
         else { return nil }
         for type in diskTypes {
             let shares = ServerShare.all(type, planner.map, scheduler)
-            var search = search
-            (self.search, search.isInterrupted) = (Search(), false)
+            var resumed = exchange(&search, with: Search())
+            resumed.isInterrupted = false
             if ServerShare.spread(shares) > Balance.end,
-                let job = bestMove(shares, planner, &search)
+                let job = bestMove(shares, planner, &resumed)
             {
                 return job
             }
-            if search.isInterrupted {
-                (self.search, nextTry) = (search, now + .milliseconds(5))
+            if resumed.isInterrupted {
+                (search, nextTry) = (resumed, now + .milliseconds(5))
                 resumeAt = nextTry
                 diskTypes = [type] + diskTypes.filter { $0 != type }
                 return nil
-            } else if search.isBusy
+            } else if resumed.isBusy
                 || scheduler.running.values.contains(where: { $0.kind == .balance })
             {
-                nextTry = now + .milliseconds(search.isBusy ? 500 : 50)
+                nextTry = now + .milliseconds(resumed.isBusy ? 500 : 50)
                 resumeAt = nextTry
             } else if let job = moveBetweenDisks(type, planner) {
                 return job
@@ -170,7 +170,7 @@ package struct Balance: Sendable {
             let job = disks.move { set in
                 moved[set.id].map { now - $0 >= Balance.restTime } ?? true
                     && scheduler.running[set.id] == nil
-                    && scheduler.notes[set.id]?.backOffs[.balance] == nil
+                    && scheduler.notes[set.id]?.backOffs[.balance]?.retryAt ?? .zero <= now
             }
             if let job { return job }
         }
@@ -213,9 +213,9 @@ package struct Balance: Sendable {
         let (map, now) = (planner.map, planner.conditions.now)
         let ordered = shares.sorted { $0.excess / $0.capacity > $1.excess / $1.capacity }
         var weighed = 0
-        for (rank, source) in ordered.enumerated().dropFirst(search.source) where source.excess > 0
-        {
-            if rank != search.source { (search.source, search.target) = (rank, 0) }
+        for (sourceIndex, source) in ordered.enumerated().dropFirst(search.source)
+        where source.excess > 0 {
+            if sourceIndex != search.source { (search.source, search.target) = (sourceIndex, 0) }
             let targets = ordered.reversed().enumerated().dropFirst(search.target).filter {
                 $1.excess < 0 && $1.server.supports(.directives)
                     && $1.server.location.dataCenter == source.server.location.dataCenter
@@ -232,9 +232,9 @@ package struct Balance: Sendable {
                 // A volume has many shards to spread, so only its replicas rest between moves.
                 item.isShard || moved[item.volume].map { now - $0 >= Balance.restTime } ?? true
             }
-            for (rank, target) in targets {
+            for (targetIndex, target) in targets {
                 guard weighed < Balance.searchLimit else {
-                    (search.target, search.isInterrupted) = (rank, true)
+                    (search.target, search.isInterrupted) = (targetIndex, true)
                     return nil
                 }
                 weighed += sizes.count + 1

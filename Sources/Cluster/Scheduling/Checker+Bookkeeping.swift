@@ -26,9 +26,10 @@ extension Checker {
         }
         if set.isLive {
             recordExternalChanges(&row)
-            // The row has to outlive the shards, and the leader's clock alone must not condemn them.
             if hasExpired, !row.encodings.isEmpty {
+                // The leader's clock alone must not condemn shards, so a member has to confirm.
                 guard set.missing.contains(where: { $0.absence == .expired }) else { return nil }
+                // A deleted row stays, and has the shards removed wherever they appear.
                 row.delete()
                 return .put(row)
             }
@@ -91,13 +92,14 @@ extension Checker {
     private func unlistForeignReplicas(_ row: inout VolumeRow) {
         for replica in set.replicas {
             guard let observed = replica.observed else { continue }
-            // A server that was disconnected may have another volume with the deleted one's id.
-            let isForeign =
-                row.stage == .deleted
-                ? running == nil && !observed.info.collection.isExactly(row.collection)
-                : row.stage == .established && replica.role != .member
-                    && row.isUnreliable(about: observed)
-                    && observed.status.map(note.isOutdated) == false
+            var isForeign = false
+            if row.stage == .deleted {
+                // A server that was disconnected may have another volume with the deleted one's id.
+                isForeign = running == nil && !observed.info.collection.isExactly(row.collection)
+            } else if row.stage == .established, replica.role != .member {
+                let hasCurrentReport = observed.status.map(note.isOutdated) == false
+                isForeign = hasCurrentReport && row.isUnreliable(about: observed)
+            }
             if isForeign { row.unlist(replica.directory) }
         }
         // Unlist a member whose files came from another server, so that they are not overwritten.

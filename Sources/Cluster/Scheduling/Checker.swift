@@ -16,6 +16,7 @@ struct Checker<Map: ClusterMap> {
     var interruptsJob = false
 
     var map: Map { planner.map }
+    /// The time since this master became the leader.
     var now: Duration { planner.conditions.now }
     /// The volume's running job, not counting the control jobs that may run alongside it
     /// (``Job/Kind/isControl``).
@@ -100,8 +101,9 @@ struct Checker<Map: ClusterMap> {
 
     /// Returns whether a missing member may still report to the new leader.
     private mutating func awaitsLateMember() -> Bool {
-        planner.conditions.isWarmingUp && set.hasUnreportedMember
-            && !note.hasReached(now + .seconds(1), now: now)
+        guard planner.conditions.isWarmingUp, set.hasUnreportedMember else { return false }
+        note.wake(at: now + .seconds(1))
+        return true
     }
 
     // MARK: Availability

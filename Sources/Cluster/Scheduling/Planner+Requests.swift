@@ -98,7 +98,7 @@ extension Planner {
                 throw Obstacle(
                     .refused,
                     "volume \(id) has a stale replica on \(url): go on with it (weed volume accept "
-                        + "-node=\(url) \(id)), or delete the volume")
+                        + "-node=\(url.shellWord) \(id)), or delete the volume")
             }
             return Job(.forget, set, [.record(.drop(id, revision: set.row.revision))])
         }

@@ -79,7 +79,10 @@ struct Planner<Map: ClusterMap> {
             && scheduler.notes[set.id]?.uniqueFiles(in: replica.directory, of: set) != 0
     }
 
-    /// Plans the creation of one new replica.
+    /// Plans the next job toward one more member, which is usually a copy to a new server.
+    ///
+    /// An encoded volume may first need a setting that the remaining servers can satisfy. A volume
+    /// that moves to another rack may have a leftover there, which only needs to rejoin.
     func repair(_ set: ReplicaSet) throws(Obstacle) -> Job {
         try requireCatalog(set)
         let staying = healthyMembers(set)
@@ -106,23 +109,9 @@ struct Planner<Map: ClusterMap> {
                 for: set, staying: staying, near: lost.first ?? source.server.location.dataCenter,
                 mustComplete: false, level: .basic, toward: relocation)
         } catch {
-            guard error.kind == .refused else { throw error }
-            let note = scheduler.notes[set.id]
-            if note?.errors[.compare] == nil,
-                ReplicaEvidence(set).unproven.contains(where: {
-                    note?.uniqueFiles(in: $0.directory, of: set) == nil
-                })
-            {
-                throw Obstacle(.busy, "a replica that is no member is being compared")
-            }
-            // Non-member replicas may occupy every eligible server, and they cannot rejoin while
-            // the volume waits for a missing member. Drop that member to unblock them.
-            guard set.supports(.directives),
-                !set.hasSource && !set.missing.isEmpty || row.stage == .adopting,
-                leftover(of: set, toward: relocation) ?? readmissible(in: set) != nil
+            guard error.kind == .refused, let job = try unblockRepair(of: set, toward: relocation)
             else { throw error }
-            row.abandonMissing(of: set)
-            return Job(.repair, set, [.record(.put(row))])
+            return job
         }
         let key = target.key
         var steps: [Step] = []
@@ -148,6 +137,29 @@ struct Planner<Map: ClusterMap> {
                 + "\(relocation.main.rack) of data center \(relocation.main.dataCenter)"
         }
         return job
+    }
+
+    /// Plans to let a non-member rejoin a volume for which no other server is eligible.
+    private func unblockRepair(of set: ReplicaSet, toward relocation: Relocation?) throws(Obstacle)
+        -> Job?
+    {
+        var row = set.row
+        let note = scheduler.notes[set.id]
+        if note?.errors[.compare] == nil,
+            ReplicaEvidence(set).unproven.contains(where: {
+                note?.uniqueFiles(in: $0.directory, of: set) == nil
+            })
+        {
+            throw Obstacle(.busy, "a replica that is no member is being compared")
+        }
+        // Non-member replicas may occupy every eligible server, and they cannot rejoin while
+        // the volume waits for a missing member. Drop that member to unblock them.
+        guard set.supports(.directives),
+            !set.hasSource && !set.missing.isEmpty || row.stage == .adopting,
+            leftover(of: set, toward: relocation) ?? readmissible(in: set) != nil
+        else { return nil }
+        row.abandonMissing(of: set)
+        return Job(.repair, set, [.record(.put(row))])
     }
 
     /// Returns a plan to move the whole volume to another rack, if one is needed and possible.
@@ -390,12 +402,13 @@ struct Planner<Map: ClusterMap> {
                 server.location.dataCenter == center ? 0 : 1
             )
             return (
-                server: server, rank: rank, tie: self.rank(of: server, for: set, beside: staying)
+                server: server, completes: completes, rank: rank,
+                tie: self.rank(of: server, for: set, beside: staying)
             )
         }
         guard
             let best = ranked.min(by: { $0.rank == $1.rank ? $0.tie < $1.tie : $0.rank < $1.rank }),
-            best.rank.0 == 0 || !mustComplete
+            best.completes || !mustComplete
         else {
             let reasons = map.connectedServers.filter { server in
                 !set.members.contains { $0.server.key == server.key }
@@ -519,7 +532,7 @@ extension Capacity {
 
 extension ObservedReplica {
     /// A sort key for choosing the source of a copy; lower is better.
-    var sourceRank: (Int, Int, UInt32, Int) {
+    var sourceRank: (incomplete: Int, noWitness: Int, damagedFiles: UInt32, readOnly: Int) {
         (
             status?.isIncomplete == true ? 1 : 0, isWitness ? 0 : 1, status?.damagedFiles ?? 0,
             info.isReadOnly ? 1 : 0

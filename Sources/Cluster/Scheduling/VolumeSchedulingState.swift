@@ -120,8 +120,11 @@ package struct VolumeSchedulingState: Sendable {
     /// Records why a needed job cannot start, and schedules another check.
     mutating func add(_ new: Obstacle, now: Duration) {
         if new.kind != .busy, obstacle.isEmpty { obstacle = new.description }
-        _ = hasReached(now + .seconds(new.kind == .busy ? 1 : 2), now: now)
+        wake(at: now + .seconds(new.kind == .busy ? 1 : 2))
     }
+
+    /// Schedules a check of the volume.
+    mutating func wake(at moment: Duration) { wakeAt = min(wakeAt ?? moment, moment) }
 
     mutating func addFailedTarget(_ key: ServerKey) {
         failedTargets = failedTargets.filter { $0 != key } + [key]
@@ -129,7 +132,7 @@ package struct VolumeSchedulingState: Sendable {
 
     /// Returns whether `moment` has passed, and otherwise schedules a check for that time.
     mutating func hasReached(_ moment: Duration, now: Duration) -> Bool {
-        if moment > now { wakeAt = min(wakeAt ?? moment, moment) }
+        if moment > now { wake(at: moment) }
         return moment <= now
     }
 

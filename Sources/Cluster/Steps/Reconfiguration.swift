@@ -282,8 +282,11 @@ struct Reconfiguration: Sendable {
         where [.stale, .notFound].contains(error.kind) && isBeingMoved(member) {
             throw StepError(.stale, error.description)
         }
-        let responded = results.prefix(members.count).compactMap { try? $0.get().replica }
-        let isEnough = canFormEpoch(responded) && change.isEmpty
+        func fencedMembers() -> [ObservedReplica] {
+            zip(members, results).compactMap { try? $1.get().replica }
+        }
+        // Slow replicas get a second, longer wait, unless the epoch can do without them.
+        let isEnough = canFormEpoch(fencedMembers()) && change.isEmpty
         let slow = results.indices.filter { index in
             guard case .failure(let error) = results[index] else { return false }
             return error.kind == .unreachable && !isEnough
@@ -292,9 +295,9 @@ struct Reconfiguration: Sendable {
             try await fence(all[index], JobRun.shortTimeout)
         }
         for (index, result) in zip(slow, again) { results[index] = result }
+        // A replica that is to be added or merged is indispensable.
         for result in results.suffix(outsiders.count) { _ = try result.get() }
-        let fenced = results.compactMap { try? $0.get() }
-        let present = fenced.prefix(fenced.count - outsiders.count).map(\.replica)
+        let present = fencedMembers()
         if present.count < set.row.members.count,
             !present.contains(where: \.isWitness) || change.merges
         {
@@ -304,7 +307,7 @@ struct Reconfiguration: Sendable {
             for result in results { _ = try result.get() }
             throw StepError(.unreachable, "no member of volume \(id) is known to be current")
         }
-        return fenced
+        return results.compactMap { try? $0.get() }
     }
 
     // MARK: 2. Choose the content
@@ -345,10 +348,12 @@ struct Reconfiguration: Sendable {
     private func chooseContent(_ fence: Fence) async throws(StepError) -> Content {
         let ahead = fence.members.filter(isAheadOfCatalog)
         let witnesses = (ahead.isEmpty ? fence.members : ahead).filter(\.replica.isWitness)
-        guard set.row.mode == .epochs, let best = witnesses.map(\.replica.sourceRank.2).min() else {
+        guard set.row.mode == .epochs,
+            let best = witnesses.map(\.replica.sourceRank.damagedFiles).min()
+        else {
             return try await mergeContent(fence)
         }
-        var equals = witnesses.filter { $0.replica.sourceRank.2 == best }
+        var equals = witnesses.filter { $0.replica.sourceRank.damagedFiles == best }
         let hasFailed = try job.environment.withState { scheduler, _, _ in
             scheduler.notes[id]?.errors[.reconfigure] != nil
         }
@@ -437,23 +442,26 @@ struct Reconfiguration: Sendable {
             if error.kind == .unreachable || error.kind == .stale { throw error }
         }
         let reconciled = zip(wanted, results).filter { (try? $1.get()) != nil }.map(\.0)
-        let done = reconciled.filter { !change.drop.contains($0.directory) }
-        let isComplete = set.row.members.allSatisfy { member in
-            change.drop.contains(member) || done.contains { $0.directory == member }
+        let staying = reconciled.filter { !change.drop.contains($0.directory) }
+        let hasAllMembers = set.row.members.allSatisfy { member in
+            change.drop.contains(member) || staying.contains { $0.directory == member }
         }
         let isEnough =
-            !done.isEmpty
-            && (done.count >= quorum || isComplete && (change.permitsFewer || change.drop.isEmpty))
-        guard isEnough, isComplete || set.row.mode == .epochs && !change.merges,
-            added.map({ new in done.contains { $0.directory == new.directory } }) ?? true
+            !staying.isEmpty
+            && (staying.count >= quorum
+                || hasAllMembers && (change.permitsFewer || change.drop.isEmpty))
+        let mayExclude = set.row.mode == .epochs && !change.merges
+        let hasAdded =
+            added.map { new in staying.contains { $0.directory == new.directory } } ?? true
+        guard isEnough, hasAllMembers || mayExclude, hasAdded
         else {
             let failing = set.members.map(\.directory).filter { member in
-                !change.drop.contains(member) && !done.contains { $0.directory == member }
+                !change.drop.contains(member) && !staying.contains { $0.directory == member }
             }
             job.updateNote { $0.failing = failing }
             for result in results { try result.get() }
             throw StepError(
-                .unreachable, "only \(done.count) replicas of volume \(id) have answered")
+                .unreachable, "only \(staying.count) replicas of volume \(id) have answered")
         }
         return reconciled
     }
