@@ -136,7 +136,7 @@ extension World {
         guard merged.contains(where: { history.rolledBack.contains($0.directory) }) else { return }
         let sound = soundMembers(of: id).compactMap { $0.server?.volumes[id] }
         for key in history.keys.indices {
-            let isKnown = sound.contains { (try? $0.isKnown(NeedleKey(key + 1))) == true }
+            let isKnown = sound.contains { $0.knowsTimeOfLastChange(of: NeedleKey(key + 1)) }
             if oracle.haveClocksStepped || !isKnown { history.excuse(key, at: now) }
         }
     }
@@ -194,10 +194,14 @@ extension World {
         guard !permit.isForced, row.stage != .deleted, row.stage != .creating,
             permit.authority == register.catalog.authority, !oracle.isCatalogRestored
         else { return }
-        guard row[directory] != .member, let verifiedAt = permit.verifiedAt else {
+        // A restored disk can have the replica in the directory from which the member has moved.
+        let role = register.catalog[id]?[server.machine.directory(of: id).id]
+        guard role != .member, let verifiedAt = permit.verifiedAt else {
             return fail(3, "\(name) deletes volume \(id), which is a member or was not verified")
         }
-        let staying = row.members.map { machine(with: $0)?.server?.contents(id) }
+        let staying = row.members.filter { $0 != directory }.map {
+            machine(with: $0)?.server?.contents(id)
+        }
         guard history.lastRollback < verifiedAt, !staying.contains(nil),
             let contents = server.contents(id)
         else { return }
@@ -340,5 +344,18 @@ extension World {
             lines.append("\(note.obstacle) \(note.errors.map { "\($0): \($1)" }.sorted())")
         }
         return lines.joined(separator: "\n    ")
+    }
+}
+
+extension Volume {
+    /// Returns `false` if a compaction has dropped the key's delete.
+    ///
+    /// A later rebase onto older shards writes a tombstone again, but can date it only by their file.
+    fileprivate func knowsTimeOfLastChange(of key: NeedleKey) -> Bool {
+        guard let (generation, entry) = try? locate(key) else { return false }
+        guard entry.isDeleted, let row = try? generation.data.thin?.table.row(key) else {
+            return true
+        }
+        return (try? summarizedEntry(key))?.summary?.stamp != row.summary.stamp + 1
     }
 }
