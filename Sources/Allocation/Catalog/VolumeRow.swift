@@ -127,7 +127,7 @@ extension VolumeRow {
         expectCopy(in: Array(directories.joined()))
     }
 
-    /// Ends a creation. The replicas are empty and so equal, which lets them begin with epochs.
+    /// Ends a creation; the replicas are empty and so equal, which lets them begin with epochs.
     package mutating func completeCreation(members: [DirectoryID], canFence: Bool) {
         (replicas, stage) = (members.map { CatalogReplica($0, .member) }, .established)
         if canFence, members.count > 1 { mode = .epochs }
