@@ -87,7 +87,7 @@ import Testing
         let node = inode(descriptor)
         defer { _ = close(descriptor) }
         let used = Recorder<CInt>()
-        let finished = Recorder<Bool>()
+        let (finished, small) = (Recorder<Bool>(), Recorder<Bool>())
         try await withServer(limits: hurried) { request, exchange in
             switch request.path {
             case "/file":
@@ -101,9 +101,11 @@ import Testing
                 }
                 exchange.respond(200, body: .stream(length: nil, source: source))
             default:
+                small.add(true)
                 exchange.respond(200, body: .bytes(ByteBuffer(repeating: 0x61, count: 500_000)))
             }
         } _: { server in
+            server.measure()
             let clients = try ["/file", "/stream", "/small"].map { path in
                 let client = try Client(port: server.port, receiveBuffer: 4096)
                 // Enough requests that the answers outgrow every buffer in between.
@@ -117,6 +119,13 @@ import Testing
                     used.all.count == 1 && used.all.allSatisfy { !isOpen($0, inode: node) }
                 })
             _ = try await finished.wait(for: 1)
+            // Each connection has its own timeout, and reading earlier would revive the last one.
+            #expect(
+                try await eventually {
+                    let traffic = await server.traffic()
+                    return small.all.count > 0 && traffic.underWay["GET"] ?? 0 == 0
+                        && traffic.unsentBytes == 0
+                })
             for client in clients {
                 let received = try client.readToEnd().count
                 #expect(received < 20_000_000)

@@ -96,9 +96,9 @@ final class Recorder<Value: Sendable>: Sendable {
 }
 
 /// Waits until `condition` holds; false after twenty seconds.
-func eventually(_ condition: () -> Bool) async throws -> Bool {
+func eventually(_ condition: () async -> Bool) async throws -> Bool {
     let deadline = ContinuousClock.now + .seconds(20)
-    while !condition() {
+    while await !condition() {
         if ContinuousClock.now > deadline { return false }
         try await Task.sleep(for: .milliseconds(2))
     }
