@@ -28,6 +28,20 @@ import Testing
         return server
     }
 
+    @Test func onlyALayoutThatIsStillUsedGrowsAheadOfDemand() async throws {
+        var shared = try await leader()
+        let start = ContinuousClock.now
+        #expect(assign(&shared, PlacementConstraint()) != 0)
+        for id in shared.topology.layouts[0].writables.dropFirst() {
+            shared.topology.layouts[0].removeWritable(id)
+        }
+        for seconds in [0, 31, 62] {
+            #expect(shared.layoutsToGrow(now: start + .seconds(seconds)).isEmpty)
+        }
+        #expect(assign(&shared, PlacementConstraint()) != 0)
+        #expect(shared.layoutsToGrow(now: start + .seconds(63)).count == 1)
+    }
+
     private func assign(
         _ shared: inout MasterShared, _ place: PlacementConstraint, time: UInt64 = 1
     ) -> VolumeID {

@@ -101,22 +101,25 @@ extension MasterShared {
 
     /// Returns the layouts to grow ahead of demand, each with the number of volumes to create.
     ///
-    /// Each layout counts its volumes that have room for more files. A layout that receives assigns
-    /// is chosen once this count has stayed below half of its peak for ``fewVolumesGrace``.
+    /// Each layout counts its volumes that have room for more files. A layout is chosen once this
+    /// count has stayed below half of its peak for ``fewVolumesGrace``, and it has had an assign
+    /// since the count fell. An idle collection thus gets no empty volumes when its own are encoded.
     mutating func layoutsToGrow(now: ContinuousClock.Instant) -> [(LayoutKey, Int)] {
         var wanting: [(LayoutKey, Int)] = []
         for index in topology.layouts.indices {
             topology.layouts[index].isGrowthPaused = false
             let layout = topology.layouts[index]
-            guard layout.isUsed, layout.roomy * 2 < layout.peakVolumesWithRoom else {
+            guard layout.roomy * 2 < layout.peakVolumesWithRoom else {
                 topology.layouts[index].shortageStart = nil
                 continue
             }
-            let since = layout.shortageStart ?? now
-            topology.layouts[index].shortageStart = since
-            guard now - since >= Self.fewVolumesGrace else { continue }
+            guard let since = layout.shortageStart else {
+                topology.layouts[index].shortageStart = now
+                topology.layouts[index].isUsed = false
+                continue
+            }
+            guard layout.isUsed, now - since >= Self.fewVolumesGrace else { continue }
             topology.layouts[index].shortageStart = nil
-            topology.layouts[index].isUsed = false
             topology.layouts[index].peakVolumesWithRoom = layout.roomy
             wanting.append((layout.key, layout.peakVolumesWithRoom - layout.roomy))
         }

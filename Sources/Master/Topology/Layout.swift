@@ -88,8 +88,7 @@ struct Layout {
     private var averageFile = Layout.assumedFileBytes
     /// The number of writable volumes that are nearly full.
     private(set) var crowded = 0
-    /// Whether files were assigned since the leader's periodic check last requested new volumes for
-    /// this layout.
+    /// Whether files were assigned since ``shortageStart`` was last set.
     var isUsed = false
     /// The highest value that ``roomy`` has reached, capped at the default number of volumes per
     /// growth.
