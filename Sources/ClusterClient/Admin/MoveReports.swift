@@ -53,6 +53,8 @@ package enum MoveReports {
         /// A one-line summary of the progress.
         package var progress: String {
             if safeToRemove { return "empty, safe to remove" }
+            // The leader may not know what a disconnected disk has, so it cannot claim full progress.
+            if volumesLeft == 0 { return error ?? "waiting for the last checks" }
             let time = secondsLeft.map { ", \(Quantity.time($0)) left" } ?? ""
             return "\(volumes - min(volumesLeft, volumes)) of \(volumes) volumes moved, "
                 + "\(Quantity.size(bytesLeft)) remaining\(time)"

@@ -203,7 +203,9 @@ extension Advice {
             "\(all - drain.volumes.count) of \(Quantity.count(all, "volume")) moved, "
             + "\(Quantity.size(drain.bytes)) left\(time ?? "")"
         let stuck = drain.stuck.sorted { $0.key < $1.key }.map { "volume \($0): \($1)" }
-        let reasons = [progress] + (report.remarks + drain.problems + stuck).limited
+        let reasons =
+            (drain.volumes.isEmpty ? [] : [progress])
+            + (report.remarks + drain.problems + stuck).limited
         let seconds = (view.conditions.now - report.progress.start).components.seconds
         let name = drain.path.isEmpty ? drain.url : "\(drain.url):\(drain.path)"
         let stop = command("drain -stop \(name.shellWord)")
