@@ -24,6 +24,8 @@ import Testing
         24601,
         // A copy appended a record without a time, which hid the envelopes after it.
         50278,
+        // A changed size led to the first record that a copy had appended, past intact ones.
+        258_523_215_501_418,
     ])
     func seedsThatFailedOnceHold(seed: UInt64) throws { try DamagedVolume(seed: seed).check() }
 

@@ -150,7 +150,9 @@ struct RecordScanner {
         let limit = distance > end - position ? end : position + distance
         var checksums = RangeChecksums(data.file, from: position)
         for next in try likelyEnds() where next < limit {
-            if let record = try plausible(next, since, latest, &checksums) {
+            if let record = try plausible(next, since, latest, &checksums),
+                try !hasLaterRecord(endingAt: next)
+            {
                 position = record.offset
                 return record
             }
@@ -177,6 +179,25 @@ struct RecordScanner {
             ends.insert(position + data.length(size: size), at: 0)
         }
         return ends
+    }
+
+    /// Returns whether a changed size of the record at `position` only happens to lead to `offset`.
+    ///
+    /// The content of a stored file cannot end there, because the file's own footer follows it.
+    private mutating func hasLaterRecord(endingAt offset: UInt64) throws(NeedleError) -> Bool {
+        guard let damaged = try header(at: position), try dataRange(position, damaged) == nil
+        else { return false }
+        for start in stride(from: position + 8, to: offset, by: 8) {
+            guard let header = try header(at: start), header.isPlausible,
+                start + data.length(size: header.size) == offset,
+                case .record(let record) = try examine(start)
+            else { continue }
+            // Zeros at the end of a file's data, with the file's footer, look like a delete.
+            if header.size > 0 || record.checksum == 0 && isPossible(record.appendedAt) {
+                return true
+            }
+        }
+        return false
     }
 
     private mutating func plausible(
