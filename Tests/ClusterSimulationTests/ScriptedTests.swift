@@ -195,6 +195,17 @@ import Testing
         }
     }
 
+    @Test func anActiveMemberWithAGapIsRepairedOnceAnotherIsComplete() {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            let volume = try world.volume(id, on: 1)
+            // An index rebuild that meets a gap leaves a serving replica in this state.
+            volume.state.withLock { $0.counts.wasRebuiltOverGap = true }
+            try world.wait(for: "the repair") { !volume.isIncomplete }
+            try world.waitForOrder(id, on: [0, 1])
+        }
+    }
+
     @Test func anOldVersionThatIsDamagedOnARestoredDiskDoesNotWinTheMerge() {
         World.play(racks: [3]) { world in
             let id = try world.makeVolume(2, on: [0, 1, 2])

@@ -179,7 +179,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
 
     /// The open replicas that the catalog does not know, or believes to be deleted (retired).
     ///
-    /// Only an operator removes these replicas.
+    /// Only an operator removes these replicas, unless one has nothing of its own and blocks a repair.
     package var unlisted: [ObservedReplica] {
         replicas.filter { $0.role == nil || $0.role == .retired }.compactMap(\.observed)
     }
@@ -230,6 +230,15 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
         guard row.mode != .compatibility else { return !responsive.isEmpty && missing.isEmpty }
         return responsive.contains(where: \.isWitness)
             || !responsive.isEmpty && responsive.count == row.members.count
+    }
+
+    /// Whether a member has lost part of its data, and a witness has all of it.
+    ///
+    /// An active member gets into this state by an index rebuild, or if an operator accepts the
+    /// loss on another member only. A reconfiguration repairs it.
+    var hasRepairableGap: Bool {
+        row.mode == .epochs && members.contains { $0.status?.isIncomplete == true && !$0.server.isSilent }
+            && responsive.contains(where: \.isWitness)
     }
 
     /// The number of members required to accept writes.
