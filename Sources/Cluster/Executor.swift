@@ -41,7 +41,7 @@ package struct Executor: Sendable {
 
     private func run(_ job: Job) async {
         var failure: StepError?
-        if job.load == .light, job.kind != .expire {
+        if job.isBrief {
             failure = await JobRun.run(job, environment)
         } else {
             await withTaskGroup(of: StepError?.self) { group in

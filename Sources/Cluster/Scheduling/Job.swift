@@ -225,6 +225,9 @@ package struct Job: Sendable {
 
     package var step: Step? { state == .running && position < steps.count ? steps[position] : nil }
 
+    /// Whether the job ends so soon by itself that nothing waits for a request to stop it.
+    var isBrief: Bool { load == .light && ![.expire, .join].contains(kind) }
+
     /// Whether the job can be cancelled now, leaving at most an unfinished replica or unused
     /// shards behind.
     package var isStoppable: Bool {
@@ -232,7 +235,7 @@ package struct Job: Sendable {
         case nil: state == .waiting
         case .copy, .moveToDirectory, .catchUp, .prepare, .heal, .audit, .compare, .compact, .pause,
             .erasure, .plan:
-            true
+            !isBrief
         default: false
         }
     }

@@ -134,16 +134,16 @@ package struct Scheduler: Sendable {
             throw Obstacle(.refused, "volume \(id) is already being moved")
         }
         var job = Job(request.kind, volume: id)
+        var isRefused = false
         do throws(Obstacle) {
             job = try planner(map, conditions).plan(request, for: id)
         } catch {
             // Queue a refused request if a job is running, since that job may remove the obstacle.
-            guard error.kind == .busy || error.kind == .refused && running[id] != nil else {
-                throw error
-            }
+            isRefused = error.kind == .refused
+            guard error.kind == .busy || isRefused && running[id] != nil else { throw error }
             (job.error, job.isQueued) = (error.description, error.isQueue)
         }
-        if request.kind == .delete { running[id]?.isStopping = true }
+        if request.kind == .delete, !isRefused { running[id]?.isStopping = true }
         lastID += 1
         (job.id, job.request, job.asked) = (lastID, request, conditions.wallSeconds)
         waiting.append(job)
