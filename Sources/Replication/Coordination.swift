@@ -68,7 +68,10 @@ final class Coordination: Sendable {
     }
 
     /// Attempts the change according to the replica's current state.
-    func start() {
+    ///
+    /// That state may change during any wait. So this runs again from the top once the key's lock
+    /// is granted, a probe has succeeded, the replica has changed, or the pause before a retry ends.
+    func attempt() {
         guard !change.isAbandoned else { return giveUp("has kept the change waiting too long") }
         switch nextStep() {
         case .alone:
@@ -77,7 +80,7 @@ final class Coordination: Sendable {
                 finish(result.mapError(ChangeError.local))
             }
         case .compatibility:
-            release()
+            suspendIfPartialAndUnlock()
             inCompatibilityMode(Admission(replica: replica))
         case .replicate(let epoch, let peers, let first):
             if progress.withLock({ $0.holdsKeyLock }) {
@@ -85,7 +88,7 @@ final class Coordination: Sendable {
             }
             let isQueued = host.coordinated.enter(ref) { [self] in
                 progress.withLock { $0.holdsKeyLock = true }
-                start()
+                attempt()
             }
             if !isQueued { finish(.failure(.local(.overloaded(ref.volume)))) }
         case .wait(let generation):
@@ -93,7 +96,7 @@ final class Coordination: Sendable {
             // their own waits only afterwards, and time out one after another.
             unlockKey()
             let waits = host.wait(for: replica, since: generation, until: deadline()) { [self] in
-                start()
+                attempt()
             }
             if !waits { giveUp("is waiting for the masters to reconcile its replicas") }
         case .fail(let error): finish(.failure(error))
@@ -182,7 +185,7 @@ final class Coordination: Sendable {
                     return recover(combined, in: stamp.epoch)
                 }
                 replica.confirmedAt.store(host.environment.wallClock, ordering: .relaxed)
-                start()
+                attempt()
             }
         }
     }
@@ -265,7 +268,7 @@ final class Coordination: Sendable {
         // Add jitter, so that two servers writing one key do not keep superseding each other.
         let span = UInt64(1) << UInt64(min(progress.withLock { $0.repetitions }, 7))
         let pause = combined.endsEpoch ? 0 : host.environment.random() % span
-        host.environment.after(.milliseconds(pause)) { [self] in start() }
+        host.environment.after(.milliseconds(pause)) { [self] in attempt() }
     }
 
     private func deadline() -> Duration {
@@ -288,11 +291,12 @@ final class Coordination: Sendable {
     }
 
     private func unlockKey() {
-        let (hadTurn, partialEpoch) = progress.withLock { progress in
+        let (heldLock, partialEpoch) = progress.withLock { progress in
             defer { progress.holdsKeyLock = false }
             return (progress.holdsKeyLock, progress.partialEpoch)
         }
-        guard hadTurn else { return }
+        guard heldLock else { return }
+        // The audit must know why the members differ in this key, or it reports them as diverged.
         if let partialEpoch {
             replica.state.withLock { [key = change.key] state in
                 if state.stampEpoch == partialEpoch { state.partialKeys?.insert(key) }
@@ -302,13 +306,13 @@ final class Coordination: Sendable {
     }
 
     /// Suspends the epoch if only some members may have the change, then unblocks the key.
-    private func release() {
+    private func suspendIfPartialAndUnlock() {
         if let epoch = progress.withLock({ $0.partialEpoch }) { suspend(epoch) }
         unlockKey()
     }
 
     private func finish(_ outcome: Outcome) {
-        release()
+        suspendIfPartialAndUnlock()
         completion(outcome)
     }
 }

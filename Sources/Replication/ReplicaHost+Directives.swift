@@ -144,6 +144,8 @@ extension ReplicaHost {
             // Ignore a failure to store the activation, so that a replica in a full or unwritable
             // directory can still serve.
             try? recorder.activate(activation, epoch: epoch)
+            // A replica with the setting 000 would write alone after a restart. While it has other
+            // members, it therefore gets a `.held` file and keeps it, although it takes writes now.
             if let wanted = activation.replication, wanted != volume.replication {
                 if wanted.copies == 1, activation.mode == .epochs { try volume.sealAtNextOpen() }
                 try volume.configure(wanted)
@@ -151,6 +153,7 @@ extension ReplicaHost {
             if activation.mode == .epochs, volume.replication.copies == 1 {
                 volume.releaseHold()
             } else {
+                // This also removes the file.
                 try volume.resume()
             }
         }

@@ -177,7 +177,7 @@ package final class ReplicaHost: Sendable {
             return completion(.failure(.notMember(volume.id, members: [])))
         }
         Coordination(self, replica, change, inCompatibilityMode: inCompatibilityMode, completion)
-            .start()
+            .attempt()
     }
 
     /// Returns permission to write directly to a volume that has only one replica.

@@ -47,6 +47,18 @@ import Testing
         }
     }
 
+    @Test func aRefusedDeleteLeavesTheRunningJobAlone() {
+        World.play(racks: [2], seeds: 1...1) { world in
+            let id = try world.makeVolume(0, on: [0])
+            var isAsked = false
+            let job = try world.perform(.move(from: nil, to: nil), for: id) {
+                guard !isAsked, world.leader?.scheduler.running[id] != nil else { return }
+                isAsked = world.submit(.deleteInCollection("another"), id)
+            }
+            try world.expect(isAsked && job.state == .done, "the move to end, not \(job.state)")
+        }
+    }
+
     @Test func blockedRequestsDoNotHoldBackOthers() {
         World.play(racks: [2], seeds: 1...1) { world in
             let (blocked, other) = (

@@ -2,6 +2,7 @@ import Allocation
 import Model
 import Platform
 import ReplicaControl
+import Synchronization
 import Testing
 
 @testable import Cluster

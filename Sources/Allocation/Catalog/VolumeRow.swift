@@ -322,8 +322,12 @@ extension VolumeRow {
         if mode == .single { mode = .compatibility }
     }
 
-    /// Has the missing replicas added without the repair delay, or ends that once none is missing.
+    /// Has the missing replicas, if there are any, added without the repair delay.
     package mutating func resizeAtOnce() { isResizing = members.count < replication.copies }
+
+    package mutating func endResizingIfComplete() {
+        if members.count >= replication.copies { isResizing = false }
+    }
 }
 
 // MARK: - Other replicas

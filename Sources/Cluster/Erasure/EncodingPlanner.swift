@@ -16,19 +16,18 @@ struct EncodingPlanner<Map: ClusterMap> {
     // MARK: Encoding
 
     func encode(_ wanted: ShardRatio?, domain: FailureDomain?) throws(Obstacle) -> Job {
-        let asked = row.encodings.plainReplication ?? row.replication
-        if let domain, domain < FailureDomain(asked) {
+        let plain = row.encodings.plainReplication ?? row.replication
+        if let domain, domain < FailureDomain(plain) {
             throw Obstacle(
                 .refused,
-                "its replication \(asked) survives the loss of a \(FailureDomain(asked).noun), and its "
+                "its replication \(plain) survives the loss of a \(FailureDomain(plain).noun), and its "
                     + "shards must too: leave out -survive, or first lower the replication of the plain volume"
             )
         }
-        guard let base = set.base, case let present = base.encoding.ratio,
-            wanted ?? present == present
-        else {
+        guard let base = set.base, wanted == nil || wanted == base.encoding.ratio else {
             return try encodeAnew(wanted ?? planner.scheduler.settings.encodeRatio, domain)
         }
+        let present = base.encoding.ratio
         var steps: [Step] = []
         if let domain, domain != row.encodings.domain || !set.protection.survivesLoss(of: domain) {
             try planner.requireRebasable(set)
@@ -94,23 +93,23 @@ struct EncodingPlanner<Map: ClusterMap> {
         _ rewrites: RewritePlanner<Map>
     ) throws(Obstacle) -> (RewriteSite, ShardPlanner<Map>.Layout) {
         let bytes = members.map(\.liveSize).max() ?? 0
-        let unhindered = try shardPlanner.layout(ratio, domain, bytes: bytes)
+        let bestLayout = try shardPlanner.layout(ratio, domain, bytes: bytes)
         func first(of sites: [RewriteSite]) -> (RewriteSite, ShardPlanner<Map>.Layout)? {
             for site in sites {
                 // The compaction of a full member frees at least what it took.
-                if site.isInPlace, site.member?.base == nil { return (site, unhindered) }
+                if site.isInPlace, site.member?.base == nil { return (site, bestLayout) }
                 let layout = shardPlanner.possibleLayout(
                     ratio, domain, bytes: bytes, beside: site.claim)
                 if let layout { return (site, layout) }
             }
             return nil
         }
-        let near = members.flatMap(rewrites.sites)
+        let onMembers = members.flatMap(rewrites.sites)
         // A full member may still be compacted, because its server can give up its reserve file.
-        let tight = members.filter { $0.base == nil }.map(rewrites.home)
-        guard
-            let found = first(of: near.filter(\.isInPlace) + near.filter { !$0.isInPlace } + tight)
-                ?? first(of: rewrites.otherServers)
+        let usingReserve = members.filter { $0.base == nil }.map(rewrites.home)
+        // The sites that need no move come first, then other disks, and other servers last.
+        let preferred = onMembers.filter(\.isInPlace) + onMembers.filter { !$0.isInPlace }
+        guard let found = first(of: preferred + usingReserve) ?? first(of: rewrites.otherServers)
         else { throw rewrites.shortage(for: "new shards and a full replica") }
         return found
     }

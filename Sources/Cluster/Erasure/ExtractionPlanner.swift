@@ -24,22 +24,15 @@ struct ExtractionPlanner<Map: ClusterMap> {
 
     /// Plans a request that concerns a volume without a member, or returns `nil` for any other.
     func plan(_ request: JobRequest) throws(Obstacle) -> Job? {
+        switch request {
+        case .delete, .deleteInCollection, .remove: try planRemoval(request)
+        default: isUnconverted ? try planUnconverted(request) : try planWithoutMember(request)
+        }
+    }
+
+    private func planRemoval(_ request: JobRequest) throws(Obstacle) -> Job? {
         let id = set.id
         switch request {
-        case .encode(let wanted, let force, let domain) where isUnconverted:
-            let ratio = wanted ?? planner.scheduler.settings.encodeRatio
-            var job = try conversion(force: force)
-            let layout = try ShardPlanner(planner: planner, set: set).layout(
-                ratio, domain, bytes: job.bytes)
-            (job.kind, job.ratio, job.shards) = (.encode, ratio, layout.targets.map(\.location))
-            job.steps.append(.plan(.encoding(ratio, domain)))
-            return job
-        case .decode(let force) where isUnconverted:
-            var job = try conversion(force: force)
-            job.kind = .decode
-            return job
-        case .decode(let force) where set.hasOnlyShards || set.isLive && set.members.isEmpty:
-            return try salvage(force: force)
         case .delete where set.hasOnlyShards:
             return try deletion()
         case .deleteInCollection(let name) where set.hasOnlyShards:
@@ -53,18 +46,39 @@ struct ExtractionPlanner<Map: ClusterMap> {
                 .refused,
                 "volume \(id) is being converted, and its replica may have files that the shards "
                     + "have lost: finish that first (weed volume decode \(id))")
-        case .delete, .deleteInCollection, .remove: return nil
-        case _ where isUnconverted:
-            throw Obstacle(
-                .refused,
-                "volume \(id) is in SeaweedFS's shards: convert it first (weed volume encode \(id))"
-            )
-        case .discardShards: return nil
-        case _ where set.hasOnlyShards:
-            throw Obstacle(
-                .notFound, "only shards of volume \(id) are left: see weed cluster status")
         default: return nil
         }
+    }
+
+    /// SeaweedFS's shards can only be converted, which both an encode and a decode begin with.
+    private func planUnconverted(_ request: JobRequest) throws(Obstacle) -> Job {
+        switch request {
+        case .encode(let wanted, let force, let domain):
+            let ratio = wanted ?? planner.scheduler.settings.encodeRatio
+            var job = try conversion(force: force)
+            let layout = try ShardPlanner(planner: planner, set: set).layout(
+                ratio, domain, bytes: job.bytes)
+            (job.kind, job.ratio, job.shards) = (.encode, ratio, layout.targets.map(\.location))
+            job.steps.append(.plan(.encoding(ratio, domain)))
+            return job
+        case .decode(let force):
+            var job = try conversion(force: force)
+            job.kind = .decode
+            return job
+        default:
+            throw Obstacle(
+                .refused,
+                "volume \(set.id) is in SeaweedFS's shards: convert it first (weed volume encode \(set.id))"
+            )
+        }
+    }
+
+    private func planWithoutMember(_ request: JobRequest) throws(Obstacle) -> Job? {
+        let hasNoMember = set.hasOnlyShards || (set.isLive && set.members.isEmpty)
+        if hasNoMember, case .decode(let force) = request { return try salvage(force: force) }
+        guard set.hasOnlyShards, request != .discardShards else { return nil }
+        throw Obstacle(
+            .notFound, "only shards of volume \(set.id) are left: see weed cluster status")
     }
 
     private func deletion() throws(Obstacle) -> Job {
@@ -83,15 +97,18 @@ struct ExtractionPlanner<Map: ClusterMap> {
 
     /// The steps that stop holders which missed the conversion from serving outdated files.
     var freezingOfLateHolders: [Step] {
-        let (encodings, shards) = (self.set.row.encodings, self.set.shards)
-        return freezing(
-            holders.filter { holder in
-                encodings.wasConverted && holder.server.supports(.shards)
-                    && !shards.contains {
-                        $0.server.key == holder.server.key
-                            && encodings[$0.encoding]?.encoding.kind != .shards
-                    }
-            })
+        guard self.set.row.encodings.wasConverted else { return [] }
+        return freezing(holders.filter { $0.server.supports(.shards) && !isFrozen($0) })
+    }
+
+    /// Returns whether a holder reports its SeaweedFS shards as an encoding, as frozen ones do.
+    ///
+    /// The row may no longer list that encoding, so every shard counts that is not known as weed's.
+    private func isFrozen(_ holder: UnconvertedHolder) -> Bool {
+        set.shards.contains { shard in
+            shard.server.key == holder.server.key
+                && set.row.encodings[shard.encoding]?.encoding.kind != .shards
+        }
     }
 
     /// Whether a conversion has to be forced, because shards are missing.

@@ -44,11 +44,14 @@ package struct DrainHealth: Sendable {
         guard !drains.isEmpty else { return [] }
         var listed: [DirectoryID: [VolumeID]] = [:]
         for directory in drains.flatMap(\.directories) { listed[directory] = [] }
-        var (unhealthy, ratios) = ([VolumeID](), [String: Set<ShardRatio>]())
+        // The catalog does not say where shards are, so each of these may lack some that are on a
+        // drained disk which is disconnected.
+        var encodedWithIssues: [VolumeID] = []
+        var ratios: [String: Set<ShardRatio>] = [:]
         map.catalog.forEachRow { row in
             if let ratio = row.encodings.listed.last?.encoding.ratio {
                 ratios[row.diskType, default: []].insert(ratio)
-                if !map.isKnownHealthy(row.id) { unhealthy.append(row.id) }
+                if !map.isKnownHealthy(row.id) { encodedWithIssues.append(row.id) }
             }
             for replica in row.replicas { listed[replica.directory]?.append(row.id) }
         }
@@ -62,7 +65,8 @@ package struct DrainHealth: Sendable {
             let open =
                 drains[index].server.map { map.volumes(on: $0.key) + map.shardVolumes(on: $0.key) }
                 ?? []
-            let ids = Set(drains[index].directories.flatMap { listed[$0] ?? [] } + open + unhealthy)
+            let ids = Set(
+                drains[index].directories.flatMap { listed[$0] ?? [] } + open + encodedWithIssues)
             let address = drains[index].server?.address
             drains[index].isBusy =
                 conditions.isWarmingUp
@@ -102,17 +106,20 @@ package struct DrainHealth: Sendable {
         var away = Dictionary(grouping: map.disconnectedDirectories, by: \.url)
         var drains: [DrainHealth] = []
         func add(_ url: String, _ id: String, _ rows: [DirectoryRow], _ server: ConnectedServer?) {
-            let whole = rows.flatMap { DrainKey.server(id: $0.serverID, directories: [$0.name]) }
-            // A server with new disks may run at the address of a drained one. The drain then covers
-            // only the old, disconnected directories.
-            if whole.contains(where: keys.contains) {
+            let serverKeys = rows.flatMap {
+                DrainKey.server(id: $0.serverID, directories: [$0.name])
+            }
+            if serverKeys.contains(where: keys.contains) {
+                // A server with new disks may run at the address of a drained one. The drain then
+                // covers only the old, disconnected directories.
+                let drained = server.flatMap { map.isDrained($0) ? $0 : nil }
+                let covered = rows.map(\.id).filter {
+                    drained != nil || map.server(holding: $0) == nil
+                }
                 drains.append(
                     DrainHealth(
-                        url: url, serverID: id, directory: nil,
-                        server: server.flatMap { map.isDrained($0) ? $0 : nil }, keys: whole,
-                        directories: rows.map(\.id).filter {
-                            server.map(map.isDrained) == true || map.server(holding: $0) == nil
-                        }))
+                        url: url, serverID: id, directory: nil, server: drained, keys: serverKeys,
+                        directories: covered))
             }
             for row in rows where keys.contains(DrainKey.directory(row.name)) {
                 drains.append(

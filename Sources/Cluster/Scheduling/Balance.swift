@@ -32,25 +32,12 @@ package struct ServerShare: Sendable {
                 server: server, diskType: diskType, bytes: bytes,
                 capacity: max(1, bytes + capacity.room(map.volumeSizeLimit)))
         }
+        // A job with several shards has several sources, and is counted once heartbeats show it.
         let moves = scheduler.running.values.filter {
             $0.kind.isMove && $0.diskType == diskType && $0.shards.count <= 1
         }
-        for move in moves.sorted(by: { $0.id < $1.id }) {
-            guard move.source !== move.target else { continue }
-            let present =
-                move.shards.first.map { shard in
-                    map.shards(of: move.volume).filter { $0.number == shard.number }.map(
-                        \.server.key)
-                } ?? map.replicas(of: move.volume).map(\.server.key)
-            let bytes = Double(move.bytes) / Double(move.ratio?.data ?? 1)
-            for index in shares.indices {
-                let key = shares[index].server.key
-                if key == move.target?.key, !present.contains(key) {
-                    shares[index].bytes += bytes
-                } else if key == move.source?.key, present.contains(key) {
-                    shares[index].bytes -= bytes
-                }
-            }
+        for move in moves.sorted(by: { $0.id < $1.id }) where move.source !== move.target {
+            anticipate(move, in: &shares, map)
         }
         var centers: [String: (bytes: Double, capacity: Double)] = [:]
         for share in shares {
@@ -64,6 +51,26 @@ package struct ServerShare: Sendable {
             shares[index].wanted = sum.bytes * shares[index].capacity / max(1, sum.capacity)
         }
         return shares
+    }
+
+    /// Counts a running move as done, as far as heartbeats do not show it yet.
+    private static func anticipate(
+        _ move: Job, in shares: inout [ServerShare], _ map: some ClusterMap
+    ) {
+        var holders = map.replicas(of: move.volume).map(\.server.key)
+        if let shard = move.shards.first {
+            holders = map.shards(of: move.volume).filter { $0.number == shard.number }.map(
+                \.server.key)
+        }
+        let bytes = Double(move.bytes) / Double(move.ratio?.data ?? 1)
+        for index in shares.indices {
+            let key = shares[index].server.key
+            if key == move.target?.key, !holders.contains(key) {
+                shares[index].bytes += bytes
+            } else if key == move.source?.key, holders.contains(key) {
+                shares[index].bytes -= bytes
+            }
+        }
     }
 
     /// Returns how much moving `bytes` to `target` improves the balance; positive if it helps.
@@ -125,6 +132,17 @@ package struct Balance: Sendable {
         moved[id] = now
     }
 
+    /// What the search for a move of one disk type has found.
+    private enum Finding {
+        case move(Job)
+        /// The search has used up its time, and has saved its position.
+        case interrupted
+        /// A move may become possible or needless after this time.
+        case wait(Duration)
+        case balanced
+    }
+
+    /// Returns the next move, if there is one now, and otherwise sets ``resumeAt``.
     mutating func next(_ planner: Planner<some ClusterMap>) -> Job? {
         let (now, scheduler) = (planner.conditions.now, planner.scheduler)
         resumeAt = nil
@@ -135,31 +153,41 @@ package struct Balance: Sendable {
             !scheduler.running.values.contains(where: { $0.kind == .balance && $0.shards.isEmpty })
         else { return nil }
         for type in diskTypes {
-            let shares = ServerShare.all(type, planner.map, scheduler)
-            var resumed = exchange(&search, with: Search())
-            resumed.isInterrupted = false
-            if ServerShare.spread(shares) > Balance.end,
-                let job = bestMove(shares, planner, &resumed)
-            {
-                return job
-            }
-            if resumed.isInterrupted {
-                (search, nextTry) = (resumed, now + .milliseconds(5))
-                resumeAt = nextTry
+            switch findMove(of: type, planner) {
+            case .move(let job): return job
+            case .interrupted:
+                retry(at: now + .milliseconds(5))
+                // The saved position belongs to this disk type, so it has to come first.
                 diskTypes = [type] + diskTypes.filter { $0 != type }
                 return nil
-            } else if resumed.isBusy
-                || scheduler.running.values.contains(where: { $0.kind == .balance })
-            {
-                nextTry = now + .milliseconds(resumed.isBusy ? 500 : 50)
-                resumeAt = nextTry
-            } else if let job = moveBetweenDisks(type, planner) {
-                return job
-            } else {
-                diskTypes.removeAll { $0 == type }
+            case .wait(let time): retry(at: now + time)
+            case .balanced: diskTypes.removeAll { $0 == type }
             }
         }
         return nil
+    }
+
+    private mutating func retry(at time: Duration) { (nextTry, resumeAt) = (time, time) }
+
+    /// Looks for a move between servers, and once those are even, between the disks of a server.
+    private mutating func findMove(of type: String, _ planner: Planner<some ClusterMap>) -> Finding
+    {
+        let shares = ServerShare.all(type, planner.map, planner.scheduler)
+        var position = exchange(&search, with: Search())
+        position.isInterrupted = false
+        if ServerShare.spread(shares) > Balance.end, let job = bestMove(shares, planner, &position)
+        {
+            return .move(job)
+        }
+        if position.isInterrupted {
+            search = position
+            return .interrupted
+        }
+        if position.isBusy { return .wait(.milliseconds(500)) }
+        if planner.scheduler.running.values.contains(where: { $0.kind == .balance }) {
+            return .wait(.milliseconds(50))
+        }
+        return moveBetweenDisks(type, planner).map(Finding.move) ?? .balanced
     }
 
     private func moveBetweenDisks(_ type: String, _ planner: Planner<some ClusterMap>) -> Job? {

@@ -54,6 +54,8 @@ extension Checker {
         let evidence = ReplicaEvidence(self.set)
         let (newest, witnesses) = (evidence.newestEpoch, self.set.members.filter(\.isWitness))
         var row = self.set.row
+        // A non-member that is ahead may have been a member since, and have changes of its own. A
+        // member that is ahead is what the row says, unless the row calls the volume deleted.
         for replica in self.set.replicas.compactMap(\.observed)
         where evidence.newestEpoch(of: replica) > row.epoch
             && (row[replica.directory] != .member || row.stage == .deleted)
@@ -63,9 +65,10 @@ extension Checker {
         row.catchUp(past: newest)
         guard self.set.isLive else { return row }
         row.recallGoal(from: self.set.members)
-        if row.mode == .epochs, !self.set.hasUnreportedMember, !witnesses.isEmpty,
-            witnesses.allSatisfy({ $0.status?.epoch == newest })
-        {
+        let witnessesAreCurrent =
+            !witnesses.isEmpty && witnesses.allSatisfy { $0.status?.epoch == newest }
+        if row.mode == .epochs, !self.set.hasUnreportedMember, witnessesAreCurrent {
+            // The members stand, but nothing shows that the other roles still hold.
             for replica in row.replicas where replica.role != .member {
                 row.unlist(replica.directory)
             }
@@ -208,7 +211,7 @@ extension Checker {
         }
         // The next activation undoes a setting that is refused.
         if let setting { try? ToolRules(set: set).configure(&row, as: setting) }
-        if row.isResizing { row.resizeAtOnce() }
+        row.endResizingIfComplete()
     }
 
     /// Completes an adoption and drops missing members, once their timeouts have passed.

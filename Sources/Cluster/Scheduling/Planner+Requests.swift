@@ -5,6 +5,13 @@ internal import ReplicaControl
 extension JobRequest {
     fileprivate var removesShards: Bool { self == .delete || self == .discardShards }
 
+    fileprivate var appliesToDeletedVolume: Bool {
+        switch self {
+        case .discardShards, .delete, .deleteInCollection, .remove, .accept: true
+        default: false
+        }
+    }
+
     var kind: Job.Kind {
         switch self {
         case .create: .create
@@ -32,6 +39,7 @@ extension Planner {
         try waitingForRoom { planner throws(Obstacle) in try planner.planNow(request, for: id) }
     }
 
+    /// Plans the requests that need no row, and passes on the others.
     private func planNow(_ request: JobRequest, for id: VolumeID) throws(Obstacle) -> Job {
         if case .create(let info, let servers, let preallocate, let timeout) = request {
             return try create(
@@ -42,39 +50,40 @@ extension Planner {
             throw Obstacle(.notFound, "volume \(id) is not on any connected server")
         }
         guard id <= map.acceptedVolumeID || set.hasOnlyShards && request.removesShards else {
-            // The id is too high to enter the catalog, but the replicas can still be deleted.
-            if case .remove(let server, let rule, let isTool) = request, isTool || rule != .proof {
-                let directory = try replica(on: server, of: set).directory
-                return Job(.remove, set, [.remove(directory, rule == .proof ? .force : rule)])
-            }
-            if request == .delete {
-                return Job(.delete, set, set.replicas.map { .remove($0.directory, .force) })
-            }
-            throw Obstacle(.refused, "its id is too far above the cluster's largest volume id")
+            return try planOutsideCatalog(request, for: set)
         }
         guard !set.isProvisional else { throw Obstacle(.busy, "volume \(id) is being adopted") }
         if let job = try ExtractionPlanner(planner: self, set: set).plan(request) { return job }
+        guard set.isLive || request.appliesToDeletedVolume else {
+            throw Obstacle(.notFound, "volume \(id) was deleted")
+        }
+        return try plan(request, for: set)
+    }
+
+    /// Plans a request for a volume whose id is too high for the catalog; it can only be deleted.
+    private func planOutsideCatalog(_ request: JobRequest, for set: ReplicaSet) throws(Obstacle)
+        -> Job
+    {
+        if case .remove(let server, let rule, let isTool) = request, isTool || rule != .proof {
+            let directory = try replica(on: server, of: set).directory
+            return Job(.remove, set, [.remove(directory, rule == .proof ? .force : rule)])
+        }
+        if request == .delete {
+            return Job(.delete, set, set.replicas.map { .remove($0.directory, .force) })
+        }
+        throw Obstacle(.refused, "its id is too far above the cluster's largest volume id")
+    }
+
+    private func plan(_ request: JobRequest, for set: ReplicaSet) throws(Obstacle) -> Job {
         let encodings = EncodingPlanner(planner: self, set: set)
         switch request {
+        case .create, .discard: preconditionFailure("\(request.kind) needs no row")
         case .discardShards: return try encodings.discardShards()
         case .delete: return delete(set)
-        case .deleteInCollection(let name):
-            guard
-                let other = set.replicas.compactMap(\.observed).first(where: {
-                    !$0.info.collection.isExactly(name)
-                })
-            else { return delete(set) }
-            throw Obstacle(
-                .refused,
-                "volume \(id) is in collection \"\(other.info.collection)\" on \(other.server.url); to "
-                    + "delete it all the same: weed volume delete \(id)")
+        case .deleteInCollection(let name): return try delete(set, ifIn: name)
         case .remove(let server, let rule, let isTool):
             return try remove(from: server, of: set, rule, isTool: isTool)
         case .accept(let server): return try accept(server, in: set)
-        default: break
-        }
-        guard set.isLive else { throw Obstacle(.notFound, "volume \(id) was deleted") }
-        switch request {
         case .move(let source, let target): return try move(set, from: source, to: target)
         case .setReplication(let replication): return try change(set, to: replication)
         case .join(let server): return try join(server, set)
@@ -88,20 +97,34 @@ extension Planner {
             return Job(.verify, set, set.isEncoded ? [.erasure(.scrub)] : [], load: .scan)
         case .repair where set.isEncoded: return try encodings.repair()
         case .repair: return set.isWhole ? Job(.repair, set, []) : try replacement(in: set)
-        default:
-            guard set.members.isEmpty else {
-                throw Obstacle(.refused, "volume \(id) is not lost: it is on \(set.urls)")
-            }
-            // This is a `forget` request. Refuse it while a stale replica is connected, because
-            // that replica would at once re-enter the catalog as a member.
-            if let url = set.replicas.lazy.compactMap(\.observed).first?.server.url {
-                throw Obstacle(
-                    .refused,
-                    "volume \(id) has a stale replica on \(url): go on with it (weed volume accept "
-                        + "-node=\(url.shellWord) \(id)), or delete the volume")
-            }
-            return Job(.forget, set, [.record(.drop(id, revision: set.row.revision))])
+        case .forget: return try forget(set)
         }
+    }
+
+    private func delete(_ set: ReplicaSet, ifIn collection: String) throws(Obstacle) -> Job {
+        let open = set.replicas.compactMap(\.observed)
+        guard let other = open.first(where: { !$0.info.collection.isExactly(collection) }) else {
+            return delete(set)
+        }
+        throw Obstacle(
+            .refused,
+            "volume \(set.id) is in collection \"\(other.info.collection)\" on \(other.server.url); to "
+                + "delete it all the same: weed volume delete \(set.id)")
+    }
+
+    private func forget(_ set: ReplicaSet) throws(Obstacle) -> Job {
+        let id = set.id
+        guard set.members.isEmpty else {
+            throw Obstacle(.refused, "volume \(id) is not lost: it is on \(set.urls)")
+        }
+        // A connected stale replica would at once re-enter the catalog as a member.
+        if let url = set.replicas.lazy.compactMap(\.observed).first?.server.url {
+            throw Obstacle(
+                .refused,
+                "volume \(id) has a stale replica on \(url): go on with it (weed volume accept "
+                    + "-node=\(url.shellWord) \(id)), or delete the volume")
+        }
+        return Job(.forget, set, [.record(.drop(id, revision: set.row.revision))])
     }
 
     /// Plans to add one member to a volume that is not whole, without the repair delay.
@@ -264,26 +287,27 @@ extension Planner {
         let isLast = set.replicas.allSatisfy {
             $0.role != .member || $0.directory == id || $0.server?.supports(.directives) == false
         }
-        var steps = [Step.remove(id, rule)]
-        if rule == .proof, !set.isLive || isTool && isLast {
-            steps = [.remove(id, .force)]
-        } else if rule == .proof {
-            guard set.members.contains(where: { $0.directory != id }) else {
-                throw Obstacle(
-                    .refused,
-                    "no other replica of volume \(set.id) is connected: its files would be lost")
-            }
-            let change = MemberChange(drop: [id], permitsFewer: true)
-            steps =
-                [.verify(without: [id])] + (victim.role == .member ? [.reconfigure(change)] : [])
-                + steps
+        // Nothing can be proven for a deleted volume, or for the last replica that a tool deletes.
+        let rule = rule == .proof && (!set.isLive || isTool && isLast) ? .force : rule
+        guard rule != .proof || set.members.contains(where: { $0.directory != id }) else {
+            throw Obstacle(
+                .refused,
+                "no other replica of volume \(set.id) is connected: its files would be lost")
         }
+        var steps: [Step] = []
         if isTool, victim.role == .member {
             // A tool's copies are full replicas, and the checker's rebase waits for its lock.
             let rebase = EncodingDriver(planner: self, set: set).rebasing(without: id)
             try ToolRules(set: set).checkRemoval(of: victim, rebases: rebase != nil)
-            steps = (rebase?.steps ?? []) + steps
+            steps += rebase?.steps ?? []
         }
+        if rule == .proof {
+            steps.append(.verify(without: [id]))
+            if victim.role == .member {
+                steps.append(.reconfigure(MemberChange(drop: [id], permitsFewer: true)))
+            }
+        }
+        steps.append(.remove(id, rule))
         var job = Job(.remove, set, steps, load: steps.count > 1 ? .scan : .light)
         job.source = victim.server
         return job

@@ -102,7 +102,6 @@ struct Planner<Map: ClusterMap> {
             job.kind = .repair
             return job
         }
-        var row = set.row
         let target: ConnectedServer
         do {
             target = try self.target(
@@ -114,18 +113,9 @@ struct Planner<Map: ClusterMap> {
             return job
         }
         let key = target.key
-        var steps: [Step] = []
         let isFenced = set.canFence(with: target)
-        // Without a fence, the copy would miss concurrent writes. Copying is then safe only because
-        // an under-replicated volume rejects writes.
-        if !isFenced || !set.hasSource, !set.missing.isEmpty { row.abandonMissing(of: set) }
-        row.completeAdoption()
-        if !isFenced { row.enterCompatibility() }
-        if row != set.row { steps.append(.record(.put(row))) }
-        if row.mode != set.row.mode {
-            steps.append(.reconfigure(MemberChange(replication: row.replication)))
-        }
-        steps += [.copy(to: key)] + (isFenced ? [.catchUp(key)] : [])
+        let (row, preparation) = preparationForCopy(of: set, isFenced: isFenced)
+        var steps = preparation + [.copy(to: key)] + (isFenced ? [.catchUp(key)] : [])
         let drop = replaced(in: set).filter { row[$0] == .member }
         steps.append(.reconfigure(MemberChange(add: key, drop: drop)))
         var job = Job(.repair, set, steps, load: .transfer)
@@ -137,6 +127,23 @@ struct Planner<Map: ClusterMap> {
                 + "\(relocation.main.rack) of data center \(relocation.main.dataCenter)"
         }
         return job
+    }
+
+    /// Returns the row that a repair needs before it copies, and the steps that bring it about.
+    private func preparationForCopy(of set: ReplicaSet, isFenced: Bool) -> (VolumeRow, [Step]) {
+        var row = set.row
+        // Missing members are given up if the others are no source without them, or if there is no
+        // fence. The copy is then safe only because an under-replicated volume rejects writes.
+        if !isFenced || !set.hasSource, !set.missing.isEmpty { row.abandonMissing(of: set) }
+        // An open adoption would admit the unfinished copy as a member.
+        row.completeAdoption()
+        // A server that cannot be fenced takes writes only in compatibility mode.
+        if !isFenced { row.enterCompatibility() }
+        var steps: [Step] = row == set.row ? [] : [.record(.put(row))]
+        if row.mode != set.row.mode {
+            steps.append(.reconfigure(MemberChange(replication: row.replication)))
+        }
+        return (row, steps)
     }
 
     /// Plans to let a non-member rejoin a volume for which no other server is eligible.
@@ -154,10 +161,10 @@ struct Planner<Map: ClusterMap> {
         }
         // Non-member replicas may occupy every eligible server, and they cannot rejoin while
         // the volume waits for a missing member. Drop that member to unblock them.
-        guard set.supports(.directives),
-            !set.hasSource && !set.missing.isEmpty || row.stage == .adopting,
-            leftover(of: set, toward: relocation) ?? readmissible(in: set) != nil
-        else { return nil }
+        let waitsForMember = (!set.hasSource && !set.missing.isEmpty) || row.stage == .adopting
+        guard set.supports(.directives), waitsForMember else { return nil }
+        let candidate = leftover(of: set, toward: relocation) ?? readmissible(in: set)
+        guard candidate != nil else { return nil }
         row.abandonMissing(of: set)
         return Job(.repair, set, [.record(.put(row))])
     }
@@ -215,6 +222,7 @@ struct Planner<Map: ClusterMap> {
             member.status?.damagedFiles == 0 && !member.info.isReadOnly
             && scheduler.notes[set.id]?.failedTargets.last != member.server.key
         if let local, isSound { return local }
+        // If the other servers cannot satisfy the setting of thin replicas, it is changed first.
         if set.isActive, !set.shards.contains(where: map.isDrained),
             let setting = ThinReplicaPlanner(planner: self, set: set).substitute(atLeast: 2)
         {

@@ -36,6 +36,24 @@ package struct Scheduler: Sendable {
     static let backlogPause = Duration.microseconds(500)
     private static let busyServers = Obstacle.queue("its servers are busy with other volumes")
 
+    /// The progress of the one fast pass over the catalog with which a term begins.
+    private enum Sweep {
+        case pending
+        case running(next: VolumeID, due: Duration)
+        case done
+
+        /// The first volume that has not been marked yet, if there is one.
+        var next: VolumeID? {
+            switch self {
+            case .pending: 0
+            case .running(let next, _): next
+            case .done: nil
+            }
+        }
+
+        var due: Duration? { if case .running(_, let due) = self { due } else { nil } }
+    }
+
     package let settings: SchedulerSettings
     package internal(set) var balance = Balance()
     /// The running jobs, excluding control jobs.
@@ -64,10 +82,7 @@ package struct Scheduler: Sendable {
     /// A timer is ignored if its time no longer equals the volume's
     /// ``VolumeSchedulingState/wakeAt``.
     private var timers = TimerQueue()
-    /// The next volume id of the sweep, or `nil` once the sweep has finished.
-    private var sweepCursor: VolumeID? = 0
-    /// When the sweep's next batch is due, or `nil` if the sweep is not running.
-    private var nextSweep: Duration?
+    private var sweep = Sweep.pending
     private var nextPatrol = Duration.zero
     private var nextCheck = Duration.zero
     private var patrolCursor: VolumeID = 0
@@ -91,7 +106,7 @@ package struct Scheduler: Sendable {
     /// Until the sweep starts, callers need not mark a volume dirty if all its open replicas are
     /// active members (``ReplicaSet/isUndisturbed``). Servers are still reconnecting to the new
     /// leader, so a check would wrongly find the volume under-replicated.
-    package var isAwaitingSweep: Bool { sweepCursor != nil && nextSweep == nil }
+    package var isAwaitingSweep: Bool { if case .pending = sweep { true } else { false } }
 
     /// The running jobs, then the queued ones, then the ended ones from newest to oldest.
     package var jobs: [Job] { running.values.sorted { $0.id < $1.id } + waiting + ended.reversed() }
@@ -99,7 +114,7 @@ package struct Scheduler: Sendable {
     /// Whether a volume has a job, or has not been checked since it changed.
     package func isBusy(_ id: VolumeID) -> Bool {
         running[id] != nil || controlling[id] != nil || dirty.contains(id) || backlog.contains(id)
-            || urgentBacklog.contains(id) || sweepCursor.map { $0 <= id } ?? false
+            || urgentBacklog.contains(id) || sweep.next.map { $0 <= id } ?? false
     }
 
     /// Returns the kind of a volume's running job if that job blocks assigns, and otherwise `nil`.
@@ -179,7 +194,7 @@ package struct Scheduler: Sendable {
     package mutating func next(
         _ map: some ClusterMap, _ conditions: Conditions
     ) -> (jobs: [Job], wakeAt: Duration) {
-        sweep(map, conditions)
+        advanceSweep(map, conditions)
         collectDue(map, conditions.now)
         var started = startRequests(map, conditions)
         var checked = 0
@@ -197,22 +212,26 @@ package struct Scheduler: Sendable {
         }
         let hasNewRequests = waiting.last.map { $0.id >= firstNewRequest } ?? false
         let hasMore = hasNewRequests || !dirty.isEmpty && hasRoom(.light, on: [])
-        let times = [timers.earliest, nextSweep, balance.resumeAt].compactMap(\.self)
+        let times = [timers.earliest, sweep.due, balance.resumeAt].compactMap(\.self)
         return (started, hasMore ? max(conditions.now, nextCheck) : times.reduce(nextPatrol, min))
     }
 
-    private mutating func sweep(_ map: some ClusterMap, _ conditions: Conditions) {
-        guard let first = sweepCursor, nextSweep ?? .zero <= conditions.now,
-            nextSweep != nil || !conditions.isWarmingUp
-                || map.catalog.volumeCount <= settings.eagerSweepLimit
-        else { return }
-        nextSweep = conditions.now + Scheduler.sweepPause
+    private mutating func advanceSweep(_ map: some ClusterMap, _ conditions: Conditions) {
+        // A large catalog waits until the servers have reconnected.
+        if isAwaitingSweep, conditions.isWarmingUp,
+            map.catalog.volumeCount > settings.eagerSweepLimit
+        {
+            return
+        }
+        guard let first = sweep.next, sweep.due ?? .zero <= conditions.now else { return }
+        let due = conditions.now + Scheduler.sweepPause
+        sweep = .running(next: first, due: due)
         // Volumes that are already dirty take priority over the sweep.
         guard first == 0 || dirty.count < Scheduler.patrolLimit else { return }
         let rows = map.catalog.rows(from: first, limit: Scheduler.patrolLimit)
         markDirty(rows.map(\.id))
-        sweepCursor = rows.count < Scheduler.patrolLimit ? nil : rows.last?.id
-        if sweepCursor == nil { nextSweep = nil }
+        let isLast = rows.count < Scheduler.patrolLimit
+        sweep = isLast ? .done : .running(next: rows[rows.count - 1].id, due: due)
     }
 
     /// Marks volumes dirty for expired timers, new drains and the patrol's next batch.
@@ -389,25 +408,31 @@ package struct Scheduler: Sendable {
         count(job, -1)
         claims.end(job, now: now)
         job.claims = []
+        // On every exit, the job counts again under the load that it has by then.
         defer {
             count(job, 1)
             running[id] = job
         }
         guard let part = try plan(self) else { return nil }
-        let rivals = running.values.filter {
-            $0.volume != id && $0.load == part.load && !$0.awaitsSlot
-        }
-        let limits = part.load.limits
-        (job.load, job.servers) = (part.load, part.servers)
-        job.awaitsSlot =
-            rivals.count >= limits.cluster
-            || part.servers.contains { server in
-                rivals.count { $0.servers.contains(server) } >= limits.server
-            }
+        (job.load, job.servers, job.awaitsSlot) = (
+            part.load, part.servers, isSlotTaken(for: part, of: id)
+        )
         if job.awaitsSlot { throw Scheduler.busyServers }
         job.claims = part.claims
         claims.add(job)
         return part
+    }
+
+    /// Returns whether the working jobs of other volumes leave no slot for a part.
+    private func isSlotTaken(for part: Job, of id: VolumeID) -> Bool {
+        let rivals = running.values.filter {
+            $0.volume != id && $0.load == part.load && !$0.awaitsSlot
+        }
+        let limits = part.load.limits
+        return rivals.count >= limits.cluster
+            || part.servers.contains { server in
+                rivals.count { $0.servers.contains(server) } >= limits.server
+            }
     }
 
     /// Updates the recorded progress of a running job.

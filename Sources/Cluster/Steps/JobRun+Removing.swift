@@ -76,30 +76,12 @@ extension JobRun {
                 .refused, "the other replicas of volume \(id) have lost part of their data")
         }
         try await verifyBases(of: staying, replacing: directories, in: set)
-        let verified = staying.filter { $0.supports(.directives) }
-        let results = await verified.inParallel { [self] member throws(StepError) -> UInt32 in
-            let reply = try await heal(member, in: set, readsAll: true)
-            // A replica to be deleted may hold the only intact copy of a damaged file.
-            // `ReplicaGate` can check that only if the replica is open and takes directives.
-            let cannotCheckLeaving =
-                leaving.count < directories.count || leaving.contains { !$0.supports(.directives) }
-            guard reply.unresolved == 0, reply.status.damagedFiles == 0 || !cannotCheckLeaving
-            else {
-                throw StepError(
-                    .refused,
-                    "the replica on \(member.server.url) has \(reply.status.damagedFiles) damaged files"
-                )
-            }
-            return reply.status.damagedFiles
-        }
-        for result in results { _ = try result.get() }
-        // `ReplicaGate` gets the counts of damaged files from heartbeats, so wait for them.
-        try await awaitReport { now in
-            zip(verified, results).allSatisfy { member, result in
-                (try? result.get()) == 0
-                    || now.replica(in: member.directory)?.status?.damagedFiles != 0
-            }
-        }
+        // A replica to be deleted may hold the only intact copy of a damaged file. `ReplicaGate`
+        // can check that only if the replica is open and takes directives.
+        let gateCanCheck =
+            leaving.count == directories.count && leaving.allSatisfy { $0.supports(.directives) }
+        try await readAllRecords(
+            of: staying.filter { $0.supports(.directives) }, in: set, toleratesDamage: gateCanCheck)
         // Outside the epoch protocol, members may differ. Compare now, so that a replica with
         // unique files fails the job before it loses its membership.
         for replica in leaving where set.row[replica.directory] == .member && !set.canFence {
@@ -113,6 +95,29 @@ extension JobRun {
         proof = (directories, staying.map { ($0.directory, $0.status?.openID) })
     }
 
+    /// Has members verify and heal all their records, and waits until heartbeats show what is left.
+    private func readAllRecords(
+        of members: [ObservedReplica], in set: ReplicaSet, toleratesDamage: Bool
+    ) async throws(StepError) {
+        let results = await members.inParallel { member throws(StepError) -> Bool in
+            let reply = try await heal(member, in: set, readsAll: true)
+            let count = reply.status.damagedFiles
+            if reply.unresolved > 0 || (count > 0 && !toleratesDamage) {
+                throw StepError(
+                    .refused, "the replica on \(member.server.url) has \(count) damaged files")
+            }
+            return count > 0
+        }
+        var damaged: [DirectoryID] = []
+        for (member, result) in zip(members, results) where try result.get() {
+            damaged.append(member.directory)
+        }
+        // `ReplicaGate` takes the counts of damaged files from heartbeats.
+        try await awaitReport { [damaged] now in
+            !damaged.contains { now.replica(in: $0)?.status?.damagedFiles == 0 }
+        }
+    }
+
     /// Verifies the shards of thin members, if a replica is to go that does not depend on them.
     private func verifyBases(
         of staying: [ObservedReplica], replacing directories: [DirectoryID], in set: ReplicaSet
@@ -123,11 +128,12 @@ extension JobRun {
         guard staying.allSatisfy({ $0.base != nil }) else { return }
         for base in set.bases.map(\.encoding)
         where staying.contains(where: { $0.base?.id == base.id }) {
-            let leaving = directories.map(set.replica(in:)).filter { $0?.base?.id != base.id }
-            guard !leaving.isEmpty else { continue }
+            // A replica that is not open appears as `nil`, and may not depend on this base either.
+            let independent = directories.map(set.replica(in:)).filter { $0?.base?.id != base.id }
+            guard !independent.isEmpty else { continue }
             // A replica on an abandoned base may block a repair, so it does not wait for a rebuild.
             // But it has the last copy of some files if the members cannot read theirs.
-            let areAbandoned = leaving.allSatisfy { $0.map(set.hasAbandonedBase) == true }
+            let areAbandoned = independent.allSatisfy { $0.map(set.hasAbandonedBase) == true }
             try await ShardRun(self).requireIntact(
                 base, tolerating: areAbandoned ? base.ratio.parity : 0)
         }

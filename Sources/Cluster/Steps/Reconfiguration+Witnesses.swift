@@ -57,7 +57,7 @@ extension Reconfiguration {
     }
 
     func warnOfOverwrite(of members: [Fenced], by source: Fenced, _ reason: String) {
-        let urls = members.filter { $0.replica.isWitness && !source.hasContent(of: $0) }
+        let urls = members.filter { $0.replica.isWitness && !$0.matches(source) }
             .map(\.replica.server.url).joined(separator: ", ")
         job.environment.log(
             .warning,

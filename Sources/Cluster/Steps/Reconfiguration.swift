@@ -27,10 +27,11 @@ struct Reconfiguration: Sendable {
         var directory: DirectoryID { replica.directory }
         var isIncomplete: Bool { replica.status?.isIncomplete == true }
 
-        /// Returns whether `other` already matches this replica and needs no reconciliation.
-        func hasContent(of other: Fenced) -> Bool {
-            other.directory == directory
-                || digest != nil && other.digest == digest && (!other.isIncomplete || isIncomplete)
+        /// Returns whether this replica already has the content of `source`.
+        func matches(_ source: Fenced) -> Bool {
+            guard directory != source.directory else { return true }
+            return digest != nil && digest == source.digest
+                && (!isIncomplete || source.isIncomplete)
         }
     }
 
@@ -131,7 +132,8 @@ struct Reconfiguration: Sendable {
         let reconciled = try await reconcile(fence, to: content)
         let absorbed = await absorb(fence.replicas, into: content.source, in: fence.epoch)
         try await install(reconciled, excluding: absorbed, after: fence)
-        // Another merge would end the same way. After a failure, status names a command that works.
+        // If the outsider's shards are unreadable, only its tail was merged. The job must then fail,
+        // or status would advise the same merge again.
         let isUnfinished = absorbed.isEmpty || content.source.replica.status?.damagedFiles != 0
         if isUnfinished, let outsider = change.mergeSource.flatMap(set.replica(on:)),
             set.hasDoubtfulBase(outsider)
@@ -414,20 +416,20 @@ struct Reconfiguration: Sendable {
     {
         let (fenced, epoch) = (fence.replicas, fence.epoch)
         let (source, isMerged) = content
-        // After a merge, also reconcile the members that are being dropped. Reconciling backs up
-        // their versions of the files that it overwrites.
         let hasWitness = hasWitness(fenced)
-        let wanted = fenced.filter {
+        // Without a witness, even a member that is dropped is reconciled. That saves its versions
+        // of the files which the merge has decided against.
+        let targets = fenced.filter {
             (!hasWitness || !change.drop.contains($0.directory))
                 && $0.replica.server.key != change.mergeSource
         }
-        let canWait =
+        let mayLeaveLaggardsBehind =
             change.isEmpty && !isMerged && set.row.mode == .epochs
-            && wanted.count(where: source.hasContent) >= quorum
-        let results = await wanted.inParallel { target throws(StepError) in
-            guard !source.hasContent(of: target) else { return }
+            && targets.count { $0.matches(source) } >= quorum
+        let results = await targets.inParallel { target throws(StepError) in
+            guard !target.matches(source) else { return }
             let files = [target.digest?.files ?? 0, source.digest?.files ?? 0].sorted()
-            if canWait, files[1] - files[0] > Reconfiguration.pausedDifferences {
+            if mayLeaveLaggardsBehind, files[1] - files[0] > Reconfiguration.pausedDifferences {
                 throw StepError(
                     .failed, "the replica on \(target.replica.server.url) is far behind")
             }
@@ -441,22 +443,11 @@ struct Reconfiguration: Sendable {
         for case .failure(let error) in results where !hasWitness {
             if error.kind == .unreachable || error.kind == .stale { throw error }
         }
-        let reconciled = zip(wanted, results).filter { (try? $1.get()) != nil }.map(\.0)
-        let staying = reconciled.filter { !change.drop.contains($0.directory) }
-        let hasAllMembers = set.row.members.allSatisfy { member in
-            change.drop.contains(member) || staying.contains { $0.directory == member }
-        }
-        let isEnough =
-            !staying.isEmpty
-            && (staying.count >= quorum
-                || hasAllMembers && (change.permitsFewer || change.drop.isEmpty))
-        let mayExclude = set.row.mode == .epochs && !change.merges
-        let hasAdded =
-            added.map { new in staying.contains { $0.directory == new.directory } } ?? true
-        guard isEnough, hasAllMembers || mayExclude, hasAdded
-        else {
-            let failing = set.members.map(\.directory).filter { member in
-                !change.drop.contains(member) && !staying.contains { $0.directory == member }
+        let reconciled = zip(targets, results).filter { (try? $1.get()) != nil }.map(\.0)
+        let staying = reconciled.map(\.directory).filter { !change.drop.contains($0) }
+        guard canBecomeMembers(staying) else {
+            let failing = set.members.map(\.directory).filter {
+                !change.drop.contains($0) && !staying.contains($0)
             }
             job.updateNote { $0.failing = failing }
             for result in results { try result.get() }
@@ -464,6 +455,20 @@ struct Reconfiguration: Sendable {
                 .unreachable, "only \(staying.count) replicas of volume \(id) have answered")
         }
         return reconciled
+    }
+
+    /// Returns whether the new epoch may have just these replicas as its members.
+    private func canBecomeMembers(_ staying: [DirectoryID]) -> Bool {
+        guard !staying.isEmpty else { return false }
+        if let added, !staying.contains(added.directory) { return false }
+        let excludesMember = set.row.members.contains {
+            !change.drop.contains($0) && !staying.contains($0)
+        }
+        if excludesMember {
+            return set.row.mode == .epochs && !change.merges && staying.count >= quorum
+        }
+        // A volume may stay below its quorum, but may fall below it only on request.
+        return staying.count >= quorum || change.drop.isEmpty || change.permitsFewer
     }
 
     private func mirror(
