@@ -20,10 +20,11 @@ struct ProtectionCheck {
     /// Checks a volume that has no job, against the numbers that status shows for it.
     func run(shown: Protection, isBalanced: Bool) {
         let survey = DiskSurvey(id, in: world)
-        let (byServer, byRack) = (DiskSurvey.group(.server), DiskSurvey.group(.rack))
-        let survived = [byServer, \.hostID, byRack].map { survey.survivedLosses(of: $0) }
+        let byServer = DiskSurvey.group(.server)
+        let groups = [byServer, \.hostID, DiskSurvey.group(.rack), DiskSurvey.group(.dataCenter)]
+        let survived = groups.map { survey.survivedLosses(of: $0) }
         require(
-            survived == [shown.servers, shown.hosts, shown.racks],
+            survived == [shown.servers, shown.hosts, shown.racks, shown.dataCenters],
             "status shows \(shown), but \(survived) are survived")
         checkGoal(survey)
         if isBalanced || survey.base != nil { checkHosts(of: survey) }
@@ -37,7 +38,10 @@ struct ProtectionCheck {
         guard goal.domain == .server, world.register.catalog[id]?.encodings.domain == .server else {
             return
         }
-        let hosts = Set(survey.roomy.map(\.hostID)).count
+        // Shards enter another data center only if the placement rule needs it.
+        let centers = survey.involved.map(\.location.dataCenter)
+        let near = survey.roomy.filter { centers.contains($0.location.dataCenter) }
+        let hosts = Set(near.map(\.hostID)).count
         if hosts * ratio.parity >= ratio.total {
             require(
                 survey.survivedLosses(of: \.hostID, onlyShards: true) > 0,

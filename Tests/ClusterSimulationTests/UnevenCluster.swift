@@ -59,11 +59,12 @@ final class UnevenCluster {
             false, .seconds(5), 14_000
         )
         let (racks, sharesHosts) = (world.pick(1...4), world.chance(50))
+        let centers = world.chance(35) ? world.pick(1...racks) : 1
         for number in 0..<Network.firstMaster {
             let rack = number < racks ? number : world.pick(0...racks - 1)
+            let location = Location(dataCenter: "d\(rack % centers)", rack: "r\(rack)")
             let machine = Machine(
-                world, number: number, location: Location(dataCenter: "one", rack: "r\(rack)"),
-                directories: world.pick(1...3))
+                world, number: number, location: location, directories: world.pick(1...3))
             machine.hostID = "r\(rack)h\(sharesHosts ? world.pick(0...5 - racks) / 2 : number)"
             machine.sizes = machine.directories.map { _ in UInt64(world.pick(2...8)) << 20 }
             world.machines.append(machine)
@@ -174,7 +175,7 @@ final class UnevenCluster {
     }
 
     private func create() throws {
-        let setting = ReplicaPlacement(stored: world.pick(from: [0, 1, 1, 10, 10]) ?? 0)
+        let setting = ReplicaPlacement(stored: world.pick(from: [0, 1, 1, 10, 10, 100]) ?? 0)
         let roomy = running.filter { $0.usable.allSatisfy { $0 > 1 << 20 } }.shuffled(
             using: &world.generator)
         let pairs = roomy.flatMap { one in
@@ -214,11 +215,14 @@ final class UnevenCluster {
                 .decode(force: false), for: id, fits: survey.decodeFits(goal.plainReplication))
         default:
             guard let ratio = survey.base?.ratio else { return }
-            let fits = Set(survey.roomy.map(\.location)).count * ratio.parity >= ratio.total
-            guard try perform(.encode(nil, force: false, domain: .rack), for: id, fits: fits) else {
+            let hasCenters = Set(running.map(\.location.dataCenter)).count > 1
+            let asked = max(domain, hasCenters && world.chance(50) ? .dataCenter : .rack)
+            let groups = Set(survey.roomy.map(DiskSurvey.group(asked))).count
+            let fits = groups * ratio.parity >= ratio.total
+            guard try perform(.encode(nil, force: false, domain: asked), for: id, fits: fits) else {
                 return
             }
-            let raised = ProtectionGoal(.rack, plainReplication: goal.plainReplication)
+            let raised = ProtectionGoal(asked, plainReplication: goal.plainReplication)
             goals[id] = raised
             ProtectionCheck(world: world, id: id, goal: raised).checkGoal(DiskSurvey(id, in: world))
         }
