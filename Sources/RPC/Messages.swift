@@ -49,6 +49,19 @@ public struct RPCWriter<Element: WireMessage>: Sendable {
 
     /// Sends a message, suspending while the send buffer is full; throws if the call has ended.
     public func write(_ message: Element) async throws { try await outbox.write(message.framed) }
+
+    /// Sends messages in order, and joins small ones, which would each cost a system call.
+    package func write(contentsOf messages: [Element]) async throws {
+        var joined: [UInt8] = []
+        for message in messages {
+            let framed = message.framed
+            if !joined.isEmpty, joined.count + framed.count > Outbox.waitingBytes / 4 {
+                try await outbox.write(exchange(&joined, with: []))
+            }
+            if joined.isEmpty { joined = framed } else { joined += framed }
+        }
+        if !joined.isEmpty { try await outbox.write(joined) }
+    }
 }
 
 /// Sends the response of a unary call in parts, so that it is never in memory as a whole.

@@ -60,11 +60,12 @@ extension VolumeRPCService {
                 }
                 files = after
                 guard !needles.isEmpty else { break }
-                for needle in needles {
-                    var file = VolumeServerPb_ReadAllNeedlesResponse(needle, volume: id)
-                    if request.withoutData { file.leaveDataOut() }
-                    try await response.write(file)
-                }
+                try await response.write(
+                    contentsOf: needles.map { needle in
+                        var file = VolumeServerPb_ReadAllNeedlesResponse(needle, volume: id)
+                        if request.withoutData { file.leaveDataOut() }
+                        return file
+                    })
             }
         }
     }

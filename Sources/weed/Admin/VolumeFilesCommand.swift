@@ -55,8 +55,10 @@ extension VolumeAdmin {
             let (isDeleted, seconds) = (isDeleted, try withinSeconds())
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 var (count, misdated) = (0, [VolumeID: Int]())
+                var output = LineBuffer()
+                defer { output.flush() }
                 func show(_ line: @autoclosure () -> String, _ json: @autoclosure () -> String) {
-                    Terminal.out(format == .json ? (count == 0 ? "[" : ",") + json() : line())
+                    output.add(format == .json ? (count == 0 ? "[" : ",") + json() : line())
                     count += 1
                 }
                 for volume in try await cluster.volumes(named: ids) {
@@ -75,7 +77,7 @@ extension VolumeAdmin {
                         }
                     }
                 }
-                if format == .json { Terminal.out(count == 0 ? "[]" : "]") }
+                if format == .json { output.add(count == 0 ? "[]" : "]") }
                 guard misdated.isEmpty else {
                     throw CommandFailure(
                         "left out \(Quantity.count(misdated.values.reduce(0, +), "deleted file")) of "
