@@ -3,7 +3,7 @@ import Glibc
 
 /// A position in a table, moving in key order; valid inside the closure that received it.
 @safe public struct Cursor: ~Copyable {
-    private let raw: OpaquePointer
+    let raw: OpaquePointer
     /// Unretained, because the enclosing transaction call keeps the environment alive.
     private let owner: Unmanaged<Environment>
     private var environment: Environment { unsafe owner.takeUnretainedValue() }
@@ -91,6 +91,11 @@ import Glibc
             return UInt64(bigEndian: unsafe data.loadUnaligned(as: UInt64.self))
         }
     }
+
+    /// The key's bytes, valid as long as the record.
+    package var keyBytes: UnsafeRawBufferPointer { unsafe UnsafeRawBufferPointer(name) }
+    /// The value's bytes, valid as long as the record.
+    package var valueBytes: UnsafeRawBufferPointer { unsafe UnsafeRawBufferPointer(content) }
 
     /// A copy of the value.
     public var value: [UInt8] { unsafe [UInt8](UnsafeRawBufferPointer(content)) }

@@ -64,6 +64,19 @@ import Glibc
         try environment.check(code, "mdb_put")
     }
 
+    /// Stores a value in the table of a cursor of this transaction, and leaves the cursor there.
+    ///
+    /// LMDB tries the cursor's page first, so ascending keys need no search from the root.
+    package borrowing func put(
+        _ value: UnsafeRawBufferPointer, for key: UnsafeRawBufferPointer,
+        near cursor: borrowing Cursor
+    ) throws(LMDBError) {
+        var name = unsafe MDB_val(key)
+        var content = unsafe MDB_val(value)
+        try environment.check(
+            unsafe mdb_cursor_put(cursor.raw, &name, &content, 0), "mdb_cursor_put")
+    }
+
     /// Removes a key; false if it was not there.
     @discardableResult
     public borrowing func delete(_ key: RawSpan, in table: Table) throws(LMDBError) -> Bool {

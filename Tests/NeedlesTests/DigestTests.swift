@@ -210,7 +210,9 @@ import Testing
         entry.size += 1
         let index = volume.currentIndex
         try index.environment.write { transaction throws(LMDBError) in
-            try index.putSummary(1, entry, transaction)
+            try transaction.reading.withCursor(in: index.meta) { cursor throws(LMDBError) in
+                try SummaryRows.row(1, entry)?.put(transaction, near: cursor)
+            }
         }
         if isFoundByWrite {
             try volume.put(1, content)

@@ -51,6 +51,27 @@ import Testing
         #expect(group.haveEqualDigests(0, 1))
     }
 
+    @Test("only the sections that differ are compared in detail", arguments: [true, false])
+    func sections(sourceHasSections: Bool) async throws {
+        let group = try PeerGroup(2)
+        defer { group.close() }
+        let ends = (NeedleKey(1)...800_000).filter(SectionRows.endsSection)
+        try #require(ends.count > PeerRead.rangeLimit)
+        for key in ends { try group.put(key, "same", in: 0, 1) }
+        for number in 0...1 { try group[number].checkpoint() }
+        if !sourceHasSections {
+            let index = group[1].state.withLock { $0.generation.index }
+            try index.commit([], nil, volumeDigest: nil)
+        }
+        let changed = [ends[5], ends[80] - 1]
+        for key in changed { try group.put(key, "new", in: 1) }
+        try group.drop(ends[40], in: 1)
+        let mirror = Reconciliation(.mirror, sources: group.peers(1))
+        #expect(try await group.reconciler(0).run(mirror).files == 3)
+        #expect(group.haveEqualDigests(0, 1))
+        #expect(group.traffic.withLock { $0.keys } == 4)
+    }
+
     @Test("a large record travels in pieces of bounded size")
     func largeRecord() async throws {
         let group = try PeerGroup(2)

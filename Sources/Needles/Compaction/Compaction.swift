@@ -106,14 +106,23 @@ struct CompactionCopier {
     }
 
     /// Copies the newest record of a live needle, unless it has certainly expired.
+    ///
+    /// `loaded` is the whole record, if the caller has read it.
     mutating func copyLive(
-        _ key: NeedleKey, _ entry: IndexEntry, now: UInt64
+        _ key: NeedleKey, _ entry: IndexEntry, loaded: ByteBuffer? = nil, now: UInt64
     ) throws(NeedleError) {
         let length = source.length(size: entry.size)
+        var bytes = loaded
+        if bytes == nil, length <= UInt64(CompactionCopier.piece) {
+            bytes = try readBuffer(source.file, at: entry.offset, count: Int(length))
+        }
         var time: UInt64 = 0
         var isDamaged = false
         do throws(NeedleError) {
-            let needle = try source.read(key, entry)
+            let needle =
+                if let bytes { try source.decode(bytes, key, entry) } else {
+                    try source.read(key, entry)
+                }
             // Verify the append time, by the record's metadata checksum (seal) or by the index. A
             // corrupt time could expire the needle, or push later append times into the future.
             guard needle.isSealed || matchesIndex(needle, entry) else {
@@ -140,11 +149,11 @@ struct CompactionCopier {
                 let record = try target.appendEnvelope(
                     for: key, entry, in: source, at: end, time: now * 1_000_000_000)
                 (end, bufferStart) = (record.end, record.end)
-                return try builder.apply(record, summary: summaries(key))
+                return try builder.apply(record, summary: entry.summary ?? summaries(key))
             }
             time = frame.appendedAt
         }
-        try append(key, entry.size, from: entry.offset, length: length, time: time, isDelete: false)
+        try append(key, entry, bytes: bytes, time: time)
     }
 
     /// Leaves out an expired file, without uncovering another version in the target's base.
@@ -245,11 +254,10 @@ struct CompactionCopier {
     /// - Returns: `false` if it is another kind of record.
     mutating func copyLost(_ frame: RecordFrame, at offset: UInt64) throws(NeedleError) -> Bool {
         guard try source.lostFingerprint(in: frame) != nil else { return false }
-        let (key, size) = (frame.header.id, frame.header.size)
-        let length = source.length(size: size)
+        let (key, entry) = (frame.header.id, IndexEntry(offset: offset, size: frame.header.size))
         expired?.remove(key)
-        try noteDamage(key, IndexEntry(offset: offset, size: size), Recovery.DamagedFile.lost)
-        try append(key, size, from: offset, length: length, time: frame.appendedAt, isDelete: false)
+        try noteDamage(key, entry, Recovery.DamagedFile.lost)
+        try append(key, entry, time: frame.appendedAt)
         return true
     }
 
@@ -273,14 +281,16 @@ struct CompactionCopier {
         // Skip the delete of a needle that was not copied.
         if record.isDelete, try builder.entry(record.header.id) == nil { return }
         try append(
-            record.header.id, record.header.size, from: record.offset, length: record.length,
+            record.header.id, IndexEntry(offset: record.offset, size: record.header.size),
             time: record.appendedAt, isDelete: record.isDelete)
     }
 
+    /// Appends the source's record at `entry`, which is read here unless `bytes` has it.
     private mutating func append(
-        _ key: NeedleKey, _ size: UInt32, from offset: UInt64, length: UInt64, time: UInt64,
-        isDelete: Bool
+        _ key: NeedleKey, _ entry: IndexEntry, bytes: ByteBuffer? = nil, time: UInt64,
+        isDelete: Bool = false
     ) throws(NeedleError) {
+        let (offset, size, length) = (entry.offset, entry.size, source.length(size: entry.size))
         let place = end
         if length > UInt64(CompactionCopier.piece) {
             try flush()
@@ -293,7 +303,11 @@ struct CompactionCopier {
             bufferStart = place + length
         } else {
             let before = buffer.readableBytes
-            try readAppending(&buffer, source.file, at: offset, count: Int(length))
+            if let bytes {
+                buffer.writeImmutableBuffer(bytes)
+            } else {
+                try readAppending(&buffer, source.file, at: offset, count: Int(length))
+            }
             // The last record of a data file may lack its padding.
             let missing = Int(length) - (buffer.readableBytes - before)
             if missing > 0 { buffer.writeRepeatingByte(0, count: missing) }
@@ -307,7 +321,7 @@ struct CompactionCopier {
             ScannedRecord(
                 offset: place, header: header, length: length, appendedAt: time,
                 isDelete: isDelete),
-            summary: summaries(key))
+            summary: entry.summary ?? summaries(key))
         if buffer.readableBytes >= CompactionCopier.piece { try flush() }
     }
 

@@ -120,13 +120,23 @@ struct Compactor: ~Copyable, Sendable {
         var copier = Self.makeCopier(from: source.data, to: target, index: index, for: volume)
         let now = volume.environment.now() / 1_000_000_000
         do throws(NeedleError) {
-            try source.index.forEach { (key, entry) throws(NeedleError) in
-                guard let entry else {
-                    throw .index(volume.id, "the entry of needle \(hex(key)) has a wrong checksum")
+            var pages = try IndexPages(source.index)
+            while let page = try pages.next() {
+                var live: [KeyedEntry] = []
+                for (key, entry) in page {
+                    guard let entry else {
+                        throw .index(
+                            volume.id, "the entry of needle \(hex(key)) has a wrong checksum")
+                    }
+                    // Records at or after `from` are copied by the catch-up rounds.
+                    if !entry.isDeleted, entry.offset < from, unindexed[key] == nil {
+                        live.append((key, entry))
+                    }
                 }
-                // Records at or after `from` are copied by the catch-up rounds.
-                if !entry.isDeleted, entry.offset < from, unindexed[key] == nil {
-                    try copier.copyLive(key, entry, now: now)
+                if copier.builder.digest != nil { try source.index.addSummaries(to: &live) }
+                try RecordRuns.forEach(live[...], in: source.data) {
+                    file, bytes throws(NeedleError) in
+                    try copier.copyLive(file.key, file.entry, loaded: bytes, now: now)
                 }
             }
             for (key, entry) in unindexed.ascending where !entry.isDeleted {

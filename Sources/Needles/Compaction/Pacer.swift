@@ -90,13 +90,16 @@ public struct Pacer: Sendable {
         self.bytesPerSecond = bytesPerSecond
     }
 
+    private var leastCharge: Int {
+        bytesPerSecond > 0 ? min(Pacer.step, bytesPerSecond / 10) : Pacer.step
+    }
+
     /// Charges `bytes` of work and returns how long to pause.
     public mutating func pause(
         after bytes: Int, now: ContinuousClock.Instant = .now
     ) -> Duration {
         owed += bytes
-        let least = bytesPerSecond > 0 ? min(Pacer.step, bytesPerSecond / 10) : Pacer.step
-        guard owed >= least else { return .zero }
+        guard owed >= leastCharge else { return .zero }
         var end = budget?.settle(owed, took: now - began, now: now) ?? now
         if bytesPerSecond > 0 {
             let own =
@@ -112,6 +115,8 @@ public struct Pacer: Sendable {
 
     /// Charges `bytes` and sleeps for the resulting pause, or until `isOver` returns true.
     package mutating func pay(_ bytes: Int, unless isOver: () -> Bool = { false }) {
+        // Reading the clock would be a notable part of the work for a small file.
+        guard owed + bytes >= leastCharge else { return owed += bytes }
         var left = pause(after: bytes)
         while left > .zero, !isOver() {
             let part = min(left, Pacer.longestSleep)

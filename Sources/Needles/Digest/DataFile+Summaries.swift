@@ -22,8 +22,11 @@ extension DataFile {
     ///
     /// A record with a valid seal (a checksum of header, fields and footer) yields the correct
     /// fingerprint even if its data is damaged. A record without a seal is read in full, because
-    /// its stored data checksum may be in SeaweedFS's legacy form.
-    func summarize(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Reading {
+    /// its stored data checksum may be in SeaweedFS's legacy form. `bytes` are those of the whole
+    /// record, if the caller has read them.
+    func summarize(_ key: NeedleKey, _ entry: IndexEntry, bytes record: ByteBuffer? = nil)
+        throws(NeedleError) -> Reading
+    {
         if let row = baseRow(key, entry) {
             return Reading(summary: row.summary, bytes: UInt64(BaseRow.length))
         }
@@ -35,7 +38,7 @@ extension DataFile {
             return Reading(summary: summary, bytes: 2 * Record.sector)
         }
         let bytes = length(size: entry.size)
-        switch try verify(key, entry) {
+        switch try verify(key, entry, bytes: record) {
         case .intact(let needle): return Reading(summary: summary(of: needle), bytes: bytes)
         case .damaged(let damage):
             let frame = try sealedFrame(of: key, entry)
@@ -81,11 +84,16 @@ extension DataFile {
     }
 
     /// Reads a whole record and verifies its checksum, even if it was verified before.
-    func verify(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Verdict {
-        forgetVerified(at: entry.offset)
+    ///
+    /// `bytes` are those of the whole record, if the caller has read them.
+    func verify(_ key: NeedleKey, _ entry: IndexEntry, bytes: ByteBuffer? = nil) throws(NeedleError)
+        -> Verdict
+    {
+        if entry.size > UInt32(Volume.largeBodyBytes) { forgetVerified(at: entry.offset) }
         var reason = SealFault.text
         do throws(NeedleError) {
-            let needle = try read(key, entry)
+            let needle =
+                if let bytes { try decode(bytes, key, entry) } else { try read(key, entry) }
             if !needle.hasZeroedCookie { return .intact(needle) }
         } catch .damaged(_, _, let expected, let found) {
             reason = "\(found) instead of \(expected)"

@@ -35,7 +35,7 @@ extension Volume {
 /// Computes missing summaries (fingerprint and append time), one page of index entries at a time.
 private struct FingerprintPass {
     /// The number of entries per transaction; writes pause while a page is added to the digest.
-    private static let pageSize = 4096
+    private static let pageSize = 16_384
     /// The number of rounds without progress after which the index is considered corrupt.
     private static let maximumStalls = 16
 
@@ -61,8 +61,10 @@ private struct FingerprintPass {
                 continue
             }
             var summarized: [KeyedEntry] = []
-            for (key, entry) in missing {
-                summarized.append((key, try summarize(key, entry, in: generation)))
+            try RecordRuns.forEach(missing[...], in: generation.data) {
+                file, bytes throws(NeedleError) in
+                summarized.append(
+                    (file.key, try summarize(file.key, file.entry, bytes, in: generation)))
             }
             try store(summarized, in: generation)
             try volume.exclusively { [volume] () throws(NeedleError) in
@@ -90,7 +92,8 @@ private struct FingerprintPass {
     }
 
     private mutating func summarize(
-        _ key: NeedleKey, _ entry: IndexEntry, in generation: Volume.Generation
+        _ key: NeedleKey, _ entry: IndexEntry, _ bytes: ByteBuffer?,
+        in generation: Volume.Generation
     ) throws(NeedleError) -> IndexEntry {
         var entry = entry
         let data = generation.data
@@ -102,7 +105,7 @@ private struct FingerprintPass {
                 at: (1..<Counts.latestTime).contains(written) ? written + 1 : 0)
             return entry
         }
-        let reading = try data.summarize(key, entry)
+        let reading = try data.summarize(key, entry, bytes: bytes)
         if let damage = reading.damage { volume.noteDamage(key, damage, in: data) }
         try volume.pace(&pacer, reading.bytes)
         entry.summary = reading.summary

@@ -71,6 +71,25 @@ struct Digest: Equatable {
     }
 }
 
+extension Digest {
+    /// Creates the digest of one entry, which is empty unless it is a live file with a summary.
+    init(_ key: NeedleKey, _ entry: IndexEntry?) {
+        guard let entry, !entry.isDeleted, let state = KeyState(key, entry) else {
+            self.init()
+            return
+        }
+        self.init(sum: state.digestTerm, files: 1)
+    }
+
+    static func + (one: Digest, other: Digest) -> Digest {
+        Digest(sum: one.sum &+ other.sum, files: one.files &+ other.files)
+    }
+
+    static func - (one: Digest, other: Digest) -> Digest {
+        Digest(sum: one.sum &- other.sum, files: one.files &- other.files)
+    }
+}
+
 /// A running total (tally) of a volume's digest, which is accumulated in key order.
 ///
 /// Only the commit thread advances or updates it. Any thread may reset it.

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Model
 
 /// Builds an index and its counters from records that are applied in data file order.
@@ -5,7 +6,7 @@ struct IndexBuilder {
     let index: NeedleIndex
     let data: DataFile
     /// Entries that are not in the index yet.
-    private(set) var pending: [NeedleKey: IndexEntry] = [:]
+    private(set) var pending = RecentMap()
     var counts: Counts
     /// The digest of all live files, including those in `pending`.
     ///
@@ -30,9 +31,22 @@ struct IndexBuilder {
 
     /// The newest entry of a key.
     func entry(_ key: NeedleKey) throws(NeedleError) -> IndexEntry? {
+        guard key <= counts.maxKey else { return nil }
         if let entry = pending[key] { return entry }
-        guard indexHasEntries || flushedMaxKey != nil, key <= counts.maxKey else { return nil }
-        return try index.lookup(key)
+        return mayBeStored(key) ? try index.lookup(key) : nil
+    }
+
+    /// Like ``entry(_:)``, for a pass that changes nothing and whose keys mostly ascend.
+    func entry(_ key: NeedleKey, through window: inout EntryWindow) throws(NeedleError)
+        -> IndexEntry?
+    {
+        if let entry = pending[key] { return entry }
+        if hasFlushed, let entry = window.entry(key, in: index) { return entry }
+        return try entry(key)
+    }
+
+    private func mayBeStored(_ key: NeedleKey) -> Bool {
+        indexHasEntries || flushedMaxKey.map { key <= $0 } == true
     }
 
     /// Returns the files in `damaged` that have not been overwritten or deleted since.
@@ -64,19 +78,20 @@ struct IndexBuilder {
             // A repeated delete keeps the time of the first.
             if old.isDeleted { new.summary = try summarized(key)?.summary }
         }
-        try put(key, new)
+        try put(key, new, replacing: old)
     }
 
     /// Applies a record, and computes its summary (fingerprint and append time) unless `digest` is
-    /// `nil`.
-    mutating func applySummarizing(_ record: ScannedRecord) throws(NeedleError) {
+    /// `nil`; `bytes` are those of the record, if they are at hand.
+    mutating func applySummarizing(_ record: ScannedRecord, bytes: ByteBuffer?) throws(NeedleError)
+    {
         var summary: RecordSummary?
         if digest != nil {
             let entry = IndexEntry(offset: record.offset, size: record.header.size)
             summary =
                 record.isDelete
                 ? .tombstone(at: record.appendedAt)
-                : try data.summarize(record.header.id, entry).summary
+                : try data.summarize(record.header.id, entry, bytes: bytes).summary
         }
         try apply(record, summary: summary)
     }
@@ -88,13 +103,17 @@ struct IndexBuilder {
     /// digest includes.
     private func summarized(_ key: NeedleKey) throws(NeedleError) -> IndexEntry? {
         if let entry = pending[key] { return entry }
-        guard indexHasEntries || flushedMaxKey.map({ key <= $0 }) == true else { return nil }
-        return try index.summarizedEntry(key)
+        return mayBeStored(key) ? try index.summarizedEntry(key) : nil
     }
 
-    private mutating func put(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
-        if let known = digest { digest = known.replacing(key, try summarized(key), with: entry) }
-        pending[key] = entry
+    private mutating func put(_ key: NeedleKey, _ entry: IndexEntry, replacing old: IndexEntry?)
+        throws(NeedleError)
+    {
+        if let known = digest {
+            let isNew = old == nil && !indexHasEntries
+            digest = known.replacing(key, isNew ? nil : try summarized(key), with: entry)
+        }
+        pending.set(key, entry)
         if pending.count >= NeedleIndex.buildBatch { try flush(nil) }
     }
 
@@ -123,7 +142,7 @@ struct IndexBuilder {
         if old?.isDeleted ?? true { counts.files += 1 }
         if entry.isDeleted { counts.deletes += 1 }
         counts.maxKey = max(counts.maxKey, key)
-        try put(key, entry)
+        try put(key, entry, replacing: old)
     }
 
     /// Sets the offset of the last record, if records were applied out of order.
@@ -143,6 +162,6 @@ struct IndexBuilder {
         try index.commit(
             sorted, checkpoint, volumeDigest: digest, damaged: damaged?.mapValues(\.offset))
         flushedMaxKey = counts.maxKey
-        pending.removeAll(keepingCapacity: false)
+        pending = checkpoint == nil ? pending.successor : RecentMap()
     }
 }

@@ -141,9 +141,11 @@ public struct LegacyIndexRows: Sendable {
         _ key: NeedleKey, _ entry: IndexEntry, to buffer: inout ByteBuffer
     ) {
         guard key != last.first?.key else { return }
-        let rows = LegacyIndexRows.rows(key, entry)
-        for row in rows { LegacyIndex.append(row, width: width, to: &buffer) }
-        if rows.count == 2 { forget(rows[0]) }
+        let row = LegacyIndex.Row(key: key, offset: entry.offset, size: Int32(entry.size))
+        LegacyIndex.append(row, width: width, to: &buffer)
+        guard entry.isDeleted else { return }
+        LegacyIndex.append(.init(key: key, offset: row.offset, size: -1), width: width, to: &buffer)
+        forget(row)
     }
 
     /// Subtracts a deleted needle from `forgotten`, because it has real entries and needs no

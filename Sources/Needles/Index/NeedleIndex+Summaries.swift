@@ -18,38 +18,79 @@ extension NeedleIndex {
 
     private static let volumeDigestKey: UInt64 = 2
     private static let damagedKey: UInt64 = 3
-    private static let summaryPrefix = UInt8(ascii: "f")
 
     /// Returns up to `limit` entries of a range in key order, with their summaries if valid.
     func summarizedPage(
         _ keys: ClosedRange<NeedleKey>, limit: Int
     ) throws(NeedleError) -> [KeyedEntry] {
-        var found: [KeyedEntry] = []
-        var damaged: NeedleKey?
-        try attempt { () throws(LMDBError) in
+        var (found, damaged) = try attempt { () throws(LMDBError) in
             try environment.read { transaction throws(LMDBError) in
-                (found, damaged) = ([], nil)
-                try transaction.forEach(in: entries, from: keys.lowerBound) {
-                    (key, value) throws(LMDBError) in
-                    let entry = NeedleIndex.words(value).flatMap { IndexEntry($0, for: key) }
-                    guard let entry, key >= found.last?.key ?? keys.lowerBound else {
-                        damaged = key
-                        return .stop
-                    }
-                    guard key <= keys.upperBound else { return .stop }
-                    found.append((key, entry))
-                    return found.count < limit ? .next : .stop
-                }
-                for place in found.indices {
-                    let (key, entry) = found[place]
-                    found[place].entry.summary = try summary(key, entry, transaction)
-                }
+                try storedPage(keys, limit: limit, transaction)
             }
         }
         if let damaged {
             throw .index(volume, "the entry of needle \(hex(damaged)) in \(path) is damaged")
         }
+        addUnsavedSummaries(to: &found)
         return found
+    }
+
+    /// Returns entries with their stored summaries, and the key of a damaged one that ends them.
+    func storedPage(
+        _ keys: ClosedRange<NeedleKey>, limit: Int, _ transaction: borrowing ReadTransaction
+    ) throws(LMDBError) -> (entries: [KeyedEntry], damaged: NeedleKey?) {
+        var found: [KeyedEntry] = []
+        let damaged = try transaction.withCursor(in: entries) {
+            (cursor) throws(LMDBError) -> NeedleKey? in
+            var least = keys.lowerBound
+            var position = try cursor.seek(atOrAfter: least)
+            while let record = position {
+                guard let next = try NeedleIndex.verified(record), next.key >= least else {
+                    return try record.key
+                }
+                guard next.key <= keys.upperBound else { break }
+                found.append(next)
+                guard found.count < limit else { break }
+                least = next.key
+                position = try cursor.next()
+            }
+            return nil
+        }
+        try addStoredSummaries(to: &found, transaction)
+        return (found, damaged)
+    }
+
+    /// Gives entries in key order their summaries, where those are valid.
+    func addSummaries(to entries: inout [KeyedEntry]) throws(NeedleError) {
+        try attempt { () throws(LMDBError) in
+            try environment.read { transaction throws(LMDBError) in
+                try addStoredSummaries(to: &entries, transaction)
+            }
+        }
+        addUnsavedSummaries(to: &entries)
+    }
+
+    private func addStoredSummaries(
+        to entries: inout [KeyedEntry], _ transaction: borrowing ReadTransaction
+    ) throws(LMDBError) {
+        guard !entries.isEmpty else { return }
+        try transaction.withCursor(in: meta) { cursor throws(LMDBError) in
+            var rows = SummaryRows()
+            for place in entries.indices {
+                let (key, entry) = entries[place]
+                entries[place].entry.summary = try rows.summary(key, entry, cursor)
+            }
+        }
+    }
+
+    private func addUnsavedSummaries(to entries: inout [KeyedEntry]) {
+        guard hasUnsavedSummaries else { return }
+        for (place, (key, entry)) in entries.enumerated() where entry.summary == nil {
+            let kept = unsavedSummaries.withLock { $0[key] }
+            if kept?.isSameRecord(as: entry) == true {
+                entries[place].entry.summary = kept?.summary
+            }
+        }
     }
 
     /// The entry of a key with its summary, if that is valid.
@@ -59,21 +100,18 @@ extension NeedleIndex {
 
     /// Whether the summary of a key can be looked up without waiting for the disk.
     func isSummaryResident(_ key: NeedleKey) -> Bool {
-        environment.isResident(key, prefix: NeedleIndex.summaryPrefix, in: meta)
+        environment.isResident(key, prefix: SummaryRows.letter, in: meta)
     }
 
-    /// Durably stores summaries, skipping entries that have changed since the caller read them.
+    /// Durably stores summaries in key order, skipping entries that have changed meanwhile.
     func storeSummaries(_ summarized: [KeyedEntry]) throws(NeedleError) {
         defer { noteChanged(summarized) }
         defer { stamp() }
         try attempt { () throws(LMDBError) in
             try environment.write { transaction throws(LMDBError) in
-                for (key, entry) in summarized {
-                    guard let stored = try transaction.value16(for: key, in: entries),
-                        stored == entry.words(for: key)
-                    else { continue }
-                    try putSummary(key, entry, transaction)
-                }
+                var writer = try EntryWriter(self, transaction.reading)
+                try writer.putSummaries(summarized, transaction)
+                try writer.finish(transaction)
             }
         }
     }
@@ -98,70 +136,21 @@ extension NeedleIndex {
                 + "directory writable or free some space")
     }
 
-    func putSummary(
-        _ key: NeedleKey, _ entry: IndexEntry, _ transaction: borrowing WriteTransaction
-    ) throws(LMDBError) {
-        guard let summary = entry.summary else { return }
-        let name = NeedleIndex.summaryKey(key)
-        var value = ByteBuffer(capacity: 20)
-        value.writeInteger(summary.fingerprint)
-        value.writeInteger(summary.stamp)
-        value.writeInteger(NeedleIndex.check(key, entry, summary))
-        try transaction.put(value.readableBytesSpan, for: name.readableBytesSpan, in: meta)
-    }
-
-    private func summary(
-        _ key: NeedleKey, _ entry: IndexEntry, _ transaction: borrowing ReadTransaction
-    ) throws(LMDBError) -> RecordSummary? {
-        let name = NeedleIndex.summaryKey(key)
-        let stored = try transaction.withValue(for: name.readableBytesSpan, in: meta) {
-            (value) throws(LMDBError) -> RecordSummary? in
-            guard let value, value.byteCount == 20,
-                let (fingerprint, stamp) = NeedleIndex.words(value.extracting(0..<16))
-            else { return nil }
-            let check = unsafe value.unsafeLoadUnaligned(fromByteOffset: 16, as: UInt32.self)
-            let summary = RecordSummary(fingerprint: fingerprint, stamp: stamp)
-            return UInt32(bigEndian: check) == NeedleIndex.check(key, entry, summary)
-                ? summary : nil
-        }
-        if let stored { return stored }
-        let kept = unsavedSummaries.withLock { $0[key] }
-        return kept?.isSameRecord(as: entry) == true ? kept?.summary : nil
-    }
-
-    private static func summaryKey(_ key: NeedleKey) -> ByteBuffer {
-        var name = ByteBuffer(capacity: 9)
-        name.writeInteger(summaryPrefix)
-        name.writeInteger(key)
-        return name
-    }
-
-    private static func check(
-        _ key: NeedleKey, _ entry: IndexEntry, _ summary: RecordSummary
-    ) -> UInt32 {
-        var mixer = Mixer()
-        mixer.add(key)
-        mixer.add(entry.offset)
-        mixer.add(UInt64(entry.size) << 8 | (entry.isDeleted ? 1 : 0))
-        mixer.add(summary.fingerprint)
-        mixer.add(summary.stamp)
-        return UInt32(truncatingIfNeeded: mixer.value)
-    }
-
     /// Returns the stored volume digest, or `nil` if it is missing or stale.
     func volumeDigest() throws(NeedleError) -> Digest? {
         try attempt { () throws(LMDBError) in
-            try environment.read { (transaction) throws(LMDBError) -> Digest? in
-                let bytes = try transaction.value(for: NeedleIndex.volumeDigestKey, in: meta)
-                var value = ByteBuffer(bytes: bytes ?? [])
-                guard
-                    let (sum, files, stored) = value.readMultipleIntegers(
-                        as: (UInt64, UInt64, UInt64).self)
-                else { return nil }
-                let digest = Digest(sum: sum, files: files)
-                return try stored == check(digest, transaction) ? digest : nil
-            }
+            try environment.read { transaction throws(LMDBError) in try volumeDigest(transaction) }
         }
+    }
+
+    func volumeDigest(_ transaction: borrowing ReadTransaction) throws(LMDBError) -> Digest? {
+        let bytes = try transaction.value(for: NeedleIndex.volumeDigestKey, in: meta)
+        var value = ByteBuffer(bytes: bytes ?? [])
+        guard
+            let (sum, files, stored) = value.readMultipleIntegers(as: (UInt64, UInt64, UInt64).self)
+        else { return nil }
+        let digest = Digest(sum: sum, files: files)
+        return try stored == check(digest, transaction) ? digest : nil
     }
 
     /// Stores or removes the digest.

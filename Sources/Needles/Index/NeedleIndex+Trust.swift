@@ -36,13 +36,19 @@ extension NeedleIndex {
     ///
     /// This is best effort: without an index stamp, the next startup verifies the file.
     func stamp() {
-        guard let changed = NeedleIndex.times(of: path)?.changed else { return }
-        stamped.withLock { $0 = changed }
+        if let changed = NeedleIndex.stamp(path) { stamped.withLock { $0 = changed } }
+    }
+
+    /// Writes the index stamp of the file at `path`, and returns the ctime that it stands for.
+    @discardableResult
+    static func stamp(_ path: String) -> FileTime? {
+        guard let changed = times(of: path)?.changed else { return nil }
         let lock = path + "-lock"
         let time = timespec(tv_sec: NeedleIndex.note(changed).seconds, tv_nsec: changed.nanoseconds)
         // Do not open the lock file: closing any descriptor of it would drop LMDB's locks.
         _ = unsafe mknod(lock, S_IFREG | 0o644, 0)
         _ = unsafe utimensat(AT_FDCWD, lock, [time, time], 0)
+        return changed
     }
 
     /// Writes the index stamp again, provided that the index has not changed since the last one.
@@ -99,15 +105,17 @@ extension NeedleIndex {
 
     /// Returns the stored entry sum, or `nil` if it is missing or belongs to another checkpoint.
     func digest(_ transaction: borrowing ReadTransaction) throws(LMDBError) -> UInt64? {
-        if try transaction.statistics(of: entries).entries == 0,
-            try transaction.value(for: 0, in: meta) == nil
-        {
-            return 0
-        }
+        if try isBlank(transaction) { return 0 }
         guard let (sum, owner) = try transaction.value16(for: NeedleIndex.entrySumKey, in: meta),
             try owner == checkpointHash(transaction)
         else { return nil }
         return sum
+    }
+
+    /// Returns whether the index has neither an entry nor a checkpoint.
+    func isBlank(_ transaction: borrowing ReadTransaction) throws(LMDBError) -> Bool {
+        guard try transaction.statistics(of: entries).entries == 0 else { return false }
+        return try transaction.value(for: 0, in: meta) == nil
     }
 
     /// Stores the entry sum together with the checksum of the stored checkpoint.
@@ -120,7 +128,7 @@ extension NeedleIndex {
 
     /// Returns the checksum of the stored checkpoint (its last four bytes), or 0 if there is no
     /// checkpoint.
-    private func checkpointHash(
+    func checkpointHash(
         _ transaction: borrowing ReadTransaction
     ) throws(LMDBError) -> UInt64 {
         (try transaction.value(for: 0, in: meta) ?? []).suffix(4).reduce(0) { $0 << 8 | UInt64($1) }

@@ -125,15 +125,13 @@ final class NeedleIndex: Sendable {
                 try transaction.withCursor(in: entries) { cursor throws(LMDBError) in
                     var (first, last) = (NeedleKey.min, NeedleKey.max)
                     if let next = try cursor.seek(atOrAfter: key) {
-                        guard let found = try NeedleIndex.verifiedKey(next), found > key else {
-                            return nil
-                        }
+                        guard let found = try NeedleIndex.verified(next)?.key, found > key
+                        else { return nil }
                         last = found - 1
                     }
                     if let below = try last == .max ? cursor.last() : cursor.previous() {
-                        guard let found = try NeedleIndex.verifiedKey(below), found < key else {
-                            return nil
-                        }
+                        guard let found = try NeedleIndex.verified(below)?.key, found < key
+                        else { return nil }
                         first = found + 1
                     }
                     return first...last
@@ -142,11 +140,13 @@ final class NeedleIndex: Sendable {
         }
     }
 
-    private static func verifiedKey(_ record: borrowing LMDB.Record) throws(LMDBError) -> NeedleKey?
-    {
+    /// Returns the entry at a cursor, or `nil` if it is damaged.
+    static func verified(_ record: borrowing LMDB.Record) throws(LMDBError) -> KeyedEntry? {
         let key = try record.key
-        let words = try record.withBytes { _, value throws(LMDBError) in NeedleIndex.words(value) }
-        return words.flatMap { IndexEntry($0, for: key) } == nil ? nil : key
+        guard let words = words(unsafe record.valueBytes.bytes),
+            let entry = IndexEntry(words, for: key)
+        else { return nil }
+        return (key, entry)
     }
 
     /// Stores `changes`, which must be sorted by key, and any `checkpoint` in one durable
@@ -169,23 +169,13 @@ final class NeedleIndex: Sendable {
         defer { gap.withLock { $0 = (nil, $0.commits + 1) } }
         try attempt { () throws(LMDBError) in
             try environment.write { transaction throws(LMDBError) in
-                var digest = try self.digest(transaction.reading)
-                let last = try transaction.reading.lastKey(in: entries) ?? 0
-                // Append mode is not used: if the last key were corrupt, it would misorder entries.
-                for (key, entry) in changes {
-                    let words = entry.words(for: key)
-                    if key <= last, let old = try transaction.value16(for: key, in: entries) {
-                        digest? &-= NeedleIndex.hash(key, old)
-                    }
-                    digest? &+= NeedleIndex.hash(key, words)
-                    try transaction.put16(words.0, words.1, for: key, in: entries)
-                    try putSummary(key, entry, transaction)
-                }
+                var writer = try EntryWriter(self, transaction.reading)
+                try writer.put(changes, transaction)
                 if let checkpoint {
                     try transaction.put(
                         checkpoint.bytes.readableBytesSpan, for: 0, in: meta)
                 }
-                if let digest { try store(digest: digest, transaction) }
+                try writer.finish(transaction)
                 try putVolumeDigest(volumeDigest, transaction)
                 if let damaged { try putDamagedRecords(damaged, transaction) }
             }

@@ -19,7 +19,12 @@ struct RecentMap: Sendable {
     var count: Int { entries.count }
 
     /// The entries sorted by key.
-    var ascending: [(key: NeedleKey, entry: IndexEntry)] { entries.sorted { $0.key < $1.key } }
+    var ascending: [(key: NeedleKey, entry: IndexEntry)] {
+        let isSorted = entries.indices.dropFirst().allSatisfy {
+            entries[$0 - 1].key < entries[$0].key
+        }
+        return isSorted ? entries : entries.sorted { $0.key < $1.key }
+    }
 
     /// An empty map that reserves capacity for this map's count on its first insert.
     var successor: RecentMap {

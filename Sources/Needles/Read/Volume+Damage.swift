@@ -100,7 +100,8 @@ extension Volume {
         _ summary: @autoclosure () -> RecordSummary?
     ) -> Bool {
         guard !entry.isDeleted, state.withLock({ $0.tally != nil }),
-            let newest = try? summarizedEntry(key), newest.isSameRecord(as: entry),
+            let newest = entry.summary != nil ? entry : try? summarizedEntry(key),
+            newest.isSameRecord(as: entry),
             let indexed = newest.summary, indexed.fingerprint != KeyState.unknownFingerprint
         else { return true }
         return summary() == indexed || hasReplaced(data)

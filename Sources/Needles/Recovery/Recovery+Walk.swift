@@ -128,7 +128,8 @@ extension Recovery {
         while let step = try cursor.next() {
             if let record = step.indexed {
                 if record.isDelete { walk.lastDelete = record.offset }
-                try builder.applySummarizing(record)
+                let bytes = builder.digest == nil ? nil : cursor.bytes(of: record)
+                try builder.applySummarizing(record, bytes: bytes)
                 // If the last record lacks only padding, this exceeds the file length, which keeps
                 // the next record aligned.
                 walk.end = record.end

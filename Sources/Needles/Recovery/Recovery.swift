@@ -190,7 +190,7 @@ struct Recovery {
             generation: generation, end: walk.end, watermark: checkpoint.watermark,
             counts: builder.counts, replication: generation.data.superBlock.replication,
             nextGeneration: generation.number + 1)
-        for (key, entry) in builder.pending { state.recent.set(key, entry) }
+        state.recent = builder.pending
         state.lastRecord = builder.lastRecord
         state.tally = builder.digest.map(DigestTally.init(complete:))
         state.damagedFiles = try walk.stillDamaged(builder)

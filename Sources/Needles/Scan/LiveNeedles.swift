@@ -1,15 +1,17 @@
+internal import Bytes
 internal import Model
 internal import Synchronization
 
 /// Iterates over the current version of every file in a volume, in data file order.
 public struct LiveNeedles: Sendable {
     /// The limits of one batch, whose last record may exceed the byte limit.
-    static let needlesAtOnce = 256
+    static let needlesAtOnce = 1024
     static let bytesAtOnce: UInt64 = 1 << 20
 
     private let volume: Volume
     private let generation: Volume.Generation
     private var cursor: RecordCursor
+    private var lookup = ScanLookup()
     /// The first damage found, which is thrown at the end.
     private var damage: NeedleError?
 
@@ -26,14 +28,15 @@ public struct LiveNeedles: Sendable {
     /// Blocks. Damaged ranges are skipped. After the last batch, this throws an error for the first
     /// damaged range, so that the caller learns that files are missing.
     public mutating func next() throws(NeedleError) -> [StoredNeedle] {
-        var cursor = cursor
-        defer { self.cursor = cursor }
-        while !cursor.isAtEnd {
-            let needles = try cursor.batch(
-                count: LiveNeedles.needlesAtOnce, bytes: LiveNeedles.bytesAtOnce
-            ) { (step) throws(NeedleError) in try needle(step) }
-            if !needles.isEmpty { return needles }
+        var needles: [StoredNeedle] = []
+        var start = cursor.position
+        while needles.count < LiveNeedles.needlesAtOnce {
+            if needles.isEmpty { start = cursor.position }
+            guard cursor.position - start < LiveNeedles.bytesAtOnce, let step = try cursor.next()
+            else { break }
+            if let needle = try needle(step) { needles.append(needle) }
         }
+        guard needles.isEmpty else { return needles }
         if let damage { throw damage }
         return []
     }
@@ -41,7 +44,7 @@ public struct LiveNeedles: Sendable {
     private mutating func needle(_ step: RecordCursor.Step) throws(NeedleError) -> StoredNeedle? {
         switch step {
         case .record(let record):
-            guard let (current, entry) = try volume.locateRepairing(record.header.id) else {
+            guard let (current, entry) = try lookup.locate(record.header.id, in: volume) else {
                 return nil
             }
             guard current.data === generation.data else {
@@ -49,7 +52,10 @@ public struct LiveNeedles: Sendable {
                     "volume \(volume.id) was compacted while its files were read: try again")
             }
             guard entry.offset == record.offset, !entry.isDeleted else { return nil }
-            return try generation.data.read(record.header.id, entry, inMemory: true)
+            guard let bytes = cursor.bytes(of: record) else {
+                return try generation.data.read(record.header.id, entry, inMemory: true)
+            }
+            return try generation.data.decode(bytes, record.header.id, entry)
         case .damage(let found):
             damage = damage ?? found.error(in: volume.id)
             return nil

@@ -9,6 +9,19 @@ struct PositionedBuffer {
     private(set) var buffer = ByteBuffer()
     private var start: UInt64 = 0
 
+    /// Returns a range of the file if the window has all of it.
+    func bytes(at offset: UInt64, count: Int) -> ByteBuffer? {
+        guard offset >= start, offset - start <= UInt64(buffer.readableBytes) else { return nil }
+        return buffer.getSlice(at: buffer.readerIndex + Int(offset - start), length: count)
+    }
+
+    /// Returns the checksum of loaded bytes; `index` comes from ``load(_:_:_:end:)``.
+    func checksum(at index: Int, count: Int, continuing before: UInt32 = 0) -> UInt32 {
+        let first = index - buffer.readerIndex
+        return CRC32C.checksum(
+            buffer.readableBytesSpan.extracting(first..<first + count), continuing: before)
+    }
+
     /// Makes `count` bytes at `offset` available.
     /// - Returns: Their index in ``buffer``, or `nil` if they extend past `end` or the end of the
     ///   file.

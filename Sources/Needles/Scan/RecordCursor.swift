@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Model
 internal import Platform
 internal import Synchronization
@@ -129,6 +130,28 @@ struct RecordCursor: Sendable {
         case .record(let record): return .record(interpret(record))
         case .damage(let reason): return pass(try classify(reason, within: boundaries(position)))
         }
+    }
+
+    /// Returns the bytes of the last step's record if they are in memory, which saves a second read.
+    func bytes(of record: ScannedRecord) -> ByteBuffer? {
+        scanner.window.bytes(at: record.offset, count: Int(record.length))
+    }
+
+    /// Returns the metadata of the last step's intact file if it is in memory and above suspicion.
+    func frame(of record: ScannedRecord) -> RecordFrame? {
+        let start = RecordHeader.length + 4
+        guard data.version >= 2, record.header.size > Record.emptyFileSize, record.fault == nil,
+            let bytes = bytes(of: record),
+            let length = bytes.getInteger(at: RecordHeader.length, as: UInt32.self).map(Int.init),
+            let rest = bytes.getSlice(
+                at: start + length, length: Int(record.header.size) - 4 - length),
+            let fields = RecordFields(rest)
+        else { return nil }
+        let first = record.offset + UInt64(start)
+        return RecordFrame(
+            header: record.header, data: first..<first + UInt64(length), fields: fields,
+            checksum: record.dataChecksum, appendedAt: record.appendedAt,
+            isSealed: record.seal == .own, isEnvelope: false)
     }
 
     /// Returns the next step in the base of a thin replica, which more records always follow.

@@ -10,6 +10,8 @@ struct ScannedRecord {
     let length: UInt64
     /// The stored checksum of the data.
     var checksum: UInt32 = 0
+    /// The checksum that the data has; SeaweedFS may have stored it in a legacy form.
+    var dataChecksum: UInt32 = 0
     /// The append time in Unix nanoseconds; 0 in formats before version 3, which do not store it.
     var appendedAt: UInt64
     /// Whether the record deletes its key; any other record of size 0 is an empty file.
@@ -84,7 +86,7 @@ struct RecordScanner {
     private var torn: [UInt64] = []
     /// Where the next record is expected.
     private(set) var position: UInt64
-    private var window = PositionedBuffer()
+    private(set) var window = PositionedBuffer()
     var buffer: ByteBuffer { window.buffer }
 
     init(
@@ -265,8 +267,9 @@ struct RecordScanner {
         guard data.version < 3 || footer.time != 0 else {
             return .damage(reason: "append time 0")
         }
-        if header.size > 0, let reason = try checkData(start, dataLength, footer.checksum) {
-            return .damage(reason: reason)
+        let crc = header.size > 0 ? try checksum(at: start, length: dataLength) : 0
+        guard header.size == 0 || Record.isRight(stored: footer.checksum, for: crc) else {
+            return .damage(reason: "checksum \(hex(footer.checksum)) over data of \(hex(crc))")
         }
         // Deletes have size 0, so a write whose size field was zeroed looks like a delete. Its data
         // then lies where the append time and seal should be, which makes them invalid.
@@ -279,7 +282,7 @@ struct RecordScanner {
         return .record(
             ScannedRecord(
                 offset: offset, header: header, length: length, checksum: footer.checksum,
-                appendedAt: footer.time,
+                dataChecksum: crc, appendedAt: footer.time,
                 isDelete: header.size == 0 && (footer.seal != .own || footer.isDelete),
                 isTorn: footer.isTorn(header, at: offset, endsWithinFile: offset + length <= end),
                 seal: footer.seal, fault: footer.fault, hasZeroPadding: footer.hasZeroPadding))
@@ -342,16 +345,17 @@ struct RecordScanner {
         _ offset: UInt64, _ header: RecordHeader, _ dataLength: UInt64
     ) throws(NeedleError) -> Footer? {
         let headLength = RecordHeader.length + (data.version >= 2 && header.size > 0 ? 4 : 0)
-        guard let headIndex = try load(offset, headLength),
-            var head = buffer.getSlice(at: headIndex, length: headLength)
-        else { return nil }
+        guard let headIndex = try load(offset, headLength) else { return nil }
+        var crc = window.checksum(at: headIndex, count: headLength)
         // Checksum the size in `header`, not the size on disk: the caller may have corrected a
         // damaged size field.
-        let sizeIndex = head.readerIndex + RecordHeader.length - 4
-        if head.getInteger(at: sizeIndex, as: UInt32.self) != header.size {
+        let sizeIndex = RecordHeader.length - 4
+        if buffer.getInteger(at: headIndex + sizeIndex, as: UInt32.self) != header.size,
+            var head = buffer.getSlice(at: headIndex, length: headLength)
+        {
             head.setInteger(header.size, at: sizeIndex)
+            crc = CRC32C.checksum(head.readableBytesSpan)
         }
-        var crc = CRC32C.checksum(head.readableBytesSpan)
         let fields = RecordHeader.length + Int(header.size) - headLength - Int(dataLength)
         let covered = fields + Record.footerLength(data.version)
         let place = offset + UInt64(headLength) + dataLength
@@ -364,27 +368,27 @@ struct RecordScanner {
             padding = 0
             found = try load(place, covered)
         }
-        guard let index = found, let part = buffer.getSlice(at: index, length: covered),
+        guard let index = found,
             let checksum = buffer.getInteger(at: index + fields, as: UInt32.self)
         else { return nil }
-        crc = CRC32C.checksum(part.readableBytesSpan, continuing: crc)
+        crc = window.checksum(at: index, count: covered, continuing: crc)
         let time =
             data.version == 3 ? buffer.getInteger(at: index + fields + 4, as: UInt64.self) ?? 0 : 0
         let rest = index + covered
+        let stored = Padding(buffer, at: rest, count: padding)
         let isDelete =
             header.size == 0
-            && hasPadding(Record.seal(crc: crc, isDelete: true, room: width), at: rest, padding)
+            && stored.begins(with: Record.seal(crc: crc, isDelete: true, room: width))
         // weed never writes a short seal that equals SeaweedFS's padding. Such a match is therefore
         // chance, and must not vouch for a record whose cookie and padding a tear has zeroed.
         let mayMatchByChance =
             header.cookie == 0 && data.version == 3 && width < 4 && padding == width
-            && hasPadding(header.size, at: rest, padding)
+            && stored.begins(with: header.size)
         let isOwn =
             isDelete
             || !mayMatchByChance
-                && hasPadding(
-                    Record.seal(crc: crc, isDelete: false, room: width), at: rest, padding)
-        let isForeign = !isOwn && hasPadding(header.size, at: rest, padding)
+                && stored.begins(with: Record.seal(crc: crc, isDelete: false, room: width))
+        let isForeign = !isOwn && stored.begins(with: header.size)
         var fault: SealFault?
         if !isOwn, data.version == 3, padding >= 4,
             let seal = buffer.getInteger(at: rest, as: UInt32.self)
@@ -396,16 +400,23 @@ struct RecordScanner {
         }
         return Footer(
             checksum: checksum, time: time, seal: isOwn ? .own : isForeign ? .foreign : .broken,
-            isDelete: isDelete, fault: fault, hasZeroPadding: hasPadding(0, at: rest, padding))
+            isDelete: isDelete, fault: fault, hasZeroPadding: stored.begins(with: 0))
     }
 
-    /// Returns whether the `count` padding bytes at `index` match `word` followed by zeros.
-    private func hasPadding(_ word: UInt32, at index: Int, _ count: Int) -> Bool {
-        for i in 0..<count {
-            let expected = i < 4 ? UInt8(truncatingIfNeeded: word >> UInt32(24 - 8 * i)) : 0
-            guard buffer.getInteger(at: index + i, as: UInt8.self) == expected else { return false }
+    /// The up to eight bytes that end a record.
+    private struct Padding {
+        private var bytes: UInt64 = 0
+        private let count: Int
+
+        init(_ buffer: borrowing ByteBuffer, at index: Int, count: Int) {
+            self.count = count
+            for place in index..<index + count {
+                bytes = bytes << 8 | UInt64(buffer.getInteger(at: place, as: UInt8.self) ?? 0)
+            }
         }
-        return true
+
+        /// Returns whether the bytes are as much as fits of `word`, followed by zeros.
+        func begins(with word: UInt32) -> Bool { bytes == (UInt64(word) << 32) >> (64 - 8 * count) }
     }
 
     /// Returns the location of a record's data, or `nil` if its two length fields disagree.
@@ -422,20 +433,10 @@ struct RecordScanner {
         return (start + 4, UInt64(length))
     }
 
-    /// Returns a description of the checksum mismatch, or `nil` if the data is intact.
-    private mutating func checkData(
-        _ start: UInt64, _ length: UInt64, _ stored: UInt32
-    ) throws(NeedleError) -> String? {
-        let crc: UInt32
-        if length <= UInt64(PositionedBuffer.window), let index = try load(start, Int(length)),
-            let slice = buffer.getSlice(at: index, length: Int(length))
-        {
-            crc = CRC32C.checksum(slice.readableBytesSpan)
-        } else {
-            crc = try data.checksum(at: start, length: length)
-        }
-        return Record.isRight(stored: stored, for: crc)
-            ? nil : "checksum \(hex(stored)) over data of \(hex(crc))"
+    private mutating func checksum(at start: UInt64, length: UInt64) throws(NeedleError) -> UInt32 {
+        guard length <= UInt64(PositionedBuffer.window), let index = try load(start, Int(length))
+        else { return try data.checksum(at: start, length: length) }
+        return window.checksum(at: index, count: Int(length))
     }
 
     mutating func load(_ offset: UInt64, _ count: Int) throws(NeedleError) -> Int? {

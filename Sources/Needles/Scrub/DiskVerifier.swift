@@ -37,9 +37,13 @@ struct DiskVerifier {
     }
 
     /// Returns whether a file is intact, given that a scan has already verified its data.
-    func verify(_ record: ScannedRecord, _ entry: IndexEntry) throws(NeedleError) -> Bool {
+    ///
+    /// `cursor` has just returned the record.
+    func verify(_ record: ScannedRecord, _ entry: IndexEntry, from cursor: borrowing RecordCursor)
+        throws(NeedleError) -> Bool
+    {
         let key = record.header.id
-        guard try isConfirmed(record, entry) else { return try verify(key, entry) }
+        guard try isConfirmed(record, entry, cursor) else { return try verify(key, entry) }
         if volume.mayListDamage.load(ordering: .relaxed) {
             volume.noteIntact(key, at: entry.offset, isFromDisk: true)
         }
@@ -48,14 +52,19 @@ struct DiskVerifier {
 
     /// Returns whether a record's metadata matches either a full four-byte seal (metadata checksum)
     /// or the fingerprint in the index.
-    private func isConfirmed(_ record: ScannedRecord, _ entry: IndexEntry) throws(NeedleError)
+    private func isConfirmed(
+        _ record: ScannedRecord, _ entry: IndexEntry, _ cursor: borrowing RecordCursor
+    )
+        throws(NeedleError)
         -> Bool
     {
         if record.seal == .own, Record.padding(size: entry.size, version: data.version) >= 4 {
             return true
         }
-        guard record.fault == nil, let frame = try view.frame(at: entry.offset),
-            let summary = try view.summary(of: frame)
+        guard record.fault == nil else { return false }
+        var frame = cursor.frame(of: record)
+        if frame == nil { frame = try view.frame(at: entry.offset) }
+        guard let frame, let summary = try view.summary(of: frame)
         else { return false }
         return volume.matchesIndex(record.header.id, entry, in: data, summary)
     }

@@ -33,6 +33,7 @@ struct ScrubPass {
     private let verifier: DiskVerifier
     private let end: UInt64
     private var cursor: RecordCursor
+    private var lookup = ScanLookup()
     private var suspects: [Range<UInt64>] = []
     /// The number of live files verified, or `nil` in a resumed pass.
     private var verifiedFiles: Int?
@@ -126,7 +127,7 @@ struct ScrubPass {
     /// If the record is the current version of a live file, this also verifies and counts the file.
     private mutating func accountsFor(_ record: ScannedRecord) throws(NeedleError) -> Bool {
         let (header, isSealed) = (record.header, record.seal == .own)
-        guard let (generation, entry) = try volume.locateRepairing(header.id) else {
+        guard let (generation, entry) = try lookup.locate(header.id, in: volume) else {
             return header.size == 0 && isSealed
         }
         guard entry.offset == record.offset else {
@@ -141,7 +142,9 @@ struct ScrubPass {
         guard entry.size == header.size else { return false }
         guard !entry.isDeleted else { return true }
         verifiedFiles? += 1
-        if try !verifier.verify(record, entry) { damagedFiles += 1 }
+        if try !verifier.verify(record, entry, from: cursor) {
+            damagedFiles += 1
+        }
         return true
     }
 
@@ -181,6 +184,7 @@ struct ScrubPass {
         }
         try verifier.repairTombstones(of: deleted)
         try verifier.repairTable()
+        volume.repairSections(isOver: verifier.isOver)
         guard let verifiedFiles, verifiedFiles < files else { return }
         (suspects, damagedFiles) = ([verifier.data.baseSize..<end], 0)
         try verifySuspects()

@@ -5,6 +5,8 @@ internal import Platform
 /// What a thin replica knows about one file of its base without reading it.
 struct BaseRow: Equatable {
     static let length = 48
+    /// The place of the big-endian key within a row.
+    static let keyBytes = 4..<12
     private static let manifestFlag: UInt64 = 1 << 63, emptyFlag: UInt64 = 1 << 62
 
     var header: RecordHeader

@@ -39,7 +39,7 @@ final class BaseTable: Sendable {
             } else {
                 lastPage.store(number, ordering: .relaxed)
                 let place = stride(from: 0, through: last, by: BaseRow.length).first {
-                    page.getInteger(at: $0 + 4, as: UInt64.self) == key
+                    page.getInteger(at: $0 + BaseRow.keyBytes.lowerBound, as: UInt64.self) == key
                 }
                 guard let place else { return nil }
                 return try row(in: page, at: place)

@@ -140,7 +140,7 @@ struct Rebaser {
 
     private func copyRecords(_ progress: CompactionProgress) throws(NeedleError) {
         let now = volume.wallSeconds
-        var inBase: [KeyedEntry] = []
+        var (local, inBase) = ([KeyedEntry](), [KeyedEntry]())
         var damagedBytes: UInt64 = 0
         try progress.copier.builder.applyBase()
         try forEachStep { (step) throws(NeedleError) in
@@ -151,13 +151,12 @@ struct Rebaser {
                 try progress.copier.delete(row, at: time, isLastVersion: isSame(row, as: entry))
             case .copy(let file, let row):
                 if let row, row.isDamaged { damagedBytes += row.recordLength }
-                guard view.isInBase(file.entry) else {
-                    return try progress.copier.copyLive(file.key, file.entry, now: now)
-                }
-                inBase.append(file)
+                if view.isInBase(file.entry) { inBase.append(file) } else { local.append(file) }
+                if local.count == Self.batchSize { try copyLocal(&local, progress, now: now) }
                 if inBase.count == Self.batchSize { try copyFromBase(&inBase, progress, now: now) }
             }
         }
+        try copyLocal(&local, progress, now: now)
         try copyFromBase(&inBase, progress, now: now)
         try progress.copier.flush()
         // Another encoding would hold a damaged file twice again, so that is no garbage to vacuum.
@@ -172,33 +171,54 @@ struct Rebaser {
             == row.summary.fingerprint
     }
 
+    /// Copies and removes `files`, which are in the replica's own data file.
+    private func copyLocal(
+        _ files: inout [KeyedEntry], _ progress: CompactionProgress, now: UInt64
+    ) throws(NeedleError) {
+        try RecordRuns.forEach(files[...], in: view) { file, bytes throws(NeedleError) in
+            try request.checkCancellation(of: volume)
+            try progress.copier.copyLive(file.key, file.entry, loaded: bytes, now: now)
+        }
+        files = []
+    }
+
     /// Copies and removes `files`, reading the base in order and in large pieces.
     private func copyFromBase(
         _ files: inout [KeyedEntry], _ progress: CompactionProgress, now: UInt64
     ) throws(NeedleError) {
         files.sort { $0.entry.offset < $1.entry.offset }
-        var loadedEnd: UInt64 = 0
-        for (position, (key, entry)) in files.enumerated() {
+        var rest = files[...]
+        while let start = rest.first?.entry.offset {
             try request.checkCancellation(of: volume)
-            if entry.offset >= loadedEnd {
-                loadedEnd = endOfRun(files[position...])
-                // A failure may concern only a neighbour; each record's own read decides.
-                try? view.thin?.base.load(entry.offset..<loadedEnd)
-            }
-            do throws(NeedleError) {
-                try progress.copier.copyLive(key, entry, now: now)
-            } catch {
-                guard error.isBaseUnreachable else { throw error }
-                let row = view.baseRow(key, entry)
-                if row?.isDisposable(at: progress.copier.trustedTime) == true {
-                    try progress.copier.drop(key, entry)
-                    continue
-                }
-                guard request.acceptsLoss, view.thin?.base.isInOutage == false else { throw error }
-                try progress.copier.giveUp(key, entry, cookie: row?.header.cookie)
+            let end = endOfRun(rest)
+            let run = rest.prefix(1) + rest.dropFirst().prefix { $0.entry.offset < end }
+            rest = rest.dropFirst(run.count)
+            // A failure may concern only a neighbour; each record's own read decides.
+            let isLoaded = (try? view.thin?.base.load(start..<end)) != nil
+            try RecordRuns.forEach(run, in: view, isBaseLoaded: isLoaded) {
+                file, bytes throws(NeedleError) in
+                try request.checkCancellation(of: volume)
+                try copyFromBase(file.key, file.entry, bytes, progress, now: now)
             }
         }
         files = []
+    }
+
+    private func copyFromBase(
+        _ key: NeedleKey, _ entry: IndexEntry, _ bytes: ByteBuffer?, _ progress: CompactionProgress,
+        now: UInt64
+    ) throws(NeedleError) {
+        do throws(NeedleError) {
+            try progress.copier.copyLive(key, entry, loaded: bytes, now: now)
+        } catch {
+            guard error.isBaseUnreachable else { throw error }
+            let row = view.baseRow(key, entry)
+            if row?.isDisposable(at: progress.copier.trustedTime) == true {
+                return try progress.copier.drop(key, entry)
+            }
+            guard request.acceptsLoss, view.thin?.base.isInOutage == false else { throw error }
+            try progress.copier.giveUp(key, entry, cookie: row?.header.cookie)
+        }
     }
 
     /// Returns the end of the first records that one read can fetch.

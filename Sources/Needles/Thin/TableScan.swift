@@ -53,7 +53,7 @@ struct TableScan {
         defer { scan.sorter.close() }
         var cursor = RecordCursor(scan.data, to: base.encoding.baseSize)
         while case let start = cursor.position, let step = try cursor.nextInBase() {
-            try scan.add(step)
+            try scan.add(step, from: cursor)
             try pace(cursor.position - start)
         }
         try scan.write(to: file)
@@ -64,7 +64,9 @@ struct TableScan {
         (self.header, self.data, self.sorter, self.rules) = (header, data, sorter, rules)
     }
 
-    private mutating func add(_ step: RecordCursor.Step) throws(NeedleError) {
+    private mutating func add(_ step: RecordCursor.Step, from cursor: borrowing RecordCursor)
+        throws(NeedleError)
+    {
         switch step {
         case .record(let record):
             isAfterUnsealedDamage = false
@@ -72,7 +74,7 @@ struct TableScan {
             let isSound = !isInDoubt && record.appendedAt < Counts.latestTime
             if isSound { header.lastAppend = max(header.lastAppend, record.appendedAt) }
             if !record.isDelete {
-                let row = isSound ? try row(of: record) : nil
+                let row = isSound ? try row(of: record, cursor) : nil
                 pending.append(
                     (record.header.id, row ?? BaseRow(damaged: record.header, at: record.offset)))
             } else if isSound {
@@ -88,14 +90,20 @@ struct TableScan {
         if pending.count >= NeedleIndex.buildBatch { try flush() }
     }
 
-    private func row(of record: ScannedRecord) throws(NeedleError) -> BaseRow? {
+    private func row(of record: ScannedRecord, _ cursor: borrowing RecordCursor) throws(NeedleError)
+        -> BaseRow?
+    {
         let entry = IndexEntry(offset: record.offset, size: record.header.size)
-        // The scan has verified the data. Only a record that SeaweedFS may have written is read
-        // again, because its stored checksum may have the legacy form.
-        if record.seal == .own, entry.size > Record.emptyFileSize,
-            Record.padding(size: entry.size, version: data.version) >= 4,
-            let frame = try data.frame(at: entry.offset),
-            let needle = StoredNeedle(withoutData: frame), let summary = try data.summary(of: frame)
+        // The scan has verified the data. A record that is no longer in memory is read in full only
+        // if SeaweedFS may have written it, because its stored checksum may have the legacy form.
+        var frame = cursor.frame(of: record)
+        if frame == nil, record.seal == .own, entry.size > Record.emptyFileSize,
+            Record.padding(size: entry.size, version: data.version) >= 4
+        {
+            frame = try data.frame(at: entry.offset)
+        }
+        if let frame, let needle = StoredNeedle(withoutData: frame),
+            let summary = try data.summary(of: frame)
         {
             return BaseRow(needle, entry, summary)
         }
@@ -109,15 +117,22 @@ struct TableScan {
         let (sorter, changes) = (sorter, pending)
         try sorter.attempt { () throws(LMDBError) in
             try sorter.environment.write { transaction throws(LMDBError) in
-                var bytes = ByteBuffer()
-                for (key, row) in changes {
-                    guard let row else {
-                        try transaction.delete(key, in: sorter.entries)
-                        continue
+                try transaction.reading.withCursor(in: sorter.entries) { cursor throws(LMDBError) in
+                    var bytes = ByteBuffer()
+                    for (key, row) in changes {
+                        guard let row else {
+                            try transaction.delete(key, in: sorter.entries)
+                            continue
+                        }
+                        bytes.clear()
+                        row.write(to: &bytes)
+                        try unsafe bytes.readableBytesSpan.withUnsafeBytes {
+                            value throws(LMDBError) in
+                            let name = unsafe UnsafeRawBufferPointer(
+                                rebasing: value[BaseRow.keyBytes])
+                            try unsafe transaction.put(value, for: name, near: cursor)
+                        }
                     }
-                    bytes.clear()
-                    row.write(to: &bytes)
-                    try transaction.put(bytes.readableBytesSpan, for: key, in: sorter.entries)
                 }
             }
         }

@@ -73,7 +73,8 @@ struct CopyCheck {
     /// `origin.keepsIndex` is set.
     init?(
         _ file: any DiskFile, rows: any DiskFile, paths: VolumePaths, origin: CopyOrigin,
-        now: UInt64, bases: BaseProvider? = nil, on target: any Disk = PosixDisk()
+        now: UInt64, bases: BaseProvider? = nil, summarizes: Bool = false,
+        on target: any Disk = PosixDisk()
     ) throws(NeedleError) {
         let id = paths.name.id
         let data = try DataFile.open(file, of: paths.name, bases: bases)
@@ -97,7 +98,7 @@ struct CopyCheck {
         let index = try NeedleIndex(volume: id, path: CopyCheck.folder(paths) + "/index")
         var builder = IndexBuilder(index: index, data: data, from: nil)
         var scan = try CopyScan(data, length: length, rows: rows, indexed: origin.indexedLength)
-        try scan.run(into: &builder)
+        try scan.run(into: &builder, summarizes: summarizes)
         guard origin.indexedLength != nil || scan.skipped.all > 0 || !origin.keepsIndex else {
             index.close()
             CopyCheck.discard(paths)
@@ -132,8 +133,9 @@ struct CopyCheck {
         // The last `.idx` entry of a key wins. Only entries that disagree with the scan are
         // collected.
         var differing: [NeedleKey: LegacyIndex.Row] = [:]
+        var window = EntryWindow()
         try rows.forEachRow { [builder] (row) throws(NeedleError) in
-            let found = try builder.entry(row.key)
+            let found = try builder.entry(row.key, through: &window)
             let live = found.flatMap { $0.isDeleted ? nil : $0.offset }
             // The scan may have found a damaged record that is newer than the `.idx` entry. Earlier
             // releases omitted damaged records when they rebuilt an index, so trust the scan if the
@@ -144,7 +146,11 @@ struct CopyCheck {
             let isDisputed =
                 scan.disputed[row.key] != nil || found == nil && row.offset < scan.damageEnd
             let agrees = live == (row.isDelete ? nil : row.offset) && !isDisputed
-            differing[row.key] = agrees || wasSkipped || scan.newer.contains(row.key) ? nil : row
+            if !agrees, !wasSkipped, !scan.newer.contains(row.key) {
+                differing[row.key] = row
+            } else if !differing.isEmpty {
+                differing[row.key] = nil
+            }
         }
         for (key, row) in differing.sorted(by: { $0.key < $1.key }) {
             if !row.isDelete {
@@ -283,6 +289,8 @@ struct CopyCheck {
     /// Moves the new index to its final path, after ``complete()``.
     func installIndex() throws(DiskError) {
         try PosixDisk().rename(builder.index.path, to: paths.index(1))
+        // The rename has changed the file's ctime, which would make the next open verify it all.
+        NeedleIndex.stamp(paths.index(1))
         try PosixDisk().syncDirectory(paths.indexDirectory)
         CopyCheck.discard(paths)
     }

@@ -71,7 +71,9 @@ struct CopyScan {
     }
 
     /// Scans the whole file and adds its records to `builder`.
-    mutating func run(into builder: inout IndexBuilder) throws(NeedleError) {
+    ///
+    /// `summarizes` adds their fingerprints, which saves a new replica from reading them again.
+    mutating func run(into builder: inout IndexBuilder, summarizes: Bool) throws(NeedleError) {
         try builder.applyBase()
         var cursor = RecordCursor(data, from: end, to: length)
         while true {
@@ -85,10 +87,10 @@ struct CopyScan {
                     disputed[record.header.id] = record.offset
                 } else {
                     isAfterUnknownDamage = false
-                    disputed[record.header.id] = nil
+                    if !disputed.isEmpty { disputed[record.header.id] = nil }
                 }
                 if end >= indexed { newer.insert(record.header.id) }
-                try builder.apply(record)
+                try builder.apply(record, summary: summarizes ? summary(of: record, cursor) : nil)
             case .record(let record):
                 try leaveOut(record.offset..<record.end, record)
             case .damage(let damage):
@@ -98,6 +100,14 @@ struct CopyScan {
             }
             end = cursor.position
         }
+    }
+
+    private func summary(of record: ScannedRecord, _ cursor: borrowing RecordCursor)
+        -> RecordSummary?
+    {
+        guard !record.isDelete else { return .tombstone(at: record.appendedAt) }
+        guard let frame = cursor.frame(of: record) else { return nil }
+        return try? data.summary(of: frame)
     }
 
     /// Indexes a damaged file whose seal confirms its key, and leaves out all other damage.

@@ -107,7 +107,8 @@ public final class IncomingVolume: Sendable {
                 }
                 checked.check = try CopyCheck(
                     file, rows: index, paths: paths, origin: origin,
-                    now: store.environment(directory).now(), bases: store.configuration.bases)
+                    now: store.environment(directory).now(), bases: store.configuration.bases,
+                    summarizes: origin.indexedLength != nil)
                 checked.isDone = true
             }
             return Set((checked.check?.damaged ?? [:]).keys)

@@ -5,8 +5,9 @@ internal import ReplicaControl
 /// Iterates, in key order, over the differences between the local replica and its peers.
 ///
 /// Each file has a hash, its *fingerprint*, and a key range's *digest* sums those hashes.
-/// Individual keys are fetched and compared only in ranges whose digests differ, a page at a time.
-/// No file data is read.
+/// The comparison narrows in three steps: the *sections* whose digests the index stores, smaller
+/// ranges within the sections that differ, and the keys of the ranges that differ. Its cost
+/// therefore follows the differences, not the size of the volume. No file data is read.
 struct ReplicaDiff {
     /// A key that is missing, damaged or different on some replica.
     struct Row: Sendable {
@@ -21,8 +22,10 @@ struct ReplicaDiff {
 
     private let access: ReplicaAccess
     private let peers: [ReplicaPeer]
-    /// The keys whose digests were not compared yet.
+    /// The keys whose sections were not compared yet.
     private var uncompared: ClosedRange<NeedleKey>? = 0...NeedleKey.max
+    /// The keys of sections that may differ, and whose ranges were not compared yet, ascending.
+    private var suspect: [ClosedRange<NeedleKey>] = []
     /// The ranges whose digests differ and whose individual keys have not been compared yet, in
     /// ascending order.
     private var differing: [ClosedRange<NeedleKey>] = []
@@ -38,38 +41,63 @@ struct ReplicaDiff {
     /// Returns the next batch of differences, possibly empty, or `nil` at the end.
     mutating func next() async throws(StepError) -> [Row]? {
         guard differing.isEmpty else { return try await list(differing.removeFirst()) }
-        guard let keys = uncompared else { return nil }
-        try await compareDigests(from: keys)
+        if !suspect.isEmpty {
+            try await compareRanges()
+        } else if let keys = uncompared {
+            try await compareSections(from: keys)
+        } else {
+            return nil
+        }
         return []
     }
 
-    private mutating func compareDigests(
+    private mutating func compareSections(
         from keys: ClosedRange<NeedleKey>
     ) async throws(StepError) {
-        let ranges = try await access.run { volume in
-            var ranges: [RangeDigest] = []
-            var rest: ClosedRange<NeedleKey>? = keys
-            while let keys = rest, ranges.count < PeerRead.rangeLimit {
+        let sections = try await access.run { ReplicaSource(volume: $0).sections(from: keys) }
+        guard let last = sections.last?.keys.upperBound, !peers.isEmpty else {
+            (suspect, uncompared) = ([keys], nil)
+            return
+        }
+        uncompared = keys.after(last)
+        suspect = try await differences(among: sections)
+    }
+
+    private mutating func compareRanges() async throws(StepError) {
+        let (ranges, rest) = try await access.run { [suspect] volume in
+            var (ranges, rest) = ([RangeDigest](), suspect[...])
+            while ranges.count < PeerRead.rangeLimit, let keys = rest.popFirst() {
                 let range = try ReplicaSource(volume: volume)
                     .digest(of: keys, limit: ReplicaDiff.keysPerRange)
                 ranges.append(range)
-                rest = keys.after(range.keys.upperBound)
+                if let after = keys.after(range.keys.upperBound) {
+                    rest.insert(after, at: rest.startIndex)
+                }
             }
-            return ranges
+            return (ranges, Array(rest))
         }
-        uncompared = keys.after(ranges[ranges.count - 1].keys.upperBound)
+        suspect = rest
+        differing = try await differences(among: ranges)
+    }
+
+    /// Returns the keys of the ranges in which some peer differs; neighbours are joined.
+    private mutating func differences(
+        among ranges: [RangeDigest]
+    ) async throws(StepError) -> [ClosedRange<NeedleKey>] {
         var positions = Set<UInt32>()
         for peer in peers {
             positions.formUnion(try await read(.differences(ranges), from: peer).differences)
         }
+        var found: [ClosedRange<NeedleKey>] = []
         for (position, range) in ranges.map(\.keys).enumerated()
         where peers.isEmpty || positions.contains(UInt32(position)) {
-            if let last = differing.last, last.upperBound + 1 == range.lowerBound {
-                differing[differing.count - 1] = last.lowerBound...range.upperBound
+            if let last = found.last, last.upperBound + 1 == range.lowerBound {
+                found[found.count - 1] = last.lowerBound...range.upperBound
             } else {
-                differing.append(range)
+                found.append(range)
             }
         }
+        return found
     }
 
     /// Fetches one page of keys in `range` from every replica, and returns the keys that differ.

@@ -4,6 +4,9 @@ internal import ReplicaControl
 
 /// Serves key lists, records and digests (hashes of key ranges) of the local replica to its peers.
 struct ReplicaSource {
+    /// The most files that the sections of one query may have.
+    private static let filesPerQuery: UInt64 = 1 << 20
+
     let volume: Volume
 
     /// Returns the response to a query, blocking on disk reads.
@@ -14,8 +17,10 @@ struct ReplicaSource {
         case .differences(let ranges):
             try check(ranges.count, atMost: PeerRead.rangeLimit, "ranges")
             let damaged = volume.damagedKeys
+            let sections = sections(overlapping: ranges)
             for (position, range) in ranges.enumerated() {
-                if !damaged.contains(where: range.keys.contains), try !differs(range) { continue }
+                let isDamaged = damaged.contains(where: range.keys.contains)
+                if !isDamaged, try !differs(range, sections) { continue }
                 reply.differences.append(UInt32(position))
             }
         case .keys(let range): reply.keys = try keys(in: range)
@@ -69,17 +74,47 @@ struct ReplicaSource {
         return RangeDigest(keys: range.lowerBound...last, digest: digest)
     }
 
+    /// Returns the first sections of a range that ends with the largest key, as many as a peer takes.
+    ///
+    /// The result is empty if the range has to be scanned instead.
+    func sections(from keys: ClosedRange<NeedleKey>) -> [RangeDigest] {
+        let sections = volume.sectionDigests(overlapping: keys, limit: PeerRead.rangeLimit) ?? []
+        // A compaction during the comparison may have joined two sections.
+        guard sections.first?.keys.lowerBound == keys.lowerBound else { return [] }
+        // A peer without sections scans all these keys for one response.
+        var files: UInt64 = 0
+        return sections.prefix { section in
+            files += section.files
+            return files <= ReplicaSource.filesPerQuery
+        }.map(RangeDigest.init)
+    }
+
+    private func sections(overlapping ranges: [RangeDigest]) -> [RangeDigest] {
+        guard let first = ranges.map(\.keys.lowerBound).min(),
+            let last = ranges.map(\.keys.upperBound).max()
+        else { return [] }
+        return volume.sectionDigests(overlapping: first...last)?.map(RangeDigest.init) ?? []
+    }
+
     /// Returns whether the local digest of a range differs from the peer's.
     ///
-    /// The scan stops once it has counted more files than the peer has, so that an empty peer does
-    /// not cause a full index scan.
-    private func differs(_ range: RangeDigest) throws(NeedleError) -> Bool {
+    /// Unless `sections` make up the range, it is scanned. The scan stops once it has counted more
+    /// files than the peer has, so that an empty peer does not cause a full index scan.
+    private func differs(_ range: RangeDigest, _ sections: [RangeDigest]) throws(NeedleError)
+        -> Bool
+    {
         var total = ReplicaDigest()
+        let parts = sections.filter { $0.keys.overlaps(range.keys) }
+        if parts.first?.keys.lowerBound == range.keys.lowerBound,
+            parts.last?.keys.upperBound == range.keys.upperBound
+        {
+            for part in parts { total.add(part.digest) }
+            return total != range.digest
+        }
         var rest: ClosedRange<NeedleKey>? = range.keys
         while let keys = rest, total.files <= range.digest.files {
             let part = try digest(of: keys, limit: PeerRead.keyLimit)
-            total.sum &+= part.digest.sum
-            total.files += part.digest.files
+            total.add(part.digest)
             rest = keys.after(part.keys.upperBound)
         }
         return total != range.digest
@@ -127,6 +162,21 @@ struct ReplicaSource {
             piece.bytes = try record.bytes(from: offset, limit: PeerRead.byteLimit)
         }
         return piece
+    }
+}
+
+extension RangeDigest {
+    fileprivate init(_ section: SectionDigest) {
+        var digest = ReplicaDigest()
+        (digest.sum, digest.files) = (section.sum, section.files)
+        self.init(keys: section.keys, digest: digest)
+    }
+}
+
+extension ReplicaDigest {
+    fileprivate mutating func add(_ other: ReplicaDigest) {
+        sum &+= other.sum
+        files &+= other.files
     }
 }
 

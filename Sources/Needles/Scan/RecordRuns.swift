@@ -1,0 +1,55 @@
+internal import Bytes
+internal import Model
+
+/// Reads the small records of many index entries with one system call for each run of neighbours.
+///
+/// Clients get their keys in ascending order, so entries in key order are mostly in file order.
+enum RecordRuns {
+    private static let longestRun: UInt64 = 1 << 20
+    /// The unused bytes that a run may have, in addition to as many as it uses.
+    private static let slack: UInt64 = 16 << 10
+
+    /// Calls `body` for each entry in order, with its record unless `body` has to read that itself.
+    ///
+    /// Records in the base of a thin replica are read only if the caller has loaded that part.
+    static func forEach(
+        _ entries: ArraySlice<KeyedEntry>, in data: DataFile, isBaseLoaded: Bool = false,
+        _ body: (KeyedEntry, ByteBuffer?) throws(NeedleError) -> Void
+    ) throws(NeedleError) {
+        var rest = entries
+        while !rest.isEmpty {
+            let (count, range) = firstRun(of: rest, in: data, isBaseLoaded: isBaseLoaded)
+            // A failure may concern only a neighbour, so each record's own read decides.
+            let run =
+                count > 1
+                ? try? readBuffer(data.file, at: range.lowerBound, count: range.count) : nil
+            for file in rest.prefix(count) {
+                let bytes = run?.getSlice(
+                    at: Int(file.entry.offset - range.lowerBound),
+                    length: Int(data.length(size: file.entry.size)))
+                try body(file, bytes)
+            }
+            rest = rest.dropFirst(count)
+        }
+    }
+
+    /// Returns the number of entries in the first run, which is at least one, and the run's bytes.
+    private static func firstRun(
+        of entries: ArraySlice<KeyedEntry>, in data: DataFile, isBaseLoaded: Bool
+    )
+        -> (count: Int, range: Range<UInt64>)
+    {
+        var (count, used) = (0, UInt64(0))
+        var (start, end) = (UInt64.max, UInt64.min)
+        for (_, entry) in entries {
+            let length = data.length(size: entry.size)
+            let (first, last) = (min(start, entry.offset), max(end, entry.offset + length))
+            guard entry.size <= UInt32(Volume.largeBodyBytes), !entry.isDeleted,
+                isBaseLoaded || !data.isInBase(entry),
+                last - first <= min(longestRun, 2 * (used + length) + slack)
+            else { break }
+            (count, used, start, end) = (count + 1, used + length, first, last)
+        }
+        return count == 0 ? (1, 0..<0) : (count, start..<end)
+    }
+}
