@@ -28,6 +28,8 @@ import Testing
         (174_805_590_177_011, true),
         // The copy of a volume that had lost every file reported no loss.
         (265_160_096_608_469, false),
+        // Damage ran from the first record into the key of the second, and no gap was reported.
+        (71_437_376_306_741, false),
     ])
     func seedsThatFailedOnceHold(seed: UInt64, isThin: Bool) throws {
         let run = try DamageCase(seed: seed, pool: pool, isThin: isThin)

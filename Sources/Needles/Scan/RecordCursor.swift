@@ -72,7 +72,7 @@ struct RecordCursor: Sendable {
     private let emptyFiles: EmptyFiles
     /// The gap after the damaged record that was returned last.
     private var pendingGap: DamagedRange?
-    /// Whether the last intact record had a valid seal.
+    /// Whether the last intact record had a valid seal, or only damage precedes the position.
     private var followsSeal = false
     /// The number of intact records with unknown padding since the last known one.
     private var brokenRun = 0
@@ -114,6 +114,9 @@ struct RecordCursor: Sendable {
     var isAtEnd: Bool { position >= end }
 
     private var isUnsynced: Bool { position >= unsynced?.start ?? .max }
+    private var isAtFirstRecord: Bool {
+        position == data.firstLocalRecord || position == data.superBlock.firstRecord
+    }
     private var expectsSeal: Bool { followsSeal || scanner.rejectsBrokenSeals }
 
     /// Returns the next record or damaged range and advances past it, or returns `nil` at the end.
@@ -128,7 +131,10 @@ struct RecordCursor: Sendable {
         switch try scanner.next() {
         case .end: return nil
         case .record(let record): return .record(interpret(record))
-        case .damage(let reason): return pass(try classify(reason, within: boundaries(position)))
+        case .damage(let reason):
+            // No earlier record shows whether the first ones had seals, so they may have had them.
+            if isAtFirstRecord { followsSeal = true }
+            return pass(try classify(reason, within: boundaries(position)))
         }
     }
 
@@ -207,7 +213,8 @@ struct RecordCursor: Sendable {
             record.isDelete = !emptyFiles.contains(record.offset)
         }
         let isKnown = record.seal != .broken || record.hasZeroPadding
-        if expectsSeal, record.fault?.isInSeal == false {
+        // No master assigns the key 0, so other padding does not explain that.
+        if expectsSeal || record.header.id == 0, record.fault?.isInSeal == false {
             record.doubt = .key
         } else if !isKnown, brokenRun < Self.longestBrokenRun {
             record.doubt = .metadata
@@ -270,9 +277,7 @@ struct RecordCursor: Sendable {
             record.isKeyConfirmed || record.end == known?.recordEnd ?? record.end
         else { return nil }
         if !record.isKeyConfirmed, emptyFiles.contains(position) { record.isDelete = false }
-        // No earlier record shows whether the first one had a seal, so it may have had one.
-        let isFirst = position == data.firstLocalRecord || position == data.superBlock.firstRecord
-        if !expectsSeal, !isFirst { record.isKeyInDoubt = false }
+        if !expectsSeal { record.isKeyInDoubt = false }
         return record
     }
 
