@@ -76,6 +76,9 @@ import Testing
             while case let needles = try files.next(), !needles.isEmpty { count += needles.count }
         }
         #expect(count == 599 && error?.description.contains("at offset \(place)") == true)
+        // Once the file has been replaced, nothing is missing.
+        try volume.put(100, pattern(100, 100))
+        #expect(try read().count == 600)
         volume.close()
     }
 }

@@ -7,13 +7,15 @@ public struct LiveNeedles: Sendable {
     /// The limits of one batch, whose last record may exceed the byte limit.
     static let needlesAtOnce = 1024
     static let bytesAtOnce: UInt64 = 1 << 20
+    /// The number of damaged ranges from which on files are assumed to be missing.
+    private static let rememberedDamage = 4096
 
     private let volume: Volume
     private let generation: Volume.Generation
     private var cursor: RecordCursor
     private var lookup = ScanLookup()
-    /// The first damage found, which is thrown at the end.
-    private var damage: NeedleError?
+    /// The first damaged ranges, in file order.
+    private var damage: [(range: Range<UInt64>, error: NeedleError)] = []
 
     /// Starts an iteration that stops at the current end of the volume.
     public init(_ volume: Volume) {
@@ -25,8 +27,8 @@ public struct LiveNeedles: Sendable {
 
     /// Returns the next batch of files with their data in memory, or an empty array at the end.
     ///
-    /// Blocks. Damaged ranges are skipped. After the last batch, this throws an error for the first
-    /// damaged range, so that the caller learns that files are missing.
+    /// Blocks. Damaged ranges are skipped. After the last batch, this throws an error for one that
+    /// may hold a current file, so that the caller learns that files are missing.
     public mutating func next() throws(NeedleError) -> [StoredNeedle] {
         var needles: [StoredNeedle] = []
         var start = cursor.position
@@ -37,8 +39,28 @@ public struct LiveNeedles: Sendable {
             if let needle = try needle(step) { needles.append(needle) }
         }
         guard needles.isEmpty else { return needles }
-        if let damage { throw damage }
+        try requireNoMissingFile()
         return []
+    }
+
+    /// Throws unless all damage is in records that have since been repaired, replaced or deleted.
+    private func requireNoMissingFile() throws(NeedleError) {
+        guard let first = damage.first else { return }
+        guard damage.count < LiveNeedles.rememberedDamage, volume.lostBytes == 0,
+            !volume.isIncomplete
+        else { throw first.error }
+        let ranges = damage.map(\.range)
+        var next = NeedleKey?.some(0)
+        while let key = next {
+            let (current, entries) = try volume.summarizedPage(
+                key...NeedleKey.max, limit: IndexPages.pageSize)
+            guard current.data === generation.data else { throw first.error }
+            for (_, entry) in entries where !entry.isDeleted && ranges.containsOffset(entry.offset)
+            {
+                throw (damage.first { $0.range.contains(entry.offset) } ?? first).error
+            }
+            next = entries.last.flatMap { $0.key == .max ? nil : $0.key + 1 }
+        }
     }
 
     private mutating func needle(_ step: RecordCursor.Step) throws(NeedleError) -> StoredNeedle? {
@@ -57,7 +79,9 @@ public struct LiveNeedles: Sendable {
             }
             return try generation.data.decode(bytes, record.header.id, entry)
         case .damage(let found):
-            damage = damage ?? found.error(in: volume.id)
+            if damage.count < LiveNeedles.rememberedDamage {
+                damage.append((found.range, found.error(in: volume.id)))
+            }
             return nil
         }
     }

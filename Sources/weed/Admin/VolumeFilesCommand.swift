@@ -56,7 +56,11 @@ extension VolumeAdmin {
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 var (count, misdated) = (0, [VolumeID: Int]())
                 var output = LineBuffer()
-                defer { output.flush() }
+                // The JSON is complete even if the listing ends with an error.
+                defer {
+                    if format == .json, count > 0 { output.add("]") }
+                    output.flush()
+                }
                 func show(_ line: @autoclosure () -> String, _ json: @autoclosure () -> String) {
                     output.add(format == .json ? (count == 0 ? "[" : ",") + json() : line())
                     count += 1
@@ -77,7 +81,7 @@ extension VolumeAdmin {
                         }
                     }
                 }
-                if format == .json { output.add(count == 0 ? "[]" : "]") }
+                if format == .json, count == 0 { output.add("[]") }
                 guard misdated.isEmpty else {
                     throw CommandFailure(
                         "left out \(Quantity.count(misdated.values.reduce(0, +), "deleted file")) of "
