@@ -100,6 +100,7 @@ extension VolumeServerPb_ReadReplicaResponse {
                 $0.stamp = key.stamp
                 $0.isDeleted = key.isDeleted
                 $0.isDamaged = key.isDamaged
+                $0.followsGaps = key.followsGaps
             }
         }
         pieces = reply.pieces.map { piece in
@@ -127,7 +128,7 @@ extension VolumeServerPb_ReadReplicaResponse {
         reply.keys = keys.map {
             .init(
                 key: $0.key, fingerprint: $0.fingerprint, stamp: $0.stamp, isDeleted: $0.isDeleted,
-                isDamaged: $0.isDamaged)
+                isDamaged: $0.isDamaged, followsGaps: $0.followsGaps)
         }
         for piece in pieces {
             guard

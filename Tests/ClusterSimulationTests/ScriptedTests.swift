@@ -207,6 +207,35 @@ import Testing
         }
     }
 
+    @Test func aRestoredDiskDoesNotUndoWhatAnIncompleteMemberHasAfterItsGap() {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.put(4, in: id, on: 0)
+            guard let (generation, entry) = try world.volume(id, on: 1).locate(3),
+                let file = generation.data.file as? SimulatedFile
+            else { throw World.Unmet(description: "the file has no record") }
+            let restored = world.machines[0]
+            restored.takeBackup()
+            try world.run(for: 10 * second)
+            try world.put(0, in: id, on: 0)
+            try world.delete(1, in: id, on: 0)
+            let wanted = world.contents(id, on: 1)
+
+            for machine in world.machines { machine.stop() }
+            for place in 0..<RecordHeader.length + 4 {
+                file.inode.rot(at: Int(entry.offset) + place)
+            }
+            world.machines[1].loseIndex(of: id)
+            restored.backup.map(restored.restore)
+            for machine in world.machines { machine.start() }
+            try world.wait(for: "the gap") {
+                world.machines[1].server?.volumes[id]?.isIncomplete == true
+            }
+            try world.waitForOrder(id, on: [0, 1])
+            try world.expect(world.contents(id, on: 0) == wanted, "the acknowledged changes")
+        }
+    }
+
     @Test func anOldVersionThatIsDamagedOnARestoredDiskDoesNotWinTheMerge() {
         World.play(racks: [3]) { world in
             let id = try world.makeVolume(2, on: [0, 1, 2])

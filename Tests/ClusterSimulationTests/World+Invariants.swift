@@ -124,7 +124,7 @@ extension World {
     /// A merge is only as good as clocks and tombstones, and takes an outsider's files as they are.
     func noteArrival(of directive: Directive, at server: Server) {
         let id = directive.volume
-        guard case .reconcile(let plan) = directive.action, plan.rule == .merge,
+        guard case .reconcile(let plan) = directive.action, plan.rule != .mirror,
             let history = oracle.volumes[id], let row = history.row,
             server.status(id)?.epoch == directive.epoch
         else { return }

@@ -380,14 +380,23 @@ struct Reconfiguration: Sendable {
         let sources =
             (complete + fence.replicas.filter { $0.replica.server.key == change.mergeSource })
             .filter { $0.directory != base.directory }
-        guard sources.contains(where: { $0.digest != base.digest }) else { return (base, false) }
-        let merge = Reconciliation(
-            .merge, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
-            savesDisplaced: true)
-        report(try await job.direct(base.replica, .reconcile(merge), epoch: epoch), of: base)
-        base.digest = try await job.direct(base.replica, .fence(resetsChanges: false), epoch: epoch)
-            .digest
-        return (base, true)
+        // The complete members may have been restored from snapshots, so the others are not ignored.
+        let incomplete = merged.filter {
+            $0.isIncomplete && !base.isIncomplete && base.replica.supports(.directories)
+        }
+        var isMerged = false
+        for (rule, sources) in [(Reconciliation.Rule.merge, sources), (.mergeLater, incomplete)]
+        where sources.contains(where: { $0.digest != base.digest }) {
+            let merge = Reconciliation(
+                rule, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
+                savesDisplaced: true)
+            report(try await job.direct(base.replica, .reconcile(merge), epoch: epoch), of: base)
+            base.digest = try await job.direct(
+                base.replica, .fence(resetsChanges: false), epoch: epoch
+            ).digest
+            isMerged = true
+        }
+        return (base, isMerged)
     }
 
     /// Returns whether a member has stored an epoch whose commit is not in the catalog.

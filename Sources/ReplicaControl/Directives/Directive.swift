@@ -149,6 +149,11 @@ package struct Reconciliation: Sendable, Hashable {
         case mirror = 0
         /// Keeps the newest version or tombstone of each key across the replica and all sources.
         case merge = 1
+        /// Merges from incomplete sources only what is later than everything that the replica has.
+        ///
+        /// The replica lacks such a change if its disk was restored. Any other difference may come
+        /// from the sources' gaps. This rule needs ``ProtocolLevel/directories``.
+        case mergeLater = 2
     }
 
     package var rule: Rule

@@ -70,15 +70,19 @@ package struct PeerReadReply: Sendable, Hashable {
         package var isDeleted: Bool
         /// Whether the record is known to be unreadable.
         package var isDamaged: Bool
+        /// Whether the peer is incomplete, but no lost record can have replaced this file.
+        package var followsGaps: Bool
 
         package init(
-            key: NeedleKey, fingerprint: UInt64, stamp: UInt64, isDeleted: Bool, isDamaged: Bool
+            key: NeedleKey, fingerprint: UInt64, stamp: UInt64, isDeleted: Bool, isDamaged: Bool,
+            followsGaps: Bool = false
         ) {
             self.key = key
             self.fingerprint = fingerprint
             self.stamp = stamp
             self.isDeleted = isDeleted
             self.isDamaged = isDamaged
+            self.followsGaps = followsGaps
         }
     }
 

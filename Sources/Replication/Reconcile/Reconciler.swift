@@ -20,8 +20,8 @@ struct Reconciler {
 
     /// Updates the local replica from the source replicas of `reconciliation`.
     ///
-    /// The rule `mirror` makes the local replica equal to the first source, and the rule `merge`
-    /// merges all sources into it. A source that is not fenced may change meanwhile, and those
+    /// The rule `mirror` makes the local replica equal to the first source, and the other rules
+    /// merge the sources into it. A source that is not fenced may change meanwhile, and those
     /// changes may be missed.
     ///
     /// - Returns: `files` counts the files that were written, deleted or repaired. `displaced`
@@ -30,15 +30,17 @@ struct Reconciler {
         _ reconciliation: Reconciliation
     ) async throws(StepError) -> (files: UInt64, displaced: UInt64) {
         let (rule, sources) = (reconciliation.rule, reconciliation.sources)
-        guard rule == .merge || !sources.isEmpty else {
+        guard rule != .mirror || !sources.isEmpty else {
             throw StepError(.refused, "volume \(access.volume.id): there is no replica to mirror")
         }
         try await access.prepareFingerprints()
         var diff = ReplicaDiff(access, peers: rule == .mirror ? [sources[0]] : sources)
         var copier = DifferenceCopier(self, reconciliation)
-        while let rows = try await diff.next() {
+        let lastAppend = access.volume.lastAppend
+        while var rows = try await diff.next() {
+            if rule == .mergeLater { rows = rows.map { $0.keepingChanges(after: lastAppend) } }
             // An incomplete source may have lost records, so merge with it instead of mirroring it.
-            try await copier.copy(rows, takesLatest: rule == .merge || diff.hasIncompletePeer)
+            try await copier.copy(rows, takesLatest: rule != .mirror || diff.hasIncompletePeer)
         }
         let healed = try await heal(from: sources, readsAll: false).files
         let volume = access.volume

@@ -15,6 +15,19 @@ struct ReplicaDiff {
         var own: PeerReadReply.Key?
         /// The key's state on each peer, in the order of `peers`.
         var others: [PeerReadReply.Key?]
+
+        /// Returns the row with only those changes of incomplete peers that are later than `time`.
+        ///
+        /// A file counts only if it is known to be the peer's newest version.
+        func keepingChanges(after time: UInt64) -> Row {
+            let later = others.map { state -> PeerReadReply.Key? in
+                guard let state, state.stamp > time else { return nil }
+                let isCurrent =
+                    state.followsGaps && state.fingerprint != KeyState.unknownFingerprint
+                return state.isDeleted || isCurrent ? state : nil
+            }
+            return Row(key: key, own: own, others: later)
+        }
     }
 
     /// The maximum number of local keys that one range digest covers.

@@ -51,13 +51,14 @@ struct ReplicaSource {
 
     /// Returns the first ``PeerRead/keyLimit`` files and tombstones of a range.
     func keys(in range: ClosedRange<NeedleKey>) throws(NeedleError) -> [PeerReadReply.Key] {
-        let damaged = Set(volume.damagedKeys)
+        let (damaged, isIncomplete) = (Set(volume.damagedKeys), volume.isIncomplete)
         return try volume.keyStates(
             from: range.lowerBound, through: range.upperBound, limit: PeerRead.keyLimit
         ).map {
             PeerReadReply.Key(
                 key: $0.key, fingerprint: $0.fingerprint, stamp: $0.stamp, isDeleted: $0.isDeleted,
-                isDamaged: damaged.contains($0.key))
+                isDamaged: damaged.contains($0.key),
+                followsGaps: isIncomplete && !volume.mayBeOutdated($0.key))
         }
     }
 

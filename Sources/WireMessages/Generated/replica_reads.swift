@@ -92,6 +92,7 @@ public struct VolumeServerPb_ReadReplicaResponse: WireMessage {
         public var stamp: UInt64 = 0
         public var isDeleted = false
         public var isDamaged = false
+        public var followsGaps = false
         public var unknownFields: [UInt8] = []
         public init() {}
         public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -101,6 +102,7 @@ public struct VolumeServerPb_ReadReplicaResponse: WireMessage {
             case 3: try reader.read(&stamp)
             case 4: try reader.read(&isDeleted)
             case 5: try reader.read(&isDamaged)
+            case 6: try reader.read(&followsGaps)
             default: reader.keep()
             }
         }
@@ -110,6 +112,7 @@ public struct VolumeServerPb_ReadReplicaResponse: WireMessage {
             writer.write(3, stamp)
             writer.write(4, isDeleted)
             writer.write(5, isDamaged)
+            writer.write(6, followsGaps)
         }
     }
 
