@@ -30,6 +30,8 @@ import Testing
         (265_160_096_608_469, false),
         // Damage ran from the first record into the key of the second, and no gap was reported.
         (71_437_376_306_741, false),
+        // A compaction copied a record without a time, which hid the envelopes after it.
+        (880_000_001_555, false),
     ])
     func seedsThatFailedOnceHold(seed: UInt64, isThin: Bool) throws {
         let run = try DamageCase(seed: seed, pool: pool, isThin: isThin)

@@ -88,6 +88,8 @@ struct CompactionCopier {
     private let summaries: @Sendable (NeedleKey) -> RecordSummary?
     /// Returns whether a source needle matches the summary stored for its index entry.
     var matchesIndex: @Sendable (StoredNeedle, IndexEntry) -> Bool = { _, _ in true }
+    /// Returns a key above all of the source, so that a terminator cannot precede a file's record.
+    var unusedKey: @Sendable () -> NeedleKey? = { nil }
 
     init(
         source: DataFile, target: DataFile, index: NeedleIndex, pacer: Pacer,
@@ -154,6 +156,11 @@ struct CompactionCopier {
             time = frame.appendedAt
         }
         try append(key, entry, bytes: bytes, time: time)
+        // A read accepts a record whose append time was zeroed. A scan takes it for damage, and
+        // resumes only at an intact record, so it would miss the envelopes that follow.
+        if target.version == 3, time == 0, let unused = unusedKey() {
+            try appendTerminator(now: now, from: unused)
+        }
     }
 
     /// Leaves out an expired file, without uncovering another version in the target's base.
@@ -267,9 +274,13 @@ struct CompactionCopier {
     /// does not truncate the damaged record as a torn write.
     mutating func finishLive(now: UInt64) throws(NeedleError) {
         try flush()
-        guard endsDamaged else { return }
-        end = try builder.appendTerminator(at: end, time: now * 1_000_000_000)
-        bufferStart = end
+        if endsDamaged { try appendTerminator(now: now, from: 1) }
+    }
+
+    private mutating func appendTerminator(now: UInt64, from key: NeedleKey) throws(NeedleError) {
+        try flush()
+        end = try builder.appendTerminator(at: end, time: now * 1_000_000_000, from: key)
+        (bufferStart, endsDamaged) = (end, false)
     }
 
     /// Copies a record that was appended while the compaction ran.

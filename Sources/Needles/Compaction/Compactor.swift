@@ -181,6 +181,9 @@ struct Compactor: ~Copyable, Sendable {
         copier.matchesIndex = { needle, entry in
             volume.matchesIndex(needle.id, entry, in: source, source.summary(of: needle))
         }
+        copier.unusedKey = {
+            volume.state.withLock { $0.counts.maxKey < .max ? $0.counts.maxKey + 1 : nil }
+        }
         if volume.state.withLock({ $0.tally != nil }) { copier.builder.digest = Digest() }
         return copier
     }
