@@ -27,6 +27,8 @@ final class Takeover {
     var isExcused = false
     /// The number of faults in the shards, which have only their parity to show damage.
     var faults = 0
+    /// The disk whose journal alone has the first delete, and the shards that came with it.
+    private var journal: (disk: Ledger.DiskNumber, shards: [Int])?
 
     /// Spreads the shards over all servers, which restart for that; only the last knows of a delete.
     init?(in world: World) {
@@ -45,9 +47,11 @@ final class Takeover {
             + #""blockSize":"\#(shards[0].count)","encodeTsNs":"1"}}"#
         for (position, machine) in servers.map(\.machine).enumerated() {
             var files = ["ecx": index, "vif": Array(settings.utf8)]
-            if machine === last.machine { files["ecj"] = [0, 0, 0, 0, 0, 0, 0, 2] }
-            for number in shards.indices where number % servers.count == position {
-                files[Takeover.suffix(number)] = shards[number]
+            let numbers = shards.indices.filter { $0 % servers.count == position }
+            for number in numbers { files[Takeover.suffix(number)] = shards[number] }
+            if machine === last.machine {
+                files["ecj"] = [0, 0, 0, 0, 0, 0, 0, 2]
+                journal = (machine.diskNumber, numbers)
             }
             machine.stop()
             machine.editNames { names in
@@ -174,9 +178,17 @@ final class Takeover {
     /// Checks the replica that a conversion has built.
     func checkExtraction(on server: Server) {
         guard let contents = server.contents(id) else { return }
+        if isJournalLostUnnoticed { isExcused = true }
         check(contents)
         converted = converted ?? contents
         world.coverage.count("conversions")
+    }
+
+    /// Whether the journal's disk is gone, while copies made by hand stand in for all its shards.
+    private var isJournalLostUnnoticed: Bool {
+        guard let journal, !world.machines.contains(where: { $0.diskNumber == journal.disk })
+        else { return false }
+        return Set(files.map(\.id.number)).isSuperset(of: journal.shards)
     }
 
     private func check(_ contents: [Content]) {
