@@ -31,6 +31,9 @@ final class Coordination: Sendable {
         /// The wall-clock start time of the current attempt.
         var triedAt: UInt64 = 0
 
+        /// The results that the attempt still awaits: the local one, and one from each peer.
+        ///
+        /// A probe does not count down, because it either ends the attempt or begins another.
         var pending = 0
         var local: Outcome?
         var replies: [(peer: String, reply: ChangeOutcome<Void>)] = []

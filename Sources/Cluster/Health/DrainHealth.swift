@@ -214,6 +214,7 @@ package struct DrainHealth: Sendable {
         let wasHere = !here.isEmpty || directories.contains { set.row[$0] != nil }
         let isBlocked = volume.note?.obstacle.isEmpty == false
         if wasHere, volume.has(.misplaced), !isBlocked { isBusy = true }
+        // Once the place is disconnected, a missing replica is a matter for repair, not for the drain.
         if wasHere, set.isLive, !set.isWhole, server != nil {
             problems.append(
                 "volume \(set.id) has only \(set.members.count) of \(set.wanted) replicas elsewhere"

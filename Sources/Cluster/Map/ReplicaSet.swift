@@ -237,8 +237,8 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     /// An active member gets into this state by an index rebuild, or if an operator accepts the
     /// loss on another member only. A reconfiguration repairs it.
     var hasRepairableGap: Bool {
-        row.mode == .epochs && members.contains { $0.status?.isIncomplete == true && !$0.server.isSilent }
-            && responsive.contains(where: \.isWitness)
+        let hasGap = members.contains { $0.status?.isIncomplete == true && !$0.server.isSilent }
+        return hasGap && row.mode == .epochs && responsive.contains(where: \.isWitness)
     }
 
     /// The number of members required to accept writes.

@@ -89,6 +89,7 @@ struct Planner<Map: ClusterMap> {
         guard let source = staying.min(by: { $0.sourceRank < $1.sourceRank }) else {
             throw Obstacle(.refused, "no member of volume \(set.id) is connected")
         }
+        // An encoded volume whose setting lacks servers gets another one, if that costs no member.
         let thin = ThinReplicaPlanner(planner: self, set: set)
         if staying.count == set.members.count && staying.count > 1,
             let setting = thin.substitute(
@@ -132,7 +133,7 @@ struct Planner<Map: ClusterMap> {
     /// Returns the row that a repair needs before it copies, and the steps that bring it about.
     private func preparationForCopy(of set: ReplicaSet, isFenced: Bool) -> (VolumeRow, [Step]) {
         var row = set.row
-        // Missing members are given up if the others are no source without them, or if there is no
+        // Missing members are given up if the others are not known to be current, or if there is no
         // fence. The copy is then safe only because an under-replicated volume rejects writes.
         if !isFenced || !set.hasSource, !set.missing.isEmpty { row.abandonMissing(of: set) }
         // An open adoption would admit the unfinished copy as a member.

@@ -148,9 +148,10 @@ extension JobRun {
         guard let server = victim.server else {
             throw StepError(.unreachable, "the server of the replica to delete has disconnected")
         }
+        let isInCatalog = set.row.revision > 0
         if rule == .ifEmpty {
             try await delete(on: server, .emptyReplica)
-        } else if set.row.stage == .deleted || set.row.revision == 0 && rule == .force {
+        } else if set.row.stage == .deleted || (!isInCatalog && rule == .force) {
             try await delete(on: server, job.kind == .delete ? .allCopies : .replica)
         } else if rule == .force {
             try await deleteByForce(victim, on: server)

@@ -367,36 +367,41 @@ struct Reconfiguration: Sendable {
         return (equals[Int(fence.epoch % UInt64(equals.count))], false)
     }
 
-    /// Merges the other replicas into one member, and returns that member.
+    /// Merges the other replicas into the best member, and returns that member.
     private func mergeContent(_ fence: Fence) async throws(StepError) -> Content {
-        let (members, epoch) = (fence.members, fence.epoch)
-        let ahead = members.filter(isAheadOfCatalog)
-        let merged = hasWitness(members) ? members.filter(\.replica.isWitness) + ahead : members
-        let complete =
-            merged.contains { !$0.isIncomplete } ? merged.filter { !$0.isIncomplete } : merged
-        guard var base = complete.min(by: { $0.replica.sourceRank < $1.replica.sourceRank }) else {
+        // Beside a witness, only a member that is ahead of the catalog can have anything to add.
+        var members = fence.members
+        if hasWitness(members) {
+            members = members.filter(\.replica.isWitness) + members.filter(isAheadOfCatalog)
+        }
+        // Incomplete members count fully only if there are no others.
+        let areAllIncomplete = members.allSatisfy(\.isIncomplete)
+        let trusted = members.filter { areAllIncomplete || !$0.isIncomplete }
+        guard let best = trusted.min(by: { $0.replica.sourceRank < $1.replica.sourceRank }) else {
             throw StepError(.unreachable, "no member of volume \(id) has answered")
         }
-        let sources =
-            (complete + fence.replicas.filter { $0.replica.server.key == change.mergeSource })
-            .filter { $0.directory != base.directory }
-        // The complete members may have been restored from snapshots, so the others are not ignored.
-        let incomplete = merged.filter {
-            $0.isIncomplete && !base.isIncomplete && base.replica.supports(.directories)
-        }
-        var isMerged = false
-        for (rule, sources) in [(Reconciliation.Rule.merge, sources), (.mergeLater, incomplete)]
-        where sources.contains(where: { $0.digest != base.digest }) {
-            let merge = Reconciliation(
-                rule, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
-                savesDisplaced: true)
-            report(try await job.direct(base.replica, .reconcile(merge), epoch: epoch), of: base)
-            base.digest = try await job.direct(
-                base.replica, .fence(resetsChanges: false), epoch: epoch
-            ).digest
-            isMerged = true
-        }
-        return (base, isMerged)
+        let outsider = fence.replicas.filter { $0.replica.server.key == change.mergeSource }
+        let content = try await merge(trusted + outsider, into: (best, false), .merge, fence.epoch)
+        guard !areAllIncomplete, best.replica.supports(.directories) else { return content }
+        // The complete members may have been restored from snapshots, and lack the latest changes.
+        return try await merge(
+            members.filter(\.isIncomplete), into: content, .mergeLater, fence.epoch)
+    }
+
+    /// Returns the content after a merge with `others`, which is skipped if they all equal it.
+    private func merge(
+        _ others: [Fenced], into content: Content, _ rule: Reconciliation.Rule, _ epoch: Epoch
+    ) async throws(StepError) -> Content {
+        var base = content.source
+        let sources = others.filter { $0.directory != base.directory }
+        guard sources.contains(where: { $0.digest != base.digest }) else { return content }
+        let plan = Reconciliation(
+            rule, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
+            savesDisplaced: true)
+        report(try await job.direct(base.replica, .reconcile(plan), epoch: epoch), of: base)
+        base.digest = try await job.direct(base.replica, .fence(resetsChanges: false), epoch: epoch)
+            .digest
+        return (base, true)
     }
 
     /// Returns whether a member has stored an epoch whose commit is not in the catalog.
