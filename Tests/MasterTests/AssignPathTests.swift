@@ -39,7 +39,8 @@ import Testing
             #expect(shared.layoutsToGrow(now: start + .seconds(seconds)).isEmpty)
         }
         #expect(assign(&shared, PlacementConstraint()) != 0)
-        #expect(shared.layoutsToGrow(now: start + .seconds(63)).count == 1)
+        #expect(shared.layoutsToGrow(now: start + .seconds(63)).isEmpty)
+        #expect(shared.layoutsToGrow(now: start + .seconds(93)).count == 1)
     }
 
     private func assign(

@@ -42,7 +42,7 @@ import WireMessages
     func unknownValues() {
         let changes: [(inout VolumeServerPb_Directive) -> Void] = [
             { $0.action = 0 }, { $0.action = 200 }, { ($0.action, $0.mode) = (2, 256) },
-            { ($0.action, $0.rule) = (4, 2) }, { $0.sources = [.init()] },
+            { ($0.action, $0.rule) = (4, 3) }, { $0.sources = [.init()] },
             { ($0.action, $0.base) = (10, [9]) },
         ]
         for change in changes {

@@ -101,25 +101,22 @@ extension MasterShared {
 
     /// Returns the layouts to grow ahead of demand, each with the number of volumes to create.
     ///
-    /// Each layout counts its volumes that have room for more files. A layout is chosen once this
-    /// count has stayed below half of its peak for ``fewVolumesGrace``, and it has had an assign
-    /// since the count fell. An idle collection thus gets no empty volumes when its own are encoded.
+    /// Each layout counts its volumes that have room for more files. A layout is chosen if this
+    /// count is below half of its peak at an assign, and stays so for ``fewVolumesGrace``. An idle
+    /// collection thus gets no empty volumes when its own are encoded.
     mutating func layoutsToGrow(now: ContinuousClock.Instant) -> [(LayoutKey, Int)] {
         var wanting: [(LayoutKey, Int)] = []
         for index in topology.layouts.indices {
             topology.layouts[index].isGrowthPaused = false
             let layout = topology.layouts[index]
-            guard layout.roomy * 2 < layout.peakVolumesWithRoom else {
-                topology.layouts[index].shortageStart = nil
+            guard layout.isShortOfVolumes, layout.wasUsedInShortage else {
+                topology.layouts[index].endShortage()
                 continue
             }
-            guard let since = layout.shortageStart else {
-                topology.layouts[index].shortageStart = now
-                topology.layouts[index].isUsed = false
-                continue
-            }
-            guard layout.isUsed, now - since >= Self.fewVolumesGrace else { continue }
-            topology.layouts[index].shortageStart = nil
+            let since = layout.shortageStart ?? now
+            topology.layouts[index].shortageStart = since
+            guard now - since >= Self.fewVolumesGrace else { continue }
+            topology.layouts[index].endShortage()
             topology.layouts[index].peakVolumesWithRoom = layout.roomy
             wanting.append((layout.key, layout.peakVolumesWithRoom - layout.roomy))
         }

@@ -88,8 +88,8 @@ struct Layout {
     private var averageFile = Layout.assumedFileBytes
     /// The number of writable volumes that are nearly full.
     private(set) var crowded = 0
-    /// Whether files were assigned since ``shortageStart`` was last set.
-    var isUsed = false
+    /// Whether a file was assigned while the layout ``isShortOfVolumes``.
+    private(set) var wasUsedInShortage = false
     /// The highest value that ``roomy`` has reached, capped at the default number of volumes per
     /// growth.
     ///
@@ -101,7 +101,7 @@ struct Layout {
     /// This keeps every further assign from requesting one. The leader's periodic check clears the
     /// flag.
     var isGrowthPaused = false
-    /// When the number of volumes with room fell below half of its peak.
+    /// When the leader's periodic check first found that ``wasUsedInShortage``.
     var shortageStart: ContinuousClock.Instant?
 
     /// The file size to assume while all volumes are empty.
@@ -114,6 +114,11 @@ struct Layout {
 
     /// The number of writable volumes that are not nearly full.
     var roomy: Int { slots.count - crowded }
+
+    /// Whether ``roomy`` is below half of its peak.
+    var isShortOfVolumes: Bool { roomy * 2 < peakVolumesWithRoom }
+
+    mutating func endShortage() { (shortageStart, wasUsedInShortage) = (nil, false) }
 
     /// The ids of the writable volumes, ascending.
     var writables: [VolumeID] { slots.map(\.volume).sorted() }
@@ -277,7 +282,7 @@ struct Layout {
         _ position: Int, count: UInt64, bytes: UInt64
     ) -> (volume: VolumeID, wantsRoom: Bool) {
         charge(position, count: count, bytes: bytes)
-        isUsed = true
+        wasUsedInShortage = isShortOfVolumes
         return (slots[position].volume, wantsRoom)
     }
 
