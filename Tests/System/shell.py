@@ -102,7 +102,7 @@ def encoded(cluster, tools, files):
     tools.shell(f"volume.list -dataNode={old[0].address}", says=str(4_000_000_000 + volume))
     tools.shell(f"volumeServer.evacuate -node={old[0].address} -apply", says="weed drain")
     tools.shell(f"volume.delete -volumeId={volume} -node={new[0].address}", says=f"weed volume delete {volume}")
-    tools.shell(f"volume.configure.replication -volumeId={volume} -replication=010", says=f"weed volume decode {volume}")
+    tools.shell(f"volume.configure.replication -volumeId={volume} -replication=010", says=f"weed volume encode -survive=rack {volume}")
     tools.shell(f"volume.configure.replication -volumeId={volume} -replication=001")
     row = cluster.row(volume)
     check((row["replication"], row["decodedReplication"]) == ("002", "001"), f"other settings: {row}")
