@@ -70,17 +70,20 @@ static inline uint32_t advance(uint32_t c) {
 #include <nmmintrin.h>
 #define HARDWARE __attribute__((target("sse4.2")))
 #define STEP8(c, word) ((uint32_t)_mm_crc32_u64(c, word))
+#define STEP4(c, word) _mm_crc32_u32(c, word)
 #define STEP1(c, byte) _mm_crc32_u8(c, byte)
 static int has_hardware(void) { return __builtin_cpu_supports("sse4.2"); }
 #elif defined(__aarch64__) && defined(__ARM_FEATURE_CRC32)
 #include <arm_acle.h>
 #define HARDWARE
 #define STEP8(c, word) __crc32cd(c, word)
+#define STEP4(c, word) __crc32cw(c, word)
 #define STEP1(c, byte) __crc32cb(c, byte)
 static int has_hardware(void) { return 1; }
 #else
 #define HARDWARE
 #define STEP8(c, word) 0
+#define STEP4(c, word) 0
 #define STEP1(c, byte) 0
 static int has_hardware(void) { return 0; }
 #endif
@@ -108,6 +111,13 @@ HARDWARE static uint32_t hardware(uint32_t c, const unsigned char *p, size_t n) 
         c = STEP8(c, word);
         p += 8;
         n -= 8;
+    }
+    if (n >= 4) {
+        uint32_t word;
+        memcpy(&word, p, 4);
+        c = STEP4(c, word);
+        p += 4;
+        n -= 4;
     }
     while (n--) c = STEP1(c, *p++);
     return c;

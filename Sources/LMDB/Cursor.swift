@@ -62,8 +62,9 @@ import Glibc
         _ code: CInt, _ name: MDB_val, _ value: MDB_val
     ) throws(LMDBError) -> Record? {
         if code == MDB_NOTFOUND { return nil }
-        try environment.check(code, "mdb_cursor_get")
-        return unsafe Record(name: name, content: value, environment: environment)
+        // Naming the environment retains it, which would cost as much as the move itself.
+        guard code == 0 else { throw environment.failure(code, "mdb_cursor_get") }
+        return unsafe Record(name: name, content: value, owner: owner)
     }
 }
 
@@ -76,10 +77,10 @@ import Glibc
     private let owner: Unmanaged<Environment>
     private var environment: Environment { unsafe owner.takeUnretainedValue() }
 
-    init(name: MDB_val, content: MDB_val, environment: Environment) {
+    init(name: MDB_val, content: MDB_val, owner: Unmanaged<Environment>) {
         unsafe self.name = name
         unsafe self.content = content
-        unsafe owner = .passUnretained(environment)
+        unsafe self.owner = owner
     }
 
     /// The 8-byte big-endian key; throws `.badValsize` if it has another size.

@@ -73,8 +73,8 @@ import Glibc
     ) throws(LMDBError) {
         var name = unsafe MDB_val(key)
         var content = unsafe MDB_val(value)
-        try environment.check(
-            unsafe mdb_cursor_put(cursor.raw, &name, &content, 0), "mdb_cursor_put")
+        let code = unsafe mdb_cursor_put(cursor.raw, &name, &content, 0)
+        guard code == 0 else { throw environment.failure(code, "mdb_cursor_put") }
     }
 
     /// Removes a key; false if it was not there.

@@ -25,14 +25,19 @@ public struct FileID: Sendable, Hashable {
     }
 
     /// The key and cookie in hexadecimal, without the key's leading zero bytes.
-    public var keyAndCookie: String {
-        let keyDigits = 16 - key.leadingZeroBitCount / 8 * 2
-        return unsafe String(unsafeUninitializedCapacity: keyDigits + 8) { digits in
-            for place in 0..<keyDigits + 8 {
+    public var keyAndCookie: String { text(after: "") }
+
+    /// Returns `prefix`, the key and the cookie, with one allocation at most.
+    fileprivate func text(after prefix: String) -> String {
+        let digits = 16 - key.leadingZeroBitCount / 8 * 2 + 8
+        let length = prefix.utf8.count + digits
+        return unsafe String(unsafeUninitializedCapacity: length) { text in
+            _ = unsafe text.initialize(fromContentsOf: prefix.utf8)
+            for place in 0..<digits {
                 let value = place < 8 ? UInt64(cookie) &>> (4 * place) : key &>> (4 * (place - 8))
-                unsafe digits[keyDigits + 7 - place] = FileID.hexDigit(UInt8(value & 15))
+                unsafe text[length - 1 - place] = FileID.hexDigit(UInt8(value & 15))
             }
-            return keyDigits + 8
+            return length
         }
     }
 
@@ -44,7 +49,7 @@ public struct FileID: Sendable, Hashable {
 
 extension FileID: CustomStringConvertible {
     /// The text form, `3,01637037d6`.
-    public var description: String { "\(volume),\(keyAndCookie)" }
+    public var description: String { text(after: String(volume) + ",") }
 }
 
 /// An error from parsing a file id.

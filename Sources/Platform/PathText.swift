@@ -57,6 +57,7 @@ public enum PathText {
 
     private static func isEscaped(_ text: String) -> Bool {
         // Every escape character starts with 0xF4, which is rare otherwise.
-        text.utf8.contains(0xF4) && text.unicodeScalars.contains { byte($0) != nil }
+        let mayBe = unsafe text.utf8.withContiguousStorageIfAvailable { unsafe $0.contains(0xF4) }
+        return mayBe != false && text.unicodeScalars.contains { byte($0) != nil }
     }
 }

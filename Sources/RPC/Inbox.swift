@@ -13,25 +13,38 @@ final class Inbox: Sendable {
         var unread = 0
         /// The received bytes for which the window update is withheld.
         var held = 0
+        /// The reader pops `front`, which is reversed, and refills it from `back`.
+        var front: [[UInt8]] = [], back: [[UInt8]] = []
+        var isFinished = false
+        /// The error that follows the last message, until the reader has got it.
+        var error: (any Error)?
+        var reader: CheckedContinuation<Void, Never>?
+
+        var isEmpty: Bool { front.isEmpty && back.isEmpty }
     }
 
-    let messages: AsyncThrowingStream<[UInt8], any Error>
-    private let input: AsyncThrowingStream<[UInt8], any Error>.Continuation
     private let state = Mutex(State())
     /// Returns bytes to the peer's flow-control window.
     private let release: @Sendable (Int) -> Void
 
-    init(_ release: @escaping @Sendable (Int) -> Void) {
-        (messages, input) = AsyncThrowingStream.makeStream(of: [UInt8].self)
-        self.release = release
-    }
+    init(_ release: @escaping @Sendable (Int) -> Void) { self.release = release }
 
     func add(_ message: [UInt8]) {
-        state.withLock { $0.unread += message.count + Inbox.messageBytes }
-        input.yield(message)
+        state.withLock { state -> CheckedContinuation<Void, Never>? in
+            guard !state.isFinished else { return nil }
+            state.unread += message.count + Inbox.messageBytes
+            state.back.append(message)
+            return state.reader.take()
+        }?.resume()
     }
 
-    func finish(_ error: (any Error)? = nil) { input.finish(throwing: error) }
+    /// Ends the queue after the messages that it has; only the first call counts.
+    func finish(_ error: (any Error)? = nil) {
+        state.withLock { state in
+            if !state.isFinished { (state.isFinished, state.error) = (true, error) }
+            return state.reader.take()
+        }?.resume()
+    }
 
     /// Returns whether the caller may send a window update for `count` received bytes now.
     ///
@@ -45,14 +58,45 @@ final class Inbox: Sendable {
         }
     }
 
-    /// Records that a message was read, and reopens the window if the backlog is small enough.
-    func read(_ message: [UInt8]) {
-        let count = state.withLock { state in
+    /// Removes the next message without waiting, and reopens the window if the backlog is small.
+    func take() -> [UInt8]? {
+        let (message, count) = state.withLock { state -> ([UInt8]?, Int) in
+            if state.front.isEmpty {
+                state.back.reverse()
+                state.front = exchange(&state.back, with: [])
+            }
+            guard let message = state.front.popLast() else { return (nil, 0) }
             state.unread -= message.count + Inbox.messageBytes
-            guard state.unread <= Inbox.unreadBytes else { return 0 }
-            defer { state.held = 0 }
-            return state.held
+            return (message, state.unread <= Inbox.unreadBytes ? exchange(&state.held, with: 0) : 0)
         }
         if count > 0 { release(count) }
+        return message
+    }
+
+    /// Waits for the next message, or returns `nil` at the end; there is only one reader at a time.
+    ///
+    /// Cancelling the reader finishes the queue. Swift 6.3 crashes if it inlines this method.
+    @inline(never)
+    func next() async throws -> [UInt8]? {
+        // A cancelled reader goes on, so that the queue ends although the peer keeps sending.
+        if !Task.isCancelled, let message = take() { return message }
+        await withTaskCancellationHandler {
+            await withCheckedContinuation { reader in
+                let isReady = state.withLock { state in
+                    guard state.isEmpty, !state.isFinished else { return true }
+                    precondition(state.reader == nil, "two tasks read the messages of one call")
+                    state.reader = reader
+                    return false
+                }
+                if isReady { reader.resume() }
+            }
+        } onCancel: {
+            finish()
+        }
+        if let message = take() { return message }
+        if let error = state.withLock({ $0.error.take() }) { throw error }
+        // Cancellation must not look like a complete stream.
+        try Task.checkCancellation()
+        return nil
     }
 }

@@ -7,7 +7,6 @@ public struct RPCAsyncSequence<Element: WireMessage>: AsyncSequence, Sendable {
 
     /// Reads the messages one by one.
     public struct AsyncIterator: AsyncIteratorProtocol {
-        fileprivate var messages: AsyncThrowingStream<[UInt8], any Error>.Iterator
         fileprivate let sequence: RPCAsyncSequence
 
         /// Returns the next message, or `nil` once the peer has finished sending.
@@ -17,19 +16,27 @@ public struct RPCAsyncSequence<Element: WireMessage>: AsyncSequence, Sendable {
 
         /// Returns the next message without decoding it.
         package mutating func nextEncoded() async throws -> EncodedMessage<Element>? {
-            guard let bytes = try await messages.next() else {
-                // Cancellation also yields `nil`, and must not look like a complete stream.
-                try Task.checkCancellation()
-                return nil
-            }
-            sequence.inbox.read(bytes)
-            return EncodedMessage(bytes: bytes, limit: sequence.limit)
+            try await sequence.inbox.next().map { EncodedMessage(bytes: $0, limit: sequence.limit) }
         }
+    }
+
+    /// Calls `body` with every message, which is faster than a loop over many small ones.
+    package func forEach(_ body: (Element) -> Void) async throws {
+        var messages = makeAsyncIterator()
+        while let first = try await messages.next() {
+            body(first)
+            while let message = try takeWaiting() { body(message) }
+        }
+    }
+
+    private func takeWaiting() throws -> Element? {
+        guard !Task.isCancelled, let bytes = inbox.take() else { return nil }
+        return try Element(call: bytes, limit: limit)
     }
 
     /// Returns an iterator; the sequence supports only one reader.
     public func makeAsyncIterator() -> AsyncIterator {
-        AsyncIterator(messages: inbox.messages.makeAsyncIterator(), sequence: self)
+        AsyncIterator(sequence: self)
     }
 }
 

@@ -2,18 +2,20 @@
 struct LineBuffer {
     private static let capacity = 32 << 10
 
-    private var text = ""
+    private var bytes: [UInt8] = []
 
-    mutating func add(_ line: String) {
-        text += line
-        text += "\n"
-        if text.utf8.count >= LineBuffer.capacity { flush() }
+    /// Adds a line, or with another `end`, a column of one.
+    mutating func add(_ text: String, endingWith end: Unicode.Scalar = "\n") {
+        var text = text
+        text.withUTF8 { unsafe bytes.append(contentsOf: $0) }
+        bytes.append(UInt8(ascii: end))
+        if end == "\n", bytes.count >= LineBuffer.capacity { flush() }
     }
 
     /// Prints the collected lines.
     mutating func flush() {
-        guard text.unicodeScalars.popLast() != nil else { return }
-        Terminal.out(text)
-        text.removeAll(keepingCapacity: true)
+        guard bytes.popLast() != nil else { return }
+        Terminal.out(String(decoding: bytes, as: UTF8.self))
+        bytes.removeAll(keepingCapacity: true)
     }
 }

@@ -360,7 +360,7 @@ import WireMessages
         #expect(inbox.mayReopenWindow(5))
         inbox.add([])
         #expect(!inbox.mayReopenWindow(7))
-        inbox.read([])
+        #expect(inbox.take() == [])
         #expect(released.withLock { $0 } == 7)
     }
 

@@ -35,7 +35,7 @@ final class CompactionProgress: @unchecked Sendable {
         let (before, latest) = volume.state.withLock { ($0.tally?.complete, $0.counts.lastAppend) }
         guard let before, let copied = copier.builder.digest,
             volume.environment.rebaseRules.isUnchanged(
-                before, copier.expired?.added(to: copied) ?? copied)
+                before, copied + (copier.expired?.digest ?? Digest()))
         else {
             throw .invalid(
                 "volume \(volume.id): the fingerprints of its copy differ, so it is unchanged; try again"
@@ -121,10 +121,7 @@ struct CompactionCopier {
         var time: UInt64 = 0
         var isDamaged = false
         do throws(NeedleError) {
-            let needle =
-                if let bytes { try source.decode(bytes, key, entry) } else {
-                    try source.read(key, entry)
-                }
+            let needle = try source.read(key, entry, loaded: bytes)
             // Verify the append time, by the record's metadata checksum (seal) or by the index. A
             // corrupt time could expire the needle, or push later append times into the future.
             guard needle.isSealed || matchesIndex(needle, entry) else {

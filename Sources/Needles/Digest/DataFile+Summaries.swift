@@ -66,15 +66,38 @@ extension DataFile {
         return RecordSummary(fingerprint: fingerprint, stamp: frame.appendedAt)
     }
 
+    /// Computes the summary of a scanned file whose `fields` are laid out in `bytes`.
+    @inline(__always)
+    func summary(
+        of record: ScannedRecord, dataLength: UInt64, _ fields: FieldLayout, in bytes: RawSpan
+    ) -> RecordSummary {
+        let input = FingerprintInput(
+            key: record.header.id, cookie: record.header.cookie, length: dataLength,
+            checksum: record.dataChecksum, flags: fields.flags, ttl: hashedTTL(fields.ttl),
+            lastModified: fields.lastModified)
+        let fingerprint = input.fingerprint {
+            $0.add(text: bytes.extracting(fields.name?.range ?? 0..<0))
+            $0.add(text: bytes.extracting(fields.mime?.range ?? 0..<0))
+            $0.add(text: bytes.extracting(fields.pairs?.range ?? 0..<0))
+        }
+        return RecordSummary(fingerprint: fingerprint, stamp: record.appendedAt)
+    }
+
+    /// Returns the volume's TTL for a record without one.
+    ///
+    /// The record would inherit that TTL when copied to another replica, and both must have the
+    /// same fingerprint.
+    private func hashedTTL(_ own: TimeToLive) -> TimeToLive {
+        own.isNone && version >= 2 ? superBlock.ttl : own
+    }
+
+    @inline(__always)
     private func fingerprint(
         _ key: NeedleKey, _ cookie: UInt32, length: UInt64, checksum: UInt32, _ fields: RecordFields
     ) -> UInt64 {
-        // A record without a TTL is hashed with the volume's TTL. The record would inherit that TTL
-        // when copied to another replica, and both must have the same fingerprint.
-        let ttl = fields.ttl.isNone && version >= 2 ? superBlock.ttl : fields.ttl
-        return FingerprintInput(
+        FingerprintInput(
             key: key, cookie: cookie, length: length, checksum: checksum, flags: fields.flags,
-            ttl: ttl, lastModified: fields.lastModified
+            ttl: hashedTTL(fields.ttl), lastModified: fields.lastModified
         ).fingerprint(text: fields)
     }
 
@@ -92,8 +115,7 @@ extension DataFile {
         if entry.size > UInt32(Volume.largeBodyBytes) { forgetVerified(at: entry.offset) }
         var reason = SealFault.text
         do throws(NeedleError) {
-            let needle =
-                if let bytes { try decode(bytes, key, entry) } else { try read(key, entry) }
+            let needle = try read(key, entry, loaded: bytes)
             if !needle.hasZeroedCookie { return .intact(needle) }
         } catch .damaged(_, _, let expected, let found) {
             reason = "\(found) instead of \(expected)"

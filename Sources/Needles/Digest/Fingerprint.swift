@@ -17,25 +17,28 @@ struct Mixer {
     }
 
     /// Adds the length, then each group of up to eight bytes as a big-endian number.
-    ///
-    /// `nil` hashes like an empty collection.
-    mutating func add(text bytes: (some Collection<UInt8>)?) {
-        add(UInt64(bytes?.count ?? 0))
-        guard let bytes else { return }
-        // Iterating over a string's UTF-8 view costs several times as much as over its storage.
-        let isAdded: Void? = bytes.withContiguousStorageIfAvailable { unsafe add(bytes: $0) }
-        if isAdded == nil { add(bytes: bytes) }
+    @inline(__always)
+    mutating func add(text bytes: RawSpan) {
+        add(UInt64(bytes.byteCount))
+        var place = 0
+        while place < bytes.byteCount {
+            let end = min(place + 8, bytes.byteCount)
+            add(bytes.bigEndianNumber(in: place..<end))
+            place = end
+        }
     }
 
-    private mutating func add(bytes: some Sequence<UInt8>) {
-        var (word, filled) = (UInt64(0), 0)
-        for byte in bytes {
-            (word, filled) = (word << 8 | UInt64(byte), filled + 1)
-            guard filled == 8 else { continue }
-            add(word)
-            (word, filled) = (0, 0)
-        }
-        if filled > 0 { add(word) }
+    /// Adds a text; `nil` hashes like an empty one.
+    @inline(__always)
+    mutating func add(text buffer: ByteBuffer?) {
+        guard let buffer else { return add(0) }
+        add(text: buffer.readableBytesSpan)
+    }
+
+    /// Adds a text; `nil` hashes like an empty one.
+    mutating func add(text string: String?) {
+        guard var string else { return add(0) }
+        string.withUTF8 { add(text: unsafe UnsafeRawBufferPointer($0).bytes) }
     }
 }
 
@@ -57,9 +60,13 @@ struct FingerprintInput {
     var lastModified: UInt64?
 
     /// The fingerprint of a file without name, content type and pairs.
-    var bareFingerprint: UInt64 { fingerprint(name: [UInt8]?.none, mime: nil, pairs: nil) }
+    var bareFingerprint: UInt64 { fingerprint(addingTexts: Self.addEmptyTexts) }
 
-    func fingerprint<Text: Collection<UInt8>>(name: Text?, mime: Text?, pairs: Text?) -> UInt64 {
+    private static func addEmptyTexts(to mixer: inout Mixer) { for _ in 0..<3 { mixer.add(0) } }
+
+    /// Returns the fingerprint; `addTexts` adds the name, the content type and the pairs.
+    @inline(__always)
+    func fingerprint(addingTexts addTexts: (inout Mixer) -> Void) -> UInt64 {
         // An empty file is stored without metadata, so only its key and cookie affect the hash.
         let isEmpty = length == 0
         let kind = flags.intersection([.compressed, .chunkManifest]).rawValue
@@ -70,9 +77,7 @@ struct FingerprintInput {
         mixer.add(isEmpty ? 0 : ttl.seconds)
         // A record stores only five bytes of the last-modified time.
         mixer.add(isEmpty || ttl.isNone ? 0 : (lastModified ?? 0) & (1 << 40 - 1))
-        mixer.add(text: isEmpty ? nil : name)
-        mixer.add(text: isEmpty ? nil : mime)
-        mixer.add(text: isEmpty ? nil : pairs)
+        if isEmpty { Self.addEmptyTexts(to: &mixer) } else { addTexts(&mixer) }
         return mixer.value == 0 || mixer.value == KeyState.unknownFingerprint ? 1 : mixer.value
     }
 }
@@ -95,9 +100,11 @@ extension Volume {
         input.ttl = content.ttl.isNone ? volumeTTL : content.ttl
         input.lastModified = content.lastModified ?? (content.verbatim == nil ? second : nil)
         if let stored = content.verbatim?.fields { return input.fingerprint(text: stored) }
-        return input.fingerprint(
-            name: content.storedName?.utf8, mime: content.storedMime?.utf8,
-            pairs: content.storedPairs?.utf8)
+        return input.fingerprint {
+            $0.add(text: content.storedName)
+            $0.add(text: content.storedMime)
+            $0.add(text: content.storedPairs)
+        }
     }
 
     /// Returns the fingerprint that `content` will have in this volume, using the volume's own TTL
@@ -121,10 +128,13 @@ extension Volume {
 
 extension FingerprintInput {
     /// The fingerprint of a file with the name, content type and pairs of `fields`.
+    @inline(__always)
     func fingerprint(text fields: RecordFields) -> UInt64 {
-        fingerprint(
-            name: fields.name?.readableBytesView, mime: fields.mime?.readableBytesView,
-            pairs: fields.pairs?.readableBytesView)
+        fingerprint {
+            $0.add(text: fields.name)
+            $0.add(text: fields.mime)
+            $0.add(text: fields.pairs)
+        }
     }
 }
 
@@ -136,7 +146,7 @@ extension StoredNeedle {
     package var metadataDigest: UInt64 {
         var mixer = Mixer()
         mixer.add((isCompressed ? 1 : 0) | (isChunkManifest ? 2 : 0))
-        for text in [name, mime, pairs] { mixer.add(text: text?.readableBytesView) }
+        for text in [name, mime, pairs] { mixer.add(text: text) }
         return max(1, mixer.value)
     }
 }

@@ -61,13 +61,9 @@ struct Digest: Equatable {
     ///
     /// Returns `nil` if an entry lacks the ``RecordSummary`` that holds its fingerprint.
     func replacing(_ key: NeedleKey, _ old: IndexEntry?, with new: IndexEntry) -> Digest? {
-        guard let added = KeyState(key, new) else { return nil }
-        var next = Digest(sum: sum &+ added.digestTerm, files: files &+ (new.isDeleted ? 0 : 1))
-        guard let old, !old.isDeleted else { return next }
-        guard let removed = KeyState(key, old) else { return nil }
-        next.sum &-= removed.digestTerm
-        next.files &-= 1
-        return next
+        let isOldKnown = old.map { $0.isDeleted || $0.summary != nil } ?? true
+        guard new.summary != nil, isOldKnown else { return nil }
+        return self - Digest(key, old) + Digest(key, new)
     }
 }
 

@@ -75,10 +75,9 @@ extension NeedleIndex {
         }
         guard isNeeded else { return }
         var sections: [SectionDigest] = []
-        var (first, digest, next) = (NeedleKey.min, Digest(), NeedleKey?.some(0))
-        while let start = next {
+        var (first, digest, pages) = (NeedleKey.min, Digest(), KeyPages())
+        while let page = try pages.next(summarizedPage) {
             if isOver() { return }
-            let page = try summarizedPage(start...NeedleKey.max, limit: IndexPages.pageSize)
             for (key, entry) in page {
                 digest = digest + Digest(key, entry)
                 guard SectionRows.endsSection(key), (first..<NeedleKey.max).contains(key) else {
@@ -87,8 +86,6 @@ extension NeedleIndex {
                 sections.append(SectionDigest(keys: first...key, digest: digest))
                 (first, digest) = (key + 1, Digest())
             }
-            let last = page.count < IndexPages.pageSize ? .max : page[page.count - 1].key
-            next = last == .max ? nil : last + 1
         }
         sections.append(SectionDigest(keys: first...NeedleKey.max, digest: digest))
         defer {

@@ -61,12 +61,19 @@ extension Volume {
     func summarizedPage(
         _ keys: ClosedRange<NeedleKey>, limit: Int
     ) throws(NeedleError) -> (generation: Generation, entries: [KeyedEntry]) {
+        try page(keys, limit: limit, withSummaries: true)
+    }
+
+    /// Like ``summarizedPage(_:limit:)``, but reads the stored summaries only if asked to.
+    func page(_ keys: ClosedRange<NeedleKey>, limit: Int, withSummaries: Bool) throws(NeedleError)
+        -> (generation: Generation, entries: [KeyedEntry])
+    {
         // Read memory first, so that no entry is missed while a checkpoint moves it to the index.
         let (generation, recent, flushing, isClosed) = state.withLock {
             ($0.generation, $0.recent, $0.flushing, $0.isClosed)
         }
         if isClosed { throw .closed(id) }
-        let indexed = try generation.index.summarizedPage(keys, limit: limit)
+        let indexed = try generation.index.page(keys, limit: limit, withSummaries: withSummaries)
         let last = indexed.count == limit ? indexed[limit - 1].key : keys.upperBound
         let covered = keys.lowerBound...last
         var newer = recent.entries.filter { covered.contains($0.key) }
@@ -76,6 +83,7 @@ extension Volume {
         guard !newer.isEmpty else { return (generation, indexed) }
         newer.sort { $0.key < $1.key }
         var merged: [KeyedEntry] = []
+        merged.reserveCapacity(indexed.count + min(newer.count, limit))
         var rest = indexed[...]
         for change in newer.prefix(limit) {
             while let older = rest.first, older.key <= change.key {

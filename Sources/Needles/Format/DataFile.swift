@@ -79,11 +79,13 @@ final class DataFile: Sendable {
     /// Reads and verifies a needle.
     ///
     /// Blocks. The data of a large needle stays in the file unless `inMemory` is true. If that data
-    /// later fails verification, the needle is added to the damage list of `owner`.
+    /// later fails verification, the needle is added to the damage list of `owner`. `loaded` is the
+    /// whole record, if the caller has read it.
     func read(
-        _ id: NeedleKey, _ entry: IndexEntry, inMemory: Bool = false, streamsBase: Bool = false,
-        for owner: Volume? = nil
+        _ id: NeedleKey, _ entry: IndexEntry, loaded: ByteBuffer? = nil, inMemory: Bool = false,
+        streamsBase: Bool = false, for owner: Volume? = nil
     ) throws(NeedleError) -> StoredNeedle {
+        if let loaded { return try decode(loaded, id, entry) }
         if entry.size > UInt32(Volume.largeBodyBytes), version > 1, !inMemory,
             !isInBase(entry) || streamsBase || entry.size > DataFile.wholeBaseRecordBytes,
             let needle = try readLarge(id, entry, mayBlock: true, for: owner)

@@ -24,40 +24,22 @@ struct RecordFields {
         (lastModified, ttl) = (needle.lastModified, needle.ttl)
     }
 
-    /// Reads the fields in `buffer`, which begins with the flags and ends with the last field.
-    ///
-    /// A field for which no bytes remain is treated as absent. Returns `nil` if a field is
-    /// truncated, which is corruption (`docs/reference/format.md`, records).
-    init?(_ buffer: ByteBuffer) {
-        var buffer = buffer
-        let start = buffer.readerIndex
-        guard let raw = buffer.readInteger(as: UInt8.self) else { return }
-        flags = Record.Flags(rawValue: raw)
-        if flags.contains(.name), let count = buffer.readInteger(as: UInt8.self) {
-            guard let slice = buffer.readSlice(length: Int(count)) else { return nil }
-            name = slice
-        }
-        if flags.contains(.mime), let count = buffer.readInteger(as: UInt8.self) {
-            guard let slice = buffer.readSlice(length: Int(count)) else { return nil }
-            mime = slice
-        }
-        if flags.contains(.lastModified), buffer.readableBytes > 0 {
-            guard let high = buffer.readInteger(as: UInt8.self),
-                let low = buffer.readInteger(as: UInt32.self)
-            else { return nil }
-            lastModified = UInt64(high) << 32 | UInt64(low)
-        }
-        if flags.contains(.ttl), buffer.readableBytes > 0 {
-            guard let (count, unit) = buffer.readMultipleIntegers(as: (UInt8, UInt8).self) else {
-                return nil
-            }
-            ttl = TimeToLive(stored: count, unit)
-        }
-        if flags.contains(.pairs), let count = buffer.readInteger(as: UInt16.self) {
-            guard let slice = buffer.readSlice(length: Int(count)) else { return nil }
-            pairs = slice
-        }
-        length = buffer.readerIndex - start
+    /// Reads the fields in `buffer`, or returns `nil` if one is truncated; see ``FieldLayout``.
+    @inline(__always)
+    init?(_ buffer: borrowing ByteBuffer) {
+        guard let layout = FieldLayout(buffer.readableBytesSpan) else { return nil }
+        (flags, lastModified, ttl) = (layout.flags, layout.lastModified, layout.ttl)
+        length = layout.length
+        name = buffer.slice(layout.name)
+        mime = buffer.slice(layout.mime)
+        pairs = buffer.slice(layout.pairs)
+    }
+}
+
+extension ByteBuffer {
+    @inline(__always)
+    fileprivate func slice(_ text: FieldLayout.Text?) -> ByteBuffer? {
+        text.flatMap { getSlice(at: readerIndex + Int($0.start), length: Int($0.count)) }
     }
 }
 
@@ -74,7 +56,8 @@ extension StoredNeedle {
     ///
     /// `record` holds exactly the record at `offset`. `id` and `size` are the values in the index.
     init(
-        record: ByteBuffer, volume: VolumeID, version: UInt8, offset: UInt64, id: NeedleKey,
+        record: borrowing ByteBuffer, volume: VolumeID, version: UInt8, offset: UInt64,
+        id: NeedleKey,
         size: UInt32
     ) throws(NeedleError) {
         let start = record.readerIndex
@@ -96,9 +79,10 @@ extension StoredNeedle {
         guard let stored = record.getInteger(at: footer, as: UInt32.self),
             record.readableBytes >= RecordHeader.length + Int(size) + Record.footerLength(version)
         else {
+            let length = record.readableBytes
             throw .damaged(
                 volume, offset: offset, expected: "needle \(hex(id)) of size \(size)",
-                found: "the end of the file after \(record.readableBytes) bytes")
+                found: "the end of the file after \(length) bytes")
         }
         let time = version == 3 ? record.getInteger(at: footer + 4, as: UInt64.self) ?? 0 : 0
         let (data, fields) = try StoredNeedle.split(
@@ -128,6 +112,7 @@ extension StoredNeedle {
             seal: seal)
     }
 
+    @inline(__always)
     init(
         header: RecordHeader, body: Body, fields: RecordFields, checksum: UInt32,
         appendedAt: UInt64, seal: SealFault.Check = .unknown
@@ -161,6 +146,7 @@ extension StoredNeedle {
     }
 
     /// Splits a record, which must include its header, into data and fields.
+    @inline(__always)
     static func split(
         _ record: ByteBuffer, volume: VolumeID, version: UInt8, offset: UInt64, size: UInt32
     ) throws(NeedleError) -> (ByteBuffer, RecordFields) {
@@ -205,13 +191,24 @@ extension StoredNeedle {
     }
 
     /// The last Unix second in which the needle is served, or `nil` if it does not expire.
-    ///
-    /// The TTL counts from the append time, unless `expiresFromLastModified` is set. Rounding to
-    /// seconds never makes a needle expire early. The format specifies that a needle without a
-    /// last-modified time never expires.
     var lastSecond: UInt64? {
+        Record.lastSecond(
+            ttl: ttl, lastModified: lastModified, fromLastModified: expiresFromLastModified,
+            appendedAt: appendedAtNanoseconds)
+    }
+}
+
+extension Record {
+    /// Returns the last Unix second in which a file is served, or `nil` if it does not expire.
+    ///
+    /// The TTL counts from the append time, unless `fromLastModified` is set. Rounding to seconds
+    /// never makes a needle expire early. The format specifies that a needle without a
+    /// last-modified time never expires.
+    static func lastSecond(
+        ttl: TimeToLive, lastModified: UInt64?, fromLastModified: Bool, appendedAt: UInt64
+    ) -> UInt64? {
         guard !ttl.isNone, let lastModified else { return nil }
-        if expiresFromLastModified { return lastModified + Record.storingDelay + ttl.seconds }
-        return appendedAtNanoseconds / 1_000_000_000 + ttl.seconds
+        if fromLastModified { return lastModified + storingDelay + ttl.seconds }
+        return appendedAt / 1_000_000_000 + ttl.seconds
     }
 }

@@ -12,7 +12,7 @@ struct RecordHeader: Equatable {
     var size: UInt32
 
     /// Decodes 16 bytes at `index`; `nil` when there are fewer.
-    init?(_ buffer: ByteBuffer, at index: Int) {
+    init?(_ buffer: borrowing ByteBuffer, at index: Int) {
         guard let cookie = buffer.getInteger(at: index, as: UInt32.self),
             let id = buffer.getInteger(at: index + 4, as: UInt64.self),
             let size = buffer.getInteger(at: index + 12, as: UInt32.self)

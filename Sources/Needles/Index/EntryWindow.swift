@@ -29,16 +29,8 @@ struct EntryWindow {
     }
 
     private mutating func find(_ key: NeedleKey) -> IndexEntry? {
-        var place = next
-        if place >= entries.count || entries[place].key != key {
-            var high = entries.count
-            place = 0
-            while place < high {
-                let middle = (place + high) / 2
-                if entries[middle].key < key { place = middle + 1 } else { high = middle }
-            }
-            guard place < entries.count, entries[place].key == key else { return nil }
-        }
+        let isNext = next < entries.count && entries[next].key == key
+        guard let place = isNext ? next : entries.place(of: key) else { return nil }
         (next, hits, misses) = (place + 1, hits + 1, 0)
         return entries[place].entry
     }

@@ -57,12 +57,18 @@ struct EntryWriter {
     {
         try transaction.reading.withCursor(in: index.entries) { entries throws(LMDBError) in
             try transaction.reading.withCursor(in: index.meta) { meta throws(LMDBError) in
+                let lastRow = MetaRow.decode(try meta.last(), SummaryRows.letter)?.key
+                var isPositioned = false
                 for (key, entry) in summarized {
-                    guard let row = SummaryRows.row(key, entry),
-                        var old = try Self.entry(of: key, entries), old.isSameRecord(as: entry)
+                    let found = try Self.entry(of: key, entries, mayBeNext: isPositioned)
+                    isPositioned = found != nil
+                    guard let row = SummaryRows.row(key, entry), var old = found,
+                        old.isSameRecord(as: entry)
                     else { continue }
-                    var rows = SummaryRows()
-                    old.summary = try rows.summary(key, old, meta)
+                    if key <= lastRow ?? .max {
+                        var rows = SummaryRows()
+                        old.summary = try rows.summary(key, old, meta)
+                    }
                     try row.put(transaction, near: meta)
                     try sections?.replace(key, old, with: entry, isLast: false, transaction)
                 }
@@ -90,9 +96,14 @@ struct EntryWriter {
         return key + 1
     }
 
-    private static func entry(of key: NeedleKey, _ entries: borrowing Cursor) throws(LMDBError)
-        -> IndexEntry?
+    private static func entry(of key: NeedleKey, _ entries: borrowing Cursor, mayBeNext: Bool)
+        throws(LMDBError) -> IndexEntry?
     {
+        if mayBeNext, let record = try entries.next(), let next = try NeedleIndex.verified(record),
+            next.key == key
+        {
+            return next.entry
+        }
         guard let record = try entries.seek(atOrAfter: key),
             let found = try NeedleIndex.verified(record), found.key == key
         else { return nil }

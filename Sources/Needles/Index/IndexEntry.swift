@@ -70,6 +70,19 @@ struct IndexEntry: Equatable {
     }
 }
 
+extension [KeyedEntry] {
+    /// Returns the position of a key among entries that are sorted by key.
+    func place(of key: NeedleKey) -> Int? {
+        guard !isEmpty, key >= self[0].key, key <= self[count - 1].key else { return nil }
+        var (low, high) = (0, count - 1)
+        while low < high {
+            let middle = (low + high) / 2
+            if self[middle].key < key { low = middle + 1 } else { high = middle }
+        }
+        return self[low].key == key ? low : nil
+    }
+}
+
 extension [NeedleKey: IndexEntry] {
     /// The entries sorted by key.
     var ascending: [(key: NeedleKey, entry: IndexEntry)] {

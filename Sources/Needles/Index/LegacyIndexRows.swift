@@ -54,7 +54,9 @@ public struct LegacyIndexRows: Sendable {
         if place > 0, let header = try generation.data.header(at: place) {
             var entry = newer[header.id]
             if entry == nil { entry = try generation.index.lookup(header.id) }
-            if let entry { last = LegacyIndexRows.rows(header.id, entry) }
+            if let (write, delete) = entry.map({ LegacyIndexRows.rows(header.id, $0) }) {
+                last = [write, delete].compactMap(\.self)
+            }
             if entry?.offset != place, entry?.isDeleted ?? true {
                 // The last record is a tombstone, so the last `.idx` entry must point to it.
                 if last.count == 2 { last.removeLast() }
@@ -67,9 +69,13 @@ public struct LegacyIndexRows: Sendable {
         if last.count == 2 { forget(last[0]) }
     }
 
-    private static func rows(_ key: NeedleKey, _ entry: IndexEntry) -> [LegacyIndex.Row] {
-        let row = LegacyIndex.Row(key: key, offset: entry.offset, size: Int32(entry.size))
-        return entry.isDeleted ? [row, .init(key: key, offset: entry.offset, size: -1)] : [row]
+    private static func rows(_ key: NeedleKey, _ entry: IndexEntry)
+        -> (write: LegacyIndex.Row, delete: LegacyIndex.Row?)
+    {
+        (
+            .init(key: key, offset: entry.offset, size: Int32(entry.size)),
+            entry.isDeleted ? .init(key: key, offset: entry.offset, size: -1) : nil
+        )
     }
 
     /// Whether the volume has changed since the export began.
@@ -141,11 +147,11 @@ public struct LegacyIndexRows: Sendable {
         _ key: NeedleKey, _ entry: IndexEntry, to buffer: inout ByteBuffer
     ) {
         guard key != last.first?.key else { return }
-        let row = LegacyIndex.Row(key: key, offset: entry.offset, size: Int32(entry.size))
-        LegacyIndex.append(row, width: width, to: &buffer)
-        guard entry.isDeleted else { return }
-        LegacyIndex.append(.init(key: key, offset: row.offset, size: -1), width: width, to: &buffer)
-        forget(row)
+        let (write, delete) = LegacyIndexRows.rows(key, entry)
+        LegacyIndex.append(write, width: width, to: &buffer)
+        guard let delete else { return }
+        LegacyIndex.append(delete, width: width, to: &buffer)
+        forget(write)
     }
 
     /// Subtracts a deleted needle from `forgotten`, because it has real entries and needs no

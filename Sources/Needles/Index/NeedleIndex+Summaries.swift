@@ -23,23 +23,33 @@ extension NeedleIndex {
     func summarizedPage(
         _ keys: ClosedRange<NeedleKey>, limit: Int
     ) throws(NeedleError) -> [KeyedEntry] {
+        try page(keys, limit: limit, withSummaries: true)
+    }
+
+    /// Returns up to `limit` entries of a range in key order; their summaries double the cost.
+    func page(_ keys: ClosedRange<NeedleKey>, limit: Int, withSummaries: Bool) throws(NeedleError)
+        -> [KeyedEntry]
+    {
         var (found, damaged) = try attempt { () throws(LMDBError) in
             try environment.read { transaction throws(LMDBError) in
-                try storedPage(keys, limit: limit, transaction)
+                try storedPage(keys, limit: limit, withSummaries: withSummaries, transaction)
             }
         }
         if let damaged {
             throw .index(volume, "the entry of needle \(hex(damaged)) in \(path) is damaged")
         }
-        addUnsavedSummaries(to: &found)
+        if withSummaries { addUnsavedSummaries(to: &found) }
         return found
     }
 
     /// Returns entries with their stored summaries, and the key of a damaged one that ends them.
     func storedPage(
-        _ keys: ClosedRange<NeedleKey>, limit: Int, _ transaction: borrowing ReadTransaction
+        _ keys: ClosedRange<NeedleKey>, limit: Int, withSummaries: Bool = true,
+        _ transaction: borrowing ReadTransaction
     ) throws(LMDBError) -> (entries: [KeyedEntry], damaged: NeedleKey?) {
         var found: [KeyedEntry] = []
+        // Growing a long page step by step would copy it twice, and fault in fresh memory.
+        if keys.upperBound == .max { found.reserveCapacity(min(limit, NeedleIndex.buildBatch)) }
         let damaged = try transaction.withCursor(in: entries) {
             (cursor) throws(LMDBError) -> NeedleKey? in
             var least = keys.lowerBound
@@ -56,7 +66,7 @@ extension NeedleIndex {
             }
             return nil
         }
-        try addStoredSummaries(to: &found, transaction)
+        if withSummaries { try addStoredSummaries(to: &found, transaction) }
         return (found, damaged)
     }
 
@@ -175,7 +185,7 @@ extension NeedleIndex {
         var mixer = Mixer()
         mixer.add(digest.sum)
         mixer.add(digest.files)
-        mixer.add(text: try transaction.value(for: 0, in: meta))
+        mixer.add(text: try transaction.value(for: 0, in: meta).map { ByteBuffer(bytes: $0) })
         return mixer.value
     }
 

@@ -3,14 +3,16 @@ internal import Model
 /// An insertion-ordered hash map of the entries that are not in the index yet.
 ///
 /// Compared with `Dictionary`, an insert touches one cold cache line instead of three, and the
-/// entries are nearly sorted for the next checkpoint.
+/// entries are nearly sorted for the next checkpoint. While the keys ascend, as in most passes over
+/// a volume, the map needs no hash table at all.
 struct RecentMap: Sendable {
     /// One entry per key, in insertion order.
     private(set) var entries: [(key: NeedleKey, entry: IndexEntry)] = []
     /// An open-addressing table of 1-based indexes into `entries`, with 0 for a free slot.
     ///
     /// Its size is a power of two and its load at most 3/4. The unused high bits of a slot hold a
-    /// tag from the key's hash, so that probing rarely reads the entries of other keys.
+    /// tag from the key's hash, so that probing rarely reads the entries of other keys. It is empty
+    /// as long as `entries` is sorted.
     private var slots: [UInt32] = []
     private var expected = 0
     /// Randomizes the hash, because clients choose keys and could otherwise force collisions.
@@ -20,10 +22,7 @@ struct RecentMap: Sendable {
 
     /// The entries sorted by key.
     var ascending: [(key: NeedleKey, entry: IndexEntry)] {
-        let isSorted = entries.indices.dropFirst().allSatisfy {
-            entries[$0 - 1].key < entries[$0].key
-        }
-        return isSorted ? entries : entries.sorted { $0.key < $1.key }
+        slots.isEmpty ? entries : entries.sorted { $0.key < $1.key }
     }
 
     /// An empty map that reserves capacity for this map's count on its first insert.
@@ -34,10 +33,14 @@ struct RecentMap: Sendable {
     }
 
     subscript(key: NeedleKey) -> IndexEntry? {
-        slots.isEmpty ? nil : find(key).place.map { entries[$0].entry }
+        (slots.isEmpty ? entries.place(of: key) : find(key).place).map { entries[$0].entry }
     }
 
     mutating func set(_ key: NeedleKey, _ entry: IndexEntry) {
+        if entries.isEmpty { entries.reserveCapacity(expected + expected / 8) }
+        if slots.isEmpty, entries.isEmpty || entries[count - 1].key < key {
+            return entries.append((key, entry))
+        }
         if 4 * count >= 3 * slots.count { grow() }
         let (slot, tag, place) = find(key)
         if let place {
@@ -68,9 +71,8 @@ struct RecentMap: Sendable {
 
     private mutating func grow() {
         var size = max(8, 4 * slots.count)
-        while 3 * size < 4 * expected { size *= 2 }
+        while 3 * size <= 4 * max(expected, count) { size *= 2 }
         slots = Array(repeating: 0, count: size)
-        entries.reserveCapacity(expected + expected / 8)
         for place in entries.indices {
             let (slot, tag, _) = find(entries[place].key)
             slots[slot] = tag | UInt32(place + 1)

@@ -7,19 +7,30 @@ internal import Model
 struct SummaryRows {
     static let letter = UInt8(ascii: "f")
 
-    /// Whether the cursor is at the row of the key that was read last.
-    private var isInStep = false
+    /// The key that was read last, and the row at the cursor, which is the first at or after it.
+    private var position: (key: NeedleKey, row: MetaRow?)?
 
-    /// Returns the stored summary of an entry, if it is valid.
+    /// Returns the stored summary of an entry, if it is valid; the cursor must not move meanwhile.
     mutating func summary(_ key: NeedleKey, _ entry: IndexEntry, _ cursor: borrowing Cursor)
         throws(LMDBError) -> RecordSummary?
     {
-        var row = isInStep ? MetaRow.decode(try cursor.next(), Self.letter) : nil
-        if row?.key != key { row = try MetaRow.seek(Self.letter, key, with: cursor) }
-        isInStep = row?.key == key
-        guard isInStep, let row else { return nil }
+        let found = try row(atOrAfter: key, cursor)
+        position = (key, found)
+        guard let row = found, row.key == key else { return nil }
         let summary = RecordSummary(fingerprint: row.words.0, stamp: row.words.1)
         return row.check == Self.check(key, entry, summary) ? summary : nil
+    }
+
+    private func row(atOrAfter key: NeedleKey, _ cursor: borrowing Cursor) throws(LMDBError)
+        -> MetaRow?
+    {
+        if let (last, row) = position, last < key {
+            // An index without summaries would otherwise cost a search for each key.
+            guard let row, row.key < key else { return row }
+            let next = MetaRow.decode(try cursor.next(), Self.letter)
+            if next?.key == key { return next }
+        }
+        return try MetaRow.seek(Self.letter, key, with: cursor)
     }
 
     /// Returns the row that stores an entry's summary, if it has one.

@@ -19,12 +19,10 @@ struct IndexMirror {
 
     /// Copies every entry; `pace` gets the number of entries of each step.
     func copy(pace: (Int) throws(NeedleError) -> Void) throws(NeedleError) {
-        var first = NeedleKey.min
-        while true {
-            let page = try source.summarizedPage(first...NeedleKey.max, limit: Self.pageSize)
+        var pages = KeyPages(size: Self.pageSize)
+        while let page = try pages.next(source.summarizedPage) {
             try target.commit(page, nil)
-            guard page.count == Self.pageSize, let last = page.last?.key, last < .max else { break }
-            first = last + 1
+            guard page.count == Self.pageSize else { break }
             try pace(page.count)
             try target.commit(takeChanges(), nil)
         }

@@ -50,16 +50,18 @@ public struct LiveNeedles: Sendable {
             !volume.isIncomplete
         else { throw first.error }
         let ranges = damage.map(\.range)
-        var next = NeedleKey?.some(0)
-        while let key = next {
-            let (current, entries) = try volume.summarizedPage(
-                key...NeedleKey.max, limit: IndexPages.pageSize)
+        func read(_ keys: ClosedRange<NeedleKey>, _ limit: Int) throws(NeedleError) -> [KeyedEntry]
+        {
+            let (current, entries) = try volume.page(keys, limit: limit, withSummaries: false)
             guard current.data === generation.data else { throw first.error }
+            return entries
+        }
+        var pages = KeyPages()
+        while let entries = try pages.next(read) {
             for (_, entry) in entries where !entry.isDeleted && ranges.containsOffset(entry.offset)
             {
                 throw (damage.first { $0.range.contains(entry.offset) } ?? first).error
             }
-            next = entries.last.flatMap { $0.key == .max ? nil : $0.key + 1 }
         }
     }
 
@@ -74,10 +76,8 @@ public struct LiveNeedles: Sendable {
                     "volume \(volume.id) was compacted while its files were read: try again")
             }
             guard entry.offset == record.offset, !entry.isDeleted else { return nil }
-            guard let bytes = cursor.bytes(of: record) else {
-                return try generation.data.read(record.header.id, entry, inMemory: true)
-            }
-            return try generation.data.decode(bytes, record.header.id, entry)
+            return try generation.data.read(
+                record.header.id, entry, loaded: cursor.bytes(of: record), inMemory: true)
         case .damage(let found):
             if damage.count < LiveNeedles.rememberedDamage {
                 damage.append((found.range, found.error(in: volume.id)))

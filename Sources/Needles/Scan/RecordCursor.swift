@@ -143,21 +143,19 @@ struct RecordCursor: Sendable {
         scanner.window.bytes(at: record.offset, count: Int(record.length))
     }
 
-    /// Returns the metadata of the last step's intact file if it is in memory and above suspicion.
-    func frame(of record: ScannedRecord) -> RecordFrame? {
-        let start = RecordHeader.length + 4
-        guard data.version >= 2, record.header.size > Record.emptyFileSize, record.fault == nil,
-            let bytes = bytes(of: record),
-            let length = bytes.getInteger(at: RecordHeader.length, as: UInt32.self).map(Int.init),
-            let rest = bytes.getSlice(
-                at: start + length, length: Int(record.header.size) - 4 - length),
-            let fields = RecordFields(rest)
+    /// Describes the last step's intact file, if it is in memory and above suspicion.
+    func file(_ record: ScannedRecord) -> (summary: RecordSummary, fields: FieldLayout)? {
+        let size = Int(record.header.size)
+        guard data.version >= 2, size > Record.emptyFileSize, record.fault == nil,
+            let index = scanner.window.index(of: record.offset, count: Int(record.length))
         else { return nil }
-        let first = record.offset + UInt64(start)
-        return RecordFrame(
-            header: record.header, data: first..<first + UInt64(length), fields: fields,
-            checksum: record.dataChecksum, appendedAt: record.appendedAt,
-            isSealed: record.seal == .own, isEnvelope: false)
+        let bytes = scanner.window.buffer.readableBytesSpan
+        let start = index + RecordHeader.length
+        let length = Int(bytes.bigEndianNumber(in: start..<start + 4))
+        guard length <= size - 4 else { return nil }
+        let rest = bytes.extracting(start + 4 + length..<start + size)
+        guard let fields = FieldLayout(rest) else { return nil }
+        return (data.summary(of: record, dataLength: UInt64(length), fields, in: rest), fields)
     }
 
     /// Returns the next step in the base of a thin replica, which more records always follow.

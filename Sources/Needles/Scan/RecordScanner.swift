@@ -75,6 +75,7 @@ struct RecordScanner {
     static let rememberedTornRecords = 65_536
 
     let data: DataFile
+    private let version: UInt8
     /// Where the file ends for this scan.
     let end: UInt64
     /// Whether to reject records whose seal shows a torn write.
@@ -92,7 +93,7 @@ struct RecordScanner {
     init(
         _ data: DataFile, from position: UInt64, to end: UInt64, rejectsBrokenSeals: Bool = false
     ) {
-        self.data = data
+        (self.data, version) = (data, data.version)
         self.rejectsBrokenSeals = rejectsBrokenSeals
         self.position = position
         self.end = end
@@ -128,7 +129,7 @@ struct RecordScanner {
         let count = Int(position + UInt64(RecordHeader.length) + UInt64(header.size) - fields)
         guard let index = try load(fields, count),
             let bytes = buffer.getSlice(at: index, length: count),
-            RecordFields(bytes)?.length == count
+            FieldLayout(bytes.readableBytesSpan)?.length == count
         else { return false }
         position += data.length(size: header.size)
         return true
@@ -211,7 +212,7 @@ struct RecordScanner {
             try isRight(offset, header, &checksums),
             case .record(let record) = try examine(offset)
         else { return nil }
-        if data.version == 3 {
+        if version == 3 {
             // Accept a future time if checksum and seal are valid: the clock may have been wrong.
             let isProven = record.seal == .own && record.header.size > 0
             guard isProven || record.appendedAt <= until,
@@ -237,9 +238,10 @@ struct RecordScanner {
         return Record.isRight(stored: stored, for: crc)
     }
 
+    @inline(__always)
     mutating func header(at offset: UInt64) throws(NeedleError) -> RecordHeader? {
         guard let index = try load(offset, RecordHeader.length) else { return nil }
-        return RecordHeader(buffer, at: index)
+        return RecordHeader(window.buffer, at: index)
     }
 
     mutating func examine(_ offset: UInt64) throws(NeedleError) -> Step {
@@ -251,8 +253,8 @@ struct RecordScanner {
                 reason: header.isZero
                     ? "zeros" : "a negative size, \(Int32(bitPattern: header.size))")
         }
-        let length = data.length(size: header.size)
-        let needed = RecordHeader.length + Int(header.size) + Record.footerLength(data.version)
+        let length = Record.length(size: header.size, version: version)
+        let needed = RecordHeader.length + Int(header.size) + Record.footerLength(version)
         guard UInt64(needed) <= end - offset else {
             return .damage(
                 reason: "a record of \(length) bytes, truncated to \(end - offset)")
@@ -264,7 +266,7 @@ struct RecordScanner {
         guard let footer = try footer(offset, header, dataLength) else {
             return .damage(reason: "no footer")
         }
-        guard data.version < 3 || footer.time != 0 else {
+        guard version < 3 || footer.time != 0 else {
             return .damage(reason: "append time 0")
         }
         let crc = header.size > 0 ? try checksum(at: start, length: dataLength) : 0
@@ -273,7 +275,7 @@ struct RecordScanner {
         }
         // Deletes have size 0, so a write whose size field was zeroed looks like a delete. Its data
         // then lies where the append time and seal should be, which makes them invalid.
-        if header.size == 0, data.version == 3, footer.seal != .own,
+        if header.size == 0, version == 3, footer.seal != .own,
             footer.seal == .broken || !isPossible(footer.time),
             try sizeByChecksum(at: offset) != nil
         {
@@ -297,7 +299,7 @@ struct RecordScanner {
         _ record: ScannedRecord, since: UInt64 = 0
     ) throws(NeedleError) -> Bool {
         // Before version 3, a seal cannot be distinguished from SeaweedFS's padding.
-        guard rejectsBrokenSeals, data.version == 3 else { return false }
+        guard rejectsBrokenSeals, version == 3 else { return false }
         let time = record.appendedAt
         // Zeros followed by the end of another record can look like a SeaweedFS delete.
         let isImpossible =
@@ -344,23 +346,23 @@ struct RecordScanner {
     mutating func footer(
         _ offset: UInt64, _ header: RecordHeader, _ dataLength: UInt64
     ) throws(NeedleError) -> Footer? {
-        let headLength = RecordHeader.length + (data.version >= 2 && header.size > 0 ? 4 : 0)
+        let headLength = RecordHeader.length + (version >= 2 && header.size > 0 ? 4 : 0)
         guard let headIndex = try load(offset, headLength) else { return nil }
         var crc = window.checksum(at: headIndex, count: headLength)
         // Checksum the size in `header`, not the size on disk: the caller may have corrected a
         // damaged size field.
         let sizeIndex = RecordHeader.length - 4
-        if buffer.getInteger(at: headIndex + sizeIndex, as: UInt32.self) != header.size,
+        if window.number(at: headIndex + sizeIndex, count: 4) != header.size,
             var head = buffer.getSlice(at: headIndex, length: headLength)
         {
             head.setInteger(header.size, at: sizeIndex)
             crc = CRC32C.checksum(head.readableBytesSpan)
         }
         let fields = RecordHeader.length + Int(header.size) - headLength - Int(dataLength)
-        let covered = fields + Record.footerLength(data.version)
+        let covered = fields + Record.footerLength(version)
         let place = offset + UInt64(headLength) + dataLength
         let room = end - place - UInt64(covered)
-        let width = Record.padding(size: header.size, version: data.version)
+        let width = Record.padding(size: header.size, version: version)
         var padding = Int(min(UInt64(width), room))
         var found = try load(place, covered + padding)
         if found == nil {
@@ -368,21 +370,19 @@ struct RecordScanner {
             padding = 0
             found = try load(place, covered)
         }
-        guard let index = found,
-            let checksum = buffer.getInteger(at: index + fields, as: UInt32.self)
-        else { return nil }
+        guard let index = found else { return nil }
+        let checksum = UInt32(window.number(at: index + fields, count: 4))
         crc = window.checksum(at: index, count: covered, continuing: crc)
-        let time =
-            data.version == 3 ? buffer.getInteger(at: index + fields + 4, as: UInt64.self) ?? 0 : 0
+        let time = version == 3 ? window.number(at: index + fields + 4, count: 8) : 0
         let rest = index + covered
-        let stored = Padding(buffer, at: rest, count: padding)
+        let stored = Padding(bytes: window.number(at: rest, count: padding), count: padding)
         let isDelete =
             header.size == 0
             && stored.begins(with: Record.seal(crc: crc, isDelete: true, room: width))
         // weed never writes a short seal that equals SeaweedFS's padding. Such a match is therefore
         // chance, and must not vouch for a record whose cookie and padding a tear has zeroed.
         let mayMatchByChance =
-            header.cookie == 0 && data.version == 3 && width < 4 && padding == width
+            header.cookie == 0 && version == 3 && width < 4 && padding == width
             && stored.begins(with: header.size)
         let isOwn =
             isDelete
@@ -390,9 +390,8 @@ struct RecordScanner {
                 && stored.begins(with: Record.seal(crc: crc, isDelete: false, room: width))
         let isForeign = !isOwn && stored.begins(with: header.size)
         var fault: SealFault?
-        if !isOwn, data.version == 3, padding >= 4,
-            let seal = buffer.getInteger(at: rest, as: UInt32.self)
-        {
+        if !isOwn, !isForeign, version == 3, padding >= 4 {
+            let seal = UInt32(window.number(at: rest, count: 4))
             let faults = (header.size == 0 ? [~crc, crc] : [crc]).compactMap {
                 SealFault(seal: seal, expected: $0, length: headLength + covered, size: header.size)
             }
@@ -405,32 +404,26 @@ struct RecordScanner {
 
     /// The up to eight bytes that end a record.
     private struct Padding {
-        private var bytes: UInt64 = 0
-        private let count: Int
-
-        init(_ buffer: borrowing ByteBuffer, at index: Int, count: Int) {
-            self.count = count
-            for place in index..<index + count {
-                bytes = bytes << 8 | UInt64(buffer.getInteger(at: place, as: UInt8.self) ?? 0)
-            }
-        }
+        let bytes: UInt64
+        let count: Int
 
         /// Returns whether the bytes are as much as fits of `word`, followed by zeros.
         func begins(with word: UInt32) -> Bool { bytes == (UInt64(word) << 32) >> (64 - 8 * count) }
     }
 
     /// Returns the location of a record's data, or `nil` if its two length fields disagree.
+    @inline(__always)
     mutating func dataRange(
         _ offset: UInt64, _ header: RecordHeader
     ) throws(NeedleError) -> (start: UInt64, length: UInt64)? {
         let start = offset + UInt64(RecordHeader.length)
-        guard data.version >= 2, header.size > 0 else { return (start, UInt64(header.size)) }
+        guard version >= 2, header.size > 0 else { return (start, UInt64(header.size)) }
         guard let index = try load(start, 4),
-            let length = buffer.getInteger(at: index, as: UInt32.self), length > 0,
-            UInt64(length) + 4 < UInt64(header.size),
-            UInt64(header.size) - 4 - UInt64(length) <= UInt64(Record.longestFields)
+            case let length = window.number(at: index, count: 4), length > 0,
+            length + 4 < UInt64(header.size),
+            UInt64(header.size) - 4 - length <= UInt64(Record.longestFields)
         else { return nil }
-        return (start + 4, UInt64(length))
+        return (start + 4, length)
     }
 
     private mutating func checksum(at start: UInt64, length: UInt64) throws(NeedleError) -> UInt32 {
@@ -439,7 +432,10 @@ struct RecordScanner {
         return window.checksum(at: index, count: Int(length))
     }
 
+    @inline(__always)
     mutating func load(_ offset: UInt64, _ count: Int) throws(NeedleError) -> Int? {
-        try window.load(data.file, offset, count, end: end)
+        // Passing the file costs more than the rest, and the window never reaches past `end`.
+        if let index = window.index(of: offset, count: count) { return index }
+        return try window.load(data.file, offset, count, end: end)
     }
 }

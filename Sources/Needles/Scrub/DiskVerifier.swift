@@ -62,10 +62,11 @@ struct DiskVerifier {
             return true
         }
         guard record.fault == nil else { return false }
-        var frame = cursor.frame(of: record)
-        if frame == nil { frame = try view.frame(at: entry.offset) }
-        guard let frame, let summary = try view.summary(of: frame)
-        else { return false }
+        var summary = cursor.file(record)?.summary
+        if summary == nil, let frame = try view.frame(at: entry.offset) {
+            summary = try view.summary(of: frame)
+        }
+        guard let summary else { return false }
         return volume.matchesIndex(record.header.id, entry, in: data, summary)
     }
 

@@ -19,7 +19,7 @@ struct ScrubPass {
         var began: UInt64
     }
 
-    /// The maximum number of pending suspect ranges, and the page size of an index walk.
+    /// The maximum number of pending suspect ranges.
     private static let batchSize = 4096
     /// Limits how often the index is walked, because each walk reads the whole index.
     ///
@@ -150,7 +150,7 @@ struct ScrubPass {
 
     private mutating func verifySuspects() throws(NeedleError) {
         let (ranges, data) = (suspects, verifier.data)
-        try forEachPage { pass, entries throws(NeedleError) in
+        try forEachPage(withSummaries: true) { pass, entries throws(NeedleError) in
             let affected = entries.filter { _, entry in
                 !entry.isDeleted
                     && ranges.overlaps(entry.offset..<entry.offset + data.length(size: entry.size))
@@ -167,15 +167,15 @@ struct ScrubPass {
     private mutating func finish() throws(NeedleError) {
         try verifier.repairSuperBlock()
         var (files, deleted) = (0, [NeedleKey: UInt64]())
-        try forEachPage { pass, entries throws(NeedleError) in
+        try forEachPage(withSummaries: false) { pass, entries throws(NeedleError) in
             let written = pass.volume.state.withLock { $0.end }
             for (key, entry) in entries {
                 if entry.isDeleted {
                     if entry.offset < pass.progress.gapEnd { deleted[key] = entry.offset }
                 } else if entry.offset < pass.end {
                     if !pass.verifier.data.isInBase(entry) { files += 1 }
-                } else if entry.offset >= written, try !pass.verifier.verify(key, entry) {
-                    pass.damagedFiles += 1
+                } else if entry.offset >= written {
+                    try pass.verifyTruncated(key, entry)
                 }
             }
             guard deleted.count >= ScrubPass.searchedTombstones else { return }
@@ -190,24 +190,31 @@ struct ScrubPass {
         try verifySuspects()
     }
 
+    /// Verifies a file that lies beyond the end of the data file; its summary tells if it has expired.
+    private mutating func verifyTruncated(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError)
+    {
+        let summarized = try volume.summarizedEntry(key).flatMap {
+            $0.isSameRecord(as: entry) ? $0 : nil
+        }
+        if try !verifier.verify(key, summarized ?? entry) { damagedFiles += 1 }
+    }
+
     /// Passes the current index entries to `body` in pages.
     ///
     /// Stops if a compaction replaces the file.
     private mutating func forEachPage(
-        _ body: (inout ScrubPass, [KeyedEntry]) throws(NeedleError) -> Void
+        withSummaries: Bool, _ body: (inout ScrubPass, [KeyedEntry]) throws(NeedleError) -> Void
     ) throws(NeedleError) {
-        var next: NeedleKey? = 0
-        while let first = next {
-            let (generation, entries) = try volume.repairingIndex {
-                [volume] () throws(NeedleError) in
-                try volume.summarizedPage(first...NeedleKey.max, limit: ScrubPass.batchSize)
+        let (volume, data) = (volume, verifier.data)
+        func read(_ keys: ClosedRange<NeedleKey>, _ limit: Int) throws(NeedleError) -> [KeyedEntry]
+        {
+            let (generation, entries) = try volume.repairingIndex { () throws(NeedleError) in
+                try volume.page(keys, limit: limit, withSummaries: withSummaries)
             }
-            guard generation.data === verifier.data else { return }
-            try body(&self, entries)
-            next = entries.last.flatMap {
-                entries.count < ScrubPass.batchSize || $0.key == .max ? nil : $0.key + 1
-            }
+            return generation.data === data ? entries : []
         }
+        var pages = KeyPages()
+        while let entries = try pages.next(read) { try body(&self, entries) }
     }
 }
 

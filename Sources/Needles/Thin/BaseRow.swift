@@ -33,8 +33,20 @@ struct BaseRow: Equatable {
         (isChunkManifest, isEmpty) = (needle.isChunkManifest, needle.recordSize == 0)
     }
 
+    /// Creates the row of a scanned file that is not empty.
+    init(_ record: ScannedRecord, _ summary: RecordSummary, _ fields: FieldLayout) {
+        self.init(damaged: record.header, at: record.offset)
+        self.summary = summary
+        expiry =
+            Record.lastSecond(
+                ttl: fields.ttl, lastModified: fields.lastModified,
+                fromLastModified: fields.flags.contains(.expiresFromLastModified),
+                appendedAt: record.appendedAt) ?? 0
+        isChunkManifest = fields.flags.contains(.chunkManifest)
+    }
+
     /// Decodes the row at `index`; returns `nil` if it cannot belong to a base of `baseSize`.
-    init?(_ buffer: ByteBuffer, at index: Int, baseSize: UInt64) {
+    init?(_ buffer: borrowing ByteBuffer, at index: Int, baseSize: UInt64) {
         guard let header = RecordHeader(buffer, at: index), header.isPlausible,
             let offset = buffer.getInteger(at: index + 16, as: UInt64.self),
             let fingerprint = buffer.getInteger(at: index + 24, as: UInt64.self),

@@ -6,6 +6,9 @@ internal import Synchronization
 /// The rows of a base in key order, in checksummed pages that follow a ``ThinHeader``.
 final class BaseTable: Sendable {
     static let rowsPerPage = 64
+    /// The number of pages that a pass over the table reads or writes at a time.
+    static let pagesAtOnce = 64
+    private static let pageBytes = rowsPerPage * BaseRow.length + 4
 
     let file: any DiskFile
     let header: ThinHeader
@@ -52,8 +55,11 @@ final class BaseTable: Sendable {
     /// Passes every row to `body` in key order, and throws if any part of the table is damaged.
     func forEach(_ body: (BaseRow) throws(NeedleError) -> Void) throws(NeedleError) {
         var (previous, checksum) = (NeedleKey?.none, UInt32(0))
+        var pages = ByteBuffer()
         for number in 0..<header.pageCount {
-            let page = try page(number)
+            let place = number % Self.pagesAtOnce
+            if place == 0 { pages = try read(pages: Self.pagesAtOnce, from: number) }
+            let page = try rows(ofPage: number, in: pages, at: place * Self.pageBytes)
             checksum = CRC32C.checksum(page.readableBytesSpan, continuing: checksum)
             for place in stride(from: 0, to: page.readableBytes, by: BaseRow.length) {
                 let row = try row(in: page, at: place)
@@ -76,18 +82,28 @@ final class BaseTable: Sendable {
     }
 
     private func page(_ number: Int) throws(NeedleError) -> ByteBuffer {
-        let first = number * Self.rowsPerPage
-        let count = min(Self.rowsPerPage, Int(header.rowCount) - first) * BaseRow.length
-        let offset = start + UInt64(first * BaseRow.length + 4 * number)
-        let bytes = try readBuffer(file, at: offset, count: count + 4)
-        guard let rows = bytes.getSlice(at: 0, length: count),
-            bytes.getInteger(at: count, as: UInt32.self)
+        try rows(ofPage: number, in: read(pages: 1, from: number), at: 0)
+    }
+
+    private func read(pages: Int, from first: Int) throws(NeedleError) -> ByteBuffer {
+        let skipped = first * Self.pageBytes
+        let count = min(pages * Self.pageBytes, header.pages.count - skipped)
+        return try readBuffer(file, at: start + UInt64(skipped), count: count)
+    }
+
+    private func rows(ofPage number: Int, in bytes: ByteBuffer, at index: Int) throws(NeedleError)
+        -> ByteBuffer
+    {
+        let left = Int(header.rowCount) - number * Self.rowsPerPage
+        let count = min(Self.rowsPerPage, left) * BaseRow.length
+        guard let rows = bytes.getSlice(at: index, length: count),
+            bytes.getInteger(at: index + count, as: UInt32.self)
                 == Self.checksum(rows.readableBytesSpan, page: number, of: header)
         else { throw damage("a wrong checksum in page \(number)") }
         return rows
     }
 
-    private func row(in page: ByteBuffer, at place: Int) throws(NeedleError) -> BaseRow {
+    private func row(in page: borrowing ByteBuffer, at place: Int) throws(NeedleError) -> BaseRow {
         guard let row = BaseRow(page, at: place, baseSize: header.encoding.baseSize) else {
             throw damage("an impossible row")
         }

@@ -24,7 +24,7 @@ struct RebaseRules: Sendable {
 ///
 /// A live file that the target's table has points into the base, and other live files are copied.
 /// Every other key of the table gets a tombstone.
-struct Rebaser {
+final class Rebaser {
     private enum Step {
         /// Copies a live file; the row is the one that it overrides.
         case copy(KeyedEntry, BaseRow?)
@@ -36,6 +36,8 @@ struct Rebaser {
     private static let batchSize = 16_384
     /// The largest unused range of the base that is read to join two reads.
     private static let bridgedBytes: UInt64 = 256 << 10
+    /// The number of copied bytes after which cancellation is checked again.
+    private static let checkedBytes: UInt64 = 16 << 10
 
     private let volume: Volume
     private let request: RebaseRequest
@@ -44,8 +46,11 @@ struct Rebaser {
     private let end: UInt64
     /// The source's data file, with a reader that never gives up a part of the base.
     private let view: DataFile
-    private var superBlock: SuperBlock
-    private var target: (table: BaseTable, base: BaseReader)?
+    private let superBlock: SuperBlock
+    private let target: (table: BaseTable, base: BaseReader)?
+    /// All steps, if ``createFile()`` found so few that the index need not be read again.
+    private var knownSteps: [Step]?
+    private var uncheckedBytes: UInt64 = 0
 
     /// Copies the volume as `request` specifies.
     static func copy(_ volume: Volume, _ request: RebaseRequest) throws(NeedleError)
@@ -58,9 +63,10 @@ struct Rebaser {
     private init(_ volume: Volume, _ request: RebaseRequest) throws(NeedleError) {
         (self.volume, self.request) = (volume, request)
         let data = volume.state.withLock { $0.generation.data }
-        superBlock = data.superBlock
+        var superBlock = data.superBlock
         superBlock.revision &+= 1
         superBlock.extraLength = 0
+        self.superBlock = superBlock
         target = try Self.target(of: request, superBlock, volume, data)
         (source, end) = volume.state.withLock { ($0.generation, $0.end) }
         view =
@@ -121,10 +127,13 @@ struct Rebaser {
 
     private func createFile() throws(NeedleError) -> DataFile {
         var bytes = (target?.table.header.tailStart ?? 0) + Volume.recordOverhead
+        var steps: [Step] = []
         try forEachStep { step in
+            if steps.count <= Self.batchSize { steps.append(step) }
             guard case .copy(let file, _) = step else { return bytes += 3 * view.length(size: 0) }
             bytes += view.length(size: file.entry.size)
         }
+        if steps.count <= Self.batchSize { knownSteps = steps }
         volume.environment.space.makeRoom(for: bytes)
         let file = try Compactor.createTargetFile(superBlock, bytes, for: volume)
         guard let (table, base) = target else {
@@ -144,9 +153,9 @@ struct Rebaser {
         var damagedBytes: UInt64 = 0
         try progress.copier.builder.applyBase()
         try forEachStep { (step) throws(NeedleError) in
-            try request.checkCancellation(of: volume)
             switch step {
             case .delete(let row, let entry):
+                try request.checkCancellation(of: volume)
                 let time = entry?.summary?.stamp ?? 0
                 try progress.copier.delete(row, at: time, isLastVersion: isSame(row, as: entry))
             case .copy(let file, let row):
@@ -164,6 +173,13 @@ struct Rebaser {
         progress.copier.builder.counts.deletedBytes -= min(damagedBytes, garbage)
     }
 
+    /// Checks at intervals only, because a check costs as much as copying a small file.
+    private func checkCancellation(before entry: IndexEntry) throws(NeedleError) {
+        if uncheckedBytes == 0 { try request.checkCancellation(of: volume) }
+        uncheckedBytes += view.length(size: entry.size)
+        if uncheckedBytes >= Self.checkedBytes { uncheckedBytes = 0 }
+    }
+
     /// Returns whether a row is known to be the version of a file that was deleted.
     private func isSame(_ row: BaseRow, as deleted: IndexEntry?) -> Bool {
         guard let deleted, !row.isDamaged, deleted.size == row.header.size else { return false }
@@ -176,7 +192,7 @@ struct Rebaser {
         _ files: inout [KeyedEntry], _ progress: CompactionProgress, now: UInt64
     ) throws(NeedleError) {
         try RecordRuns.forEach(files[...], in: view) { file, bytes throws(NeedleError) in
-            try request.checkCancellation(of: volume)
+            try checkCancellation(before: file.entry)
             try progress.copier.copyLive(file.key, file.entry, loaded: bytes, now: now)
         }
         files = []
@@ -191,13 +207,13 @@ struct Rebaser {
         while let start = rest.first?.entry.offset {
             try request.checkCancellation(of: volume)
             let end = endOfRun(rest)
-            let run = rest.prefix(1) + rest.dropFirst().prefix { $0.entry.offset < end }
+            let run = rest.prefix(max(1, rest.prefix { $0.entry.offset < end }.count))
             rest = rest.dropFirst(run.count)
             // A failure may concern only a neighbour; each record's own read decides.
             let isLoaded = (try? view.thin?.base.load(start..<end)) != nil
             try RecordRuns.forEach(run, in: view, isBaseLoaded: isLoaded) {
                 file, bytes throws(NeedleError) in
-                try request.checkCancellation(of: volume)
+                try checkCancellation(before: file.entry)
                 try copyFromBase(file.key, file.entry, bytes, progress, now: now)
             }
         }
@@ -236,19 +252,24 @@ struct Rebaser {
 
     /// Joins the replica's entries with the target's rows, in key order.
     private func forEachStep(_ body: (Step) throws(NeedleError) -> Void) throws(NeedleError) {
-        var (page, next) = (ArraySlice<KeyedEntry>(), NeedleKey?.some(0))
+        if let knownSteps {
+            for step in knownSteps { try body(step) }
+            return
+        }
+        var pages = KeyPages(size: Self.batchSize)
+        var (page, place) = ([KeyedEntry](), 0)
+        func read(_ keys: ClosedRange<NeedleKey>, _ limit: Int) throws(NeedleError) -> [KeyedEntry]
+        {
+            try request.checkCancellation(of: volume)
+            return try volume.summarizedPage(keys, limit: limit).entries
+        }
         /// Handles the entries below `key`, or all, and returns the entry of `key`.
         func advance(to key: NeedleKey?) throws(NeedleError) -> IndexEntry? {
             while true {
-                if page.isEmpty, let first = next {
-                    try request.checkCancellation(of: volume)
-                    let keys = first...NeedleKey.max
-                    page = try volume.summarizedPage(keys, limit: Self.batchSize).entries[...]
-                    let last = page.count < Self.batchSize ? .max : page[page.count - 1].key
-                    next = last == .max ? nil : last + 1
-                }
-                guard let file = page.first, file.key <= key ?? .max else { return nil }
-                page.removeFirst()
+                if place == page.count { (page, place) = (try pages.next(read) ?? [], 0) }
+                guard place < page.count, case let file = page[place], file.key <= key ?? .max
+                else { return nil }
+                place += 1
                 guard file.entry.summary != nil else { throw volume.resetDigest() }
                 if file.key == key { return file.entry }
                 if !file.entry.isDeleted, file.entry.offset < end { try body(.copy(file, nil)) }
@@ -269,30 +290,5 @@ struct Rebaser {
             }
         }
         _ = try advance(to: nil)
-    }
-}
-
-/// The files that a rebase has dropped, and that the volume's digest still includes.
-struct ExpiredFiles {
-    /// The number of files that are tracked; if another one changes meanwhile, the rebase fails.
-    private static let limit = 1 << 18
-
-    private var terms: [NeedleKey: UInt64] = [:]
-    private var total = Digest()
-
-    mutating func add(_ key: NeedleKey, _ entry: IndexEntry) {
-        let term = KeyState(key, entry)?.digestTerm ?? 0
-        total = Digest(sum: total.sum &+ term, files: total.files + 1)
-        if terms.count < Self.limit { terms[key] = term }
-    }
-
-    /// Notes that a key was written or deleted.
-    mutating func remove(_ key: NeedleKey) {
-        guard let term = terms.removeValue(forKey: key) else { return }
-        total = Digest(sum: total.sum &- term, files: total.files - 1)
-    }
-
-    func added(to digest: Digest) -> Digest {
-        Digest(sum: digest.sum &+ total.sum, files: digest.files + total.files)
     }
 }

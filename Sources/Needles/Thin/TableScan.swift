@@ -93,16 +93,14 @@ struct TableScan {
     private func row(of record: ScannedRecord, _ cursor: borrowing RecordCursor) throws(NeedleError)
         -> BaseRow?
     {
+        if let (summary, fields) = cursor.file(record) { return BaseRow(record, summary, fields) }
         let entry = IndexEntry(offset: record.offset, size: record.header.size)
         // The scan has verified the data. A record that is no longer in memory is read in full only
         // if SeaweedFS may have written it, because its stored checksum may have the legacy form.
-        var frame = cursor.frame(of: record)
-        if frame == nil, record.seal == .own, entry.size > Record.emptyFileSize,
-            Record.padding(size: entry.size, version: data.version) >= 4
-        {
-            frame = try data.frame(at: entry.offset)
-        }
-        if let frame, let needle = StoredNeedle(withoutData: frame),
+        if record.seal == .own, entry.size > Record.emptyFileSize,
+            Record.padding(size: entry.size, version: data.version) >= 4,
+            let frame = try data.frame(at: entry.offset),
+            let needle = StoredNeedle(withoutData: frame),
             let summary = try data.summary(of: frame)
         {
             return BaseRow(needle, entry, summary)
@@ -136,23 +134,27 @@ struct TableScan {
                 }
             }
         }
-        pending = []
+        pending.removeAll(keepingCapacity: true)
     }
 
     private mutating func write(to file: any DiskFile) throws(NeedleError) {
         try flush()
         var (next, offset) = (NeedleKey?.some(0), header.pages.lowerBound)
+        var pages = ByteBuffer()
         while let first = next {
-            var page: ByteBuffer
+            let page: ByteBuffer
             (page, next) = try rows(from: first)
             guard page.readableBytes > 0 else { break }
             let crc = BaseTable.checksum(page.readableBytesSpan, page: header.pageCount, of: header)
             header.tableChecksum = CRC32C.checksum(
                 page.readableBytesSpan, continuing: header.tableChecksum)
             header.rowCount += UInt64(page.readableBytes / BaseRow.length)
-            page.writeInteger(crc)
-            try disk { () throws(DiskError) in try file.write(page.readableBytesSpan, at: offset) }
-            offset += UInt64(page.readableBytes)
+            pages.writeImmutableBuffer(page)
+            pages.writeInteger(crc)
+            guard next == nil || header.pageCount % BaseTable.pagesAtOnce == 0 else { continue }
+            try disk { () throws(DiskError) in try file.write(pages.readableBytesSpan, at: offset) }
+            offset += UInt64(pages.readableBytes)
+            pages.clear()
         }
     }
 
@@ -160,7 +162,8 @@ struct TableScan {
     private func rows(from first: NeedleKey) throws(NeedleError) -> (ByteBuffer, NeedleKey?) {
         try sorter.attempt { () throws(LMDBError) in
             try sorter.environment.read { transaction throws(LMDBError) in
-                var (page, next) = (ByteBuffer(), NeedleKey?.none)
+                var page = ByteBuffer(capacity: BaseTable.rowsPerPage * BaseRow.length)
+                var next: NeedleKey?
                 try transaction.forEach(in: sorter.entries, from: first) {
                     (key, value) throws(LMDBError) in
                     guard page.readableBytes < BaseTable.rowsPerPage * BaseRow.length else {

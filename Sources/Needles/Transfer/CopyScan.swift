@@ -106,8 +106,7 @@ struct CopyScan {
         -> RecordSummary?
     {
         guard !record.isDelete else { return .tombstone(at: record.appendedAt) }
-        guard let frame = cursor.frame(of: record) else { return nil }
-        return try? data.summary(of: frame)
+        return cursor.file(record)?.summary
     }
 
     /// Indexes a damaged file whose seal confirms its key, and leaves out all other damage.

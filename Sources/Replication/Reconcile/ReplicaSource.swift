@@ -68,8 +68,7 @@ struct ReplicaSource {
             from: range.lowerBound, through: range.upperBound, limit: limit)
         var digest = ReplicaDigest()
         for state in states where !state.isDeleted {
-            digest.sum &+= state.digestTerm
-            digest.files += 1
+            digest.add(ReplicaDigest(sum: state.digestTerm, files: 1))
         }
         let last = states.count == limit ? states[limit - 1].key : range.upperBound
         return RangeDigest(keys: range.lowerBound...last, digest: digest)
@@ -168,9 +167,7 @@ struct ReplicaSource {
 
 extension RangeDigest {
     fileprivate init(_ section: SectionDigest) {
-        var digest = ReplicaDigest()
-        (digest.sum, digest.files) = (section.sum, section.files)
-        self.init(keys: section.keys, digest: digest)
+        self.init(keys: section.keys, digest: ReplicaDigest(sum: section.sum, files: section.files))
     }
 }
 

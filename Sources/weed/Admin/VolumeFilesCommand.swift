@@ -61,8 +61,8 @@ extension VolumeAdmin {
                     if format == .json, count > 0 { output.add("]") }
                     output.flush()
                 }
-                func show(_ line: @autoclosure () -> String, _ json: @autoclosure () -> String) {
-                    output.add(format == .json ? (count == 0 ? "[" : ",") + json() : line())
+                func addJSON(_ json: String) {
+                    output.add((count == 0 ? "[" : ",") + json)
                     count += 1
                 }
                 for volume in try await cluster.volumes(named: ids) {
@@ -71,13 +71,16 @@ extension VolumeAdmin {
                         try await cluster.deletedFiles(of: volume.id, on: node, within: seconds) {
                             if seconds > 0, $0.isMisdated == true {
                                 misdated[volume.id, default: 0] += 1
+                            } else if format == .json {
+                                addJSON($0.json)
                             } else {
-                                show($0.line, $0.json)
+                                output.add($0.line)
                             }
                         }
                     } else {
                         try await cluster.files(of: volume.id, on: node) {
-                            show(Files.line($0), Files.json($0))
+                            if format == .json { return addJSON(Files.json($0)) }
+                            Files.addLine($0, to: &output)
                         }
                     }
                 }
@@ -92,12 +95,15 @@ extension VolumeAdmin {
         }
 
         private static func id(_ file: VolumeServerPb_ReadAllNeedlesResponse) -> String {
-            "\(FileID(volume: file.volumeID, key: file.needleID, cookie: file.cookie))"
+            FileID(volume: file.volumeID, key: file.needleID, cookie: file.cookie).description
         }
 
-        private static func line(_ file: VolumeServerPb_ReadAllNeedlesResponse) -> String {
-            let name = Terminal.line(String(decoding: file.name, as: UTF8.self))
-            return "\(id(file))\t\(file.fileSize)\t\(name)"
+        private static func addLine(
+            _ file: VolumeServerPb_ReadAllNeedlesResponse, to output: inout LineBuffer
+        ) {
+            output.add(id(file), endingWith: "\t")
+            output.add(String(file.fileSize), endingWith: "\t")
+            output.add(Terminal.line(String(decoding: file.name, as: UTF8.self)))
         }
 
         private static func json(_ file: VolumeServerPb_ReadAllNeedlesResponse) -> String {
@@ -129,7 +135,7 @@ extension AdminSession {
                         $0.withoutData = true
                     }
                 ) { files in
-                    for try await file in files { body(file) }
+                    try await files.forEach(body)
                 }
             }
         } catch {
