@@ -1,3 +1,4 @@
+import Platform
 import Raft
 import Synchronization
 
@@ -6,5 +7,5 @@ final class PeerWatch: Sendable {
     let issues = Mutex<[PeerIssue]>([])
     /// Called when this node stops in order to join another cluster; see
     /// ``RaftNode/onDeparture(_:)``.
-    let depart = Mutex<(@Sendable (Departure) -> Void)?>(nil)
+    let depart = Callback<Departure, Void>()
 }

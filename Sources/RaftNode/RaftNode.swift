@@ -176,7 +176,7 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
     /// This happens only to a cluster's sole member that has allocated no ids. The caller must then
     /// shut the node down, reset its directory and open a new node.
     public func onDeparture(_ body: @escaping @Sendable (Departure) -> Void) {
-        watch.depart.withLock { $0 = body }
+        watch.depart.set(body)
     }
 
     /// The problems with other masters that need an operator.

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import Platform
 internal import Synchronization
 
 /// The I/O rate limit shared by a server's compactions, volume transfers and verification.
@@ -25,14 +26,14 @@ public final class MaintenanceBudget: Sendable {
     /// The rate limit, or 0 for none.
     public let bytesPerSecond: Int
     private let state = Mutex(State())
-    private let requests = Mutex<(@Sendable () -> UInt64)?>(nil)
+    private let requests = Callback<Void, UInt64>()
 
     /// Creates a budget; a rate of 0 means no limit.
     public init(bytesPerSecond: Int = 0) { self.bytesPerSecond = bytesPerSecond }
 
     /// Sets the source of the total client request count, which is used to detect activity.
     public func giveWay(to requests: @escaping @Sendable () -> UInt64) {
-        self.requests.withLock { $0 = requests }
+        self.requests.set(requests)
     }
 
     /// Counts `bytes` that were read for another server, and returns how long that one is to pause.
@@ -49,7 +50,7 @@ public final class MaintenanceBudget: Sendable {
     func settle(
         _ bytes: Int, took time: Duration, now: ContinuousClock.Instant
     ) -> ContinuousClock.Instant {
-        let count = requests.withLock { $0 }?() ?? 0
+        let count = requests() ?? 0
         return state.withLock { state in
             if state.looked.map({ now - $0 >= MaintenanceBudget.look }) ?? true {
                 state.isBusy = state.looked != nil && count != state.requests

@@ -9,7 +9,7 @@ final class SpaceGate: Sendable {
     private let text = Mutex<String?>(nil)
     /// Bytes that may be written before the disk is measured again.
     private let allowance = Atomic(Int64.max)
-    private let remeasure = Mutex<(@Sendable () -> Void)?>(nil)
+    private let remeasure = Callback<Void, Void>()
     let reserve: ReserveFile?
 
     init(reserve: ReserveFile? = nil) { self.reserve = reserve }
@@ -59,7 +59,7 @@ final class SpaceGate: Sendable {
     }
 
     /// Sets the callback that measures the disk when the allowance is used up.
-    func onExhaustion(_ body: @escaping @Sendable () -> Void) { remeasure.withLock { $0 = body } }
+    func onExhaustion(_ body: @escaping @Sendable () -> Void) { remeasure.set(body) }
 
     /// Sets how much may be written before the next measurement.
     func allow(_ bytes: UInt64) { allowance.store(Int64(clamping: bytes), ordering: .relaxed) }
@@ -70,7 +70,7 @@ final class SpaceGate: Sendable {
     func spend(_ bytes: UInt64) {
         guard allowance.wrappingSubtract(Int64(clamping: bytes), ordering: .relaxed).newValue < 0
         else { return }
-        remeasure.withLock { $0 }?()
+        remeasure()
     }
 
     /// Makes room for deletes or a compaction by removing the ``ReserveFile``, if fewer than
@@ -79,7 +79,7 @@ final class SpaceGate: Sendable {
     /// Blocks on the disk.
     func makeRoom(for bytes: UInt64) {
         // Measure again at once, so that the gate keeps uploads out of the released space.
-        if reserve?.release(ifShortOf: bytes) == true { remeasure.withLock { $0 }?() }
+        if reserve?.release(ifShortOf: bytes) == true { remeasure() }
     }
 
     private func shown(_ bytes: UInt64) -> String {

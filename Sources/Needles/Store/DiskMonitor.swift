@@ -20,7 +20,7 @@ package final class DiskMonitor: Sendable {
     private let slow = Atomic(false)
     private let stalled = Atomic(false)
     private let misses = Atomic(0)
-    private let observer = Mutex<(@Sendable (String?) -> Void)?>(nil)
+    private let observer = Callback<String?, Void>()
 
     /// Creates a monitor; `isShared` means that the event loops also serve other directories.
     init(path: String, timeout: Duration, isShared: Bool) {
@@ -50,7 +50,7 @@ package final class DiskMonitor: Sendable {
     /// Sets a callback that receives ``stall`` now and after each change; the callback must not
     /// block.
     package func observe(_ body: @escaping @Sendable (String?) -> Void) {
-        observer.withLock { $0 = body }
+        observer.set(body)
         body(stall)
     }
 
@@ -99,7 +99,7 @@ package final class DiskMonitor: Sendable {
         let isStalled = short.isOverdue || long.isOverdue
         slow.store(isStalled || short.waited >= DiskMonitor.slowAfter, ordering: .relaxed)
         guard stalled.exchange(isStalled, ordering: .relaxed) != isStalled else { return false }
-        observer.withLock { $0 }?(stall)
+        observer(stall)
         return true
     }
 }

@@ -42,7 +42,7 @@ extension Driver {
     /// the check.
     private func departIfUnused(_ time: Milliseconds) {
         guard stopped == nil, let other = bootstrap?.departure(now: time),
-            let depart = transport.watch?.depart.withLock({ $0 }),
+            let depart = transport.watch?.depart, depart.isSet,
             let status = core?.status, status.role == .leader, status.hasCommittedInTerm,
             status.membership.members.count == 1, applied == status.lastIndex,
             isUntouched?(state) ?? !hasCommands

@@ -72,7 +72,7 @@ final class HintLog: Sendable {
     let state: Mutex<State>
     let pool: WorkerPool
     let logger: Logger
-    private let observer = Mutex<(@Sendable () -> Void)?>(nil)
+    private let observer = Callback<Void, Void>()
 
     /// Loads the pending hints, and adds hints for changes that the previous run left unfinished.
     ///
@@ -324,9 +324,9 @@ final class HintLog: Sendable {
 
     /// Sets or clears the closure that is called when a volume gets its first hint or loses its
     /// last.
-    func observe(_ observer: (@Sendable () -> Void)?) { self.observer.withLock { $0 = observer } }
+    func observe(_ observer: (@Sendable () -> Void)?) { self.observer.set(observer) }
 
-    private func notify() { observer.withLock { $0 }?() }
+    private func notify() { observer() }
 
     /// Locks a file for replay and returns a slot, or `nil` if the file is being changed or no slot
     /// is free.

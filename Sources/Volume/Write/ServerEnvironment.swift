@@ -18,7 +18,7 @@ final class ServerEnvironment: ReplicaEnvironment {
     private let loops: Loops
     private let peers: PeerClient
     private let start = ContinuousClock.now
-    private let observer = Mutex<(@Sendable () -> Void)?>(nil)
+    private let observer = Callback<Void, Void>()
 
     init(
         store: VolumeStore, hintLog: HintLog, locationCache: LocationCache,
@@ -37,7 +37,7 @@ final class ServerEnvironment: ReplicaEnvironment {
     /// Sets or clears the closure that is called when a replica's status changes and needs a
     /// heartbeat.
     func observe(_ observer: (@Sendable () -> Void)?) {
-        self.observer.withLock { $0 = observer }
+        self.observer.set(observer)
         hintLog.observe(observer)
     }
 
@@ -77,7 +77,7 @@ final class ServerEnvironment: ReplicaEnvironment {
 
     func dropHints(of id: VolumeID) { hintLog.dropHints(of: id) }
 
-    func statusChanged() { observer.withLock { $0 }?() }
+    func statusChanged() { observer() }
 
     func run<R: Sendable>(
         for id: VolumeID, isLong: Bool, _ work: @escaping @Sendable () throws -> R
