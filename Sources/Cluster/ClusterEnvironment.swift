@@ -24,21 +24,22 @@ package protocol ClusterEnvironment: Sendable {
     /// Increments ``Conditions/stateVersion``, which wakes waiting jobs.
     func notifyStateChanged()
 
-    /// Commits a catalog change through Raft, applies it, and has the scheduler check its volume.
+    /// Commits catalog changes through Raft, applies them, and has the scheduler check their volumes.
     ///
-    /// Concurrent calls share a Raft entry. Until an upgrade enables the catalog, the change is
-    /// applied only in the leader's memory.
-    func commit(_ change: CatalogChange) async throws(StepError) -> CatalogOutcome
+    /// Each change succeeds or fails by itself, and concurrent calls share a Raft entry. Until an
+    /// upgrade enables the catalog, changes are applied only in the leader's memory.
+    func commit(_ changes: [CatalogChange]) async -> [Result<CatalogOutcome, StepError>]
 
     /// Sends a directive and returns the reply.
     ///
     /// Quick directives that are sent to one server at the same time are batched into one message.
+    /// `progress` receives how far a long one is, as a part of the volume's size.
     func perform(
-        _ directive: Directive, on server: ConnectedServer, timeout: Duration
+        _ directive: Directive, on server: ConnectedServer, timeout: Duration,
+        progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(StepError) -> DirectiveReply
 
-    /// Performs an operation on a server; during a copy, `progress` receives the number of bytes
-    /// copied.
+    /// Performs an operation on a server; `progress` receives the number of bytes that are done.
     @discardableResult
     func call(
         _ call: ServerOperation, on server: ConnectedServer,
@@ -121,20 +122,46 @@ extension ClusterEnvironment {
         _ = try await wait(within: duration) { _, _, _ in Bool?.none }
     }
 
-    /// Commits a change, unless it breaks a ``RowInvariant``.
-    func propose(_ change: CatalogChange) async throws(StepError) -> CatalogOutcome {
-        if case .put(let row) = change {
-            let old = try withState { _, map, _ in map.catalog[row.id] }
-            // A change of another revision is certain to end in a conflict.
-            if old?.revision ?? 0 == row.revision, let broken = RowInvariant.check(old, row) {
-                let text =
-                    "volume \(row.id) was left unchanged, because the leader's plan breaks the rule "
-                    + "that \(broken.rawValue): please report this bug"
-                log(.bug, text)
-                throw StepError(.refused, text)
-            }
+    /// Commits the changes of volumes' rows, except those that break a ``RowInvariant``.
+    ///
+    /// - Returns: The error of each change that was not applied.
+    func propose(_ changes: [(volume: VolumeID, change: CatalogChange)]) async -> [StepError?] {
+        let rows: [VolumeRow?]
+        do {
+            rows = try withState { _, map, _ in changes.map { map.catalog[$0.volume] } }
+        } catch {
+            return changes.map { _ in error }
         }
-        return try await commit(change)
+        var errors = zip(changes, rows).map { refusal(of: $0.change, after: $1) }
+        let sound = errors.indices.filter { errors[$0] == nil }
+        for (index, result) in zip(sound, await commit(sound.map { changes[$0].change })) {
+            errors[index] =
+                switch result {
+                case .success(.applied): nil
+                case .success(.conflict):
+                    StepError(
+                        .stale, "volume \(changes[index].volume) changed meanwhile: try again")
+                case .success(.full):
+                    StepError(
+                        .refused,
+                        "the catalog is full: it holds \(Catalog.replicaLimit) replicas and "
+                            + "\(Catalog.volumeLimit) volumes")
+                case .failure(let error): error
+                }
+        }
+        return errors
+    }
+
+    private func refusal(of change: CatalogChange, after old: VolumeRow?) -> StepError? {
+        // A change of another revision is certain to end in a conflict.
+        guard case .put(let row) = change, old?.revision ?? 0 == row.revision,
+            let broken = RowInvariant.check(old, row)
+        else { return nil }
+        let text =
+            "volume \(row.id) was left unchanged, because the leader's plan breaks the rule "
+            + "that \(broken.rawValue): please report this bug"
+        log(.bug, text)
+        return StepError(.refused, text)
     }
 
     /// Waits until `body` returns a value; returns `nil` after `limit`.

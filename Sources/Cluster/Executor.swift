@@ -27,7 +27,15 @@ package struct Executor: Sendable {
                 }
                 guard let (next, conditions, hasTakenRequests) = state else { break }
                 if hasTakenRequests { environment.notifyStateChanged() }
-                for job in next.jobs { group.addTask { await run(job) } }
+                var records: [(job: Job, change: CatalogChange)] = []
+                for job in next.jobs {
+                    if let change = job.recordedChange {
+                        records.append((job, change))
+                    } else {
+                        group.addTask { await run(job) }
+                    }
+                }
+                if !records.isEmpty { group.addTask { [records] in await commit(records) } }
                 if next.wakeAt > conditions.now {
                     await environment.waitForStateChange(
                         after: conditions.stateVersion, within: next.wakeAt - conditions.now)
@@ -37,6 +45,20 @@ package struct Executor: Sendable {
             }
             group.cancelAll()
         }
+    }
+
+    /// Runs jobs that only commit a change, together, since adopting a cluster takes millions.
+    private func commit(_ records: [(job: Job, change: CatalogChange)]) async {
+        let errors = await environment.propose(records.map { ($0.job.volume, $0.change) })
+        for case (let index, let error?) in errors.enumerated() {
+            environment.logFailure(of: records[index].job, error)
+        }
+        try? environment.withState { scheduler, _, conditions in
+            for (record, error) in zip(records, errors) {
+                scheduler.finish(record.job, error, conditions)
+            }
+        }
+        environment.notifyStateChanged()
     }
 
     private func run(_ job: Job) async {
@@ -220,9 +242,7 @@ package struct Executor: Sendable {
                 return (map.catalog, servers, servers.map { map.directoryRows(of: $0) }, conditions)
             }
             let changes = catalog.directoryChanges(Array(rows.joined()), conditions)
-            _ = await changes.inParallel { [environment] change throws(StepError) in
-                try await environment.commit(change)
-            }
+            _ = await environment.commit(changes)
             // Wake early to record a new server, because a later leader waits only for the servers
             // that the catalog lists.
             let pause = Duration.milliseconds(min(200 + catalog.directories.count, 5000))
@@ -287,7 +307,7 @@ package struct Executor: Sendable {
     /// Removes a disconnected server from the catalog.
     package func forgetServer(_ url: String) async throws(Obstacle) {
         for directory in try forgettableDirectories(of: url) {
-            guard (try? await environment.commit(.dropDirectory(directory))) != nil else {
+            guard case .success = await environment.commit([.dropDirectory(directory)])[0] else {
                 throw Executor.lostLeadership
             }
         }

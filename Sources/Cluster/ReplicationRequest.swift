@@ -34,12 +34,11 @@ package struct ReplicationRequest: Sendable {
             if (try? environment.withState { _, map, _ in map.catalog[id] }) == row {
                 return row.replication
             }
-            do throws(StepError) {
-                if try await environment.propose(.put(row)) == .applied { return row.replication }
-            } catch {
-                throw error.kind == .refused
-                    ? Obstacle(.refused, error.description) : Executor.lostLeadership
+            guard let error = await environment.propose([(id, .put(row))])[0] else {
+                return row.replication
             }
+            if error.kind == .refused { throw Obstacle(.refused, error.description) }
+            guard error.kind == .stale else { throw Executor.lostLeadership }
         }
         throw Obstacle(.busy, "volume \(id) keeps changing: try again")
     }

@@ -178,6 +178,8 @@ public final class Volume: Sendable {
     /// lock only if a damaged index must be rebuilt first.
     let maintenance = Mutex(())
     let compactor = Compactor()
+    /// The progress of the long passes that are running.
+    let meters = PassMeters()
 
     init(
         paths: VolumePaths, environment: VolumeEnvironment, diskID: UInt32, diskType: String,

@@ -104,13 +104,17 @@ package struct RemoteVolumeServer: Sendable {
     }
 
     /// Writes a compacted copy of a volume, while the volume keeps serving requests.
-    package func vacuumCompact(_ id: VolumeID) async throws(PeerError) {
+    package func vacuumCompact(
+        _ id: VolumeID, progress: @escaping @Sendable (UInt64) -> Void = { _ in }
+    ) async throws(PeerError) {
         try await channels.call(address, timeout: Self.compactionTimeout) {
             try await $0.serverStreaming(
                 Methods.vacuumVolumeCompact, .with { $0.volumeID = id }
             ) {
                 // The compaction is complete when the stream ends.
-                for try await _ in $0 {}
+                for try await response in $0 where response.processedBytes > 0 {
+                    progress(UInt64(response.processedBytes))
+                }
             }
         }
     }

@@ -343,6 +343,10 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         waiters = []
     }
 
+    func commit(_ changes: [CatalogChange]) async -> [Result<CatalogOutcome, StepError>] {
+        await changes.inParallel { change throws(StepError) in try await self.commit(change) }
+    }
+
     func commit(_ change: CatalogChange) async throws(StepError) -> CatalogOutcome {
         try requireTerm()
         if let id = change.volume {
@@ -368,7 +372,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     }
 
     func perform(
-        _ directive: Directive, on server: ConnectedServer, timeout: Duration
+        _ directive: Directive, on server: ConnectedServer, timeout: Duration,
+        progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(StepError) -> DirectiveReply {
         try requireTerm()
         let (machine, id) = (world.machine(at: server.url), directive.volume)

@@ -26,6 +26,8 @@ enum Plant: String, CaseIterable, Sendable {
     case openID
     /// A replica that differs is not reconciled.
     case reconciling
+    /// A replica takes every section of keys but the last for equal to its peer's.
+    case sections
     /// A member mirrors the replica that is joining.
     case membersAsSource
     /// A restarted replica goes on in its epoch.
@@ -145,7 +147,7 @@ enum Plant: String, CaseIterable, Sendable {
         case .orderPerKey: [.delay, .repetition]
         case .allResponses, .twoMembers: [.crash, .loss]
         case .conditionalCommit: [.election, .move, .restart, .setReplication]
-        case .openID, .openInactive, .witness, .reconciling: [.restore, .restart]
+        case .openID, .openInactive, .witness, .reconciling, .sections: [.restore, .restart]
         case .membersAsSource, .membership: [.move]
         case .merge: [.restore, .outage]
         case .singleMark: [.move]
@@ -184,6 +186,7 @@ enum Plant: String, CaseIterable, Sendable {
         case .damage, .gap: [4]
         case .health, .audit, .overwrite, .partialChanges: [5]
         case .convergence, .scrub: [6]
+        case .sections: [1, 2, 6]
         case .repair: [4]
         case .digest: [5]
         case .successor, .gate: [7]
@@ -259,6 +262,18 @@ extension World {
     func planted(_ read: PeerRead, at server: Server) -> PeerRead {
         var read = read
         if plant == .openID { read.openID = server.status(read.volume)?.openID ?? 0 }
+        if plant == .sections, case .differences(var ranges) = read.query,
+            let volume = server.volumes[read.volume]
+        {
+            let own = volume.sectionDigests(overlapping: 0...NeedleKey.max) ?? []
+            for section in own.dropLast() {
+                guard let index = ranges.firstIndex(where: { $0.keys == section.keys }) else {
+                    continue
+                }
+                ranges[index].digest = ReplicaDigest(sum: section.sum, files: section.files)
+            }
+            read.query = .differences(ranges)
+        }
         if plant == .audit, read.fence == nil, case .changing(_, let epoch) = read.query {
             read.query = .changing([], in: epoch)
         }

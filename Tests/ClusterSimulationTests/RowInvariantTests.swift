@@ -52,7 +52,7 @@ import Testing
                 throw World.Unmet(description: "no row")
             }
             world.timeline.spawn {
-                _ = try? await leader.propose(.put(old.with([old.replicas[0]])))
+                _ = await leader.propose([(old.id, .put(old.with([old.replicas[0]])))])
             }
             try? world.run(for: second)
             try world.expect(world.violation?.invariant == 2, "the report of a bug")

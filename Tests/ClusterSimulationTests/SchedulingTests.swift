@@ -47,6 +47,25 @@ import Testing
         }
     }
 
+    @Test func aQueuedRequestStartsAsSoonAsASlotIsFree() {
+        World.play(racks: [2], seeds: 1...1) { world in
+            let ids = try (0..<3).map { _ in try world.makeVolume(0, on: [0]) }
+            guard let leader = world.leader else { throw World.Unmet(description: "no leader") }
+            let conditions = leader.conditions
+            func startJobs() -> [Job] { leader.scheduler.next(leader, conditions).jobs }
+            for id in ids {
+                _ = try leader.scheduler.submit(
+                    .move(from: nil, to: nil), for: id, leader, conditions)
+            }
+            let moves = startJobs()
+            try world.expect(moves.count == 2 && startJobs().isEmpty, "one move to wait")
+            leader.scheduler.finish(moves[0], nil, conditions)
+            let last = startJobs()
+            try world.expect(last.map(\.volume) == [ids[2]], "the last move, at the same time")
+            for job in [moves[1]] + last { leader.scheduler.finish(job, nil, conditions) }
+        }
+    }
+
     @Test func aRefusedDeleteLeavesTheRunningJobAlone() {
         World.play(racks: [2], seeds: 1...1) { world in
             let id = try world.makeVolume(0, on: [0])

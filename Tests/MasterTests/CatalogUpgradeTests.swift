@@ -68,7 +68,7 @@ import Testing
         let tasks = (1...100 as ClosedRange<VolumeID>).map { id in
             Task {
                 counts.submitted.add(1, ordering: .relaxed)
-                return try await queue.commit(.drop(id, revision: 0), through: propose)
+                return try await queue.commit([.drop(id, revision: 0)], through: propose)[0].get()
             }
         }
         await settled { counts.submitted.load(ordering: .relaxed) == 100 }

@@ -232,6 +232,7 @@ final class FakeServer: VolumeServerPeer {
 
     func direct(
         _ directives: [Directive], timeout: Duration,
+        progress: @escaping @Sendable (UInt64) -> Void,
         receive: @escaping @Sendable (Int, DirectiveResult) -> Void
     ) async throws(PeerError) {
         for (index, directive) in directives.enumerated() {

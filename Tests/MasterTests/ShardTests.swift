@@ -70,7 +70,7 @@ extension Encoding {
     private func commit(_ row: VolumeRow, _ core: MasterCore) async throws {
         try await core.awaitCatalog()
         let environment = core.shared.withLock { $0.leader?.environment }
-        #expect(try await environment?.commit(.put(row)) == .applied)
+        #expect(try await environment?.commit([.put(row)]).first?.get() == .applied)
     }
 
     private func report(_ bits: UInt32, on server: Int, _ core: MasterCore) async throws {

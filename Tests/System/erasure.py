@@ -8,8 +8,10 @@ import argparse
 import contextlib
 import json
 import os
+import pty
 import random
 import re
+import select
 import shutil
 import signal
 import struct
@@ -402,6 +404,65 @@ def policy(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     files.read_all()
 
 
+def space(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
+    """The masters skip a volume of tiny files, and commands tell its size on disk with the indexes."""
+    cluster.start(3, flags=["-volumeSizeLimitMB=4", "-encodeAfterSeconds=1", "-encodeShards=4+2"])
+    (tiny,) = cluster.grow("tiny", "-replication=001")
+    port = cluster.members(tiny)[0].port
+    in_parallel(lambda key: check(cluster.request(port, f"/{tiny},{key:06x}00000001", "PUT", bytes(200)).status == 201, "an upload"),
+                range(1, 16_001))
+    check(cluster.row(tiny)["replicas"][0]["files"] > 0, "no heartbeat")
+    # This volume is encoded after the policy has had its chance with the other.
+    (full,) = cluster.grow("full", "-replication=001")
+    time.sleep(6)
+    files.add("collection=full&replication=001", files.random.randbytes(4_200_000))
+    cluster.settle(6)
+    check([volume["volume"] for volume in cluster.listed("-state=encoded")] == [full], "the wrong volume was encoded")
+    plan = cluster.ask(f"/vol/plan?kind=encode&shards=4%2B2&volumeId={tiny}")["plan"]
+    check(plan["diskBytesAfter"] > plan["diskBytesBefore"], f"the volume would shrink: {plan}")
+    cluster.run("volume encode -dryRun -shards=4+2", tiny, says=" on disk instead of ")
+    cluster.run("volume encode -all -shards=4+2", says=f"volume {tiny}: 4+2")
+    cluster.settle(12)
+    used = sum(path.stat().st_blocks * 512 for server in cluster.servers for path in server.directory.glob("tiny_*"))
+    for name, told in ("the plan", plan["diskBytesAfter"]), ("the listing", cluster.listed(tiny)[0]["diskBytes"]):
+        check(0.9 < told / used < 1.05, f"{name} says {told} bytes, and the disks hold {used}")
+
+
+def progress(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
+    """Each long step shows its progress and the time left, in `weed jobs` and in the waiting command."""
+    def watch(command: str, *steps: str) -> None:
+        terminal, other_end = pty.openpty()
+        words = [cluster.weed, *command.split(), cluster.master_flag, str(volume)]
+        with subprocess.Popen(words, stdout=other_end, stderr=other_end, env={"TERM": "xterm", "COLUMNS": "200"}) as process:
+            shown, listed = b"", ""
+            while process.poll() is None:
+                listed += cluster.run("jobs")
+                while select.select([terminal], [], [], 0.1)[0] and len(piece := os.read(terminal, 1 << 16)):
+                    shown += piece
+                    if b"\r" in piece:
+                        break
+        os.close(terminal)
+        os.close(other_end)
+        check(process.returncode == 0, f"{command}: {shown[-300:]!r}")
+        for step in steps:
+            for text in listed, shown.decode(errors="replace"):
+                check(bool(re.search(step + r", [^,]+ left in this step", text)), f"{command} does not show {step}: {text[-600:]!r}")
+        check(bool(steps or re.search(rb" [1-8]\d%.* left", shown)), f"{command} shows no progress: {shown[-600:]!r}")
+
+    cluster.start(0)
+    cluster.join(*(cluster.new_server("-maintenanceMBps=2") for _ in range(3)))
+    (volume,) = cluster.grow("cold")
+    for _number in range(200):
+        files.add("collection=cold", files.random.randbytes(90_000))
+    files.delete_some(0.05)
+    watch("volume verify")
+    watch("volume vacuum -garbage=0", r"compact, \d+ %")
+    watch("volume replication 001", r"MB of [\d.]+ MB")
+    watch("volume encode -shards=4+2", r"writeShards, \d+ %", r"rebase, \d+ %")
+    watch("volume decode", r"rebase, \d+ %", r"verify, \d+ %")
+    files.read_all()
+
+
 def secure(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     """Every job works with TLS and tokens, and files in shards still need their tokens."""
     cluster.secure()
@@ -636,8 +697,8 @@ def unconverted(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
 
 
 SCENARIOS = {scenario.__name__: scenario for scenario in (
-    five_servers, three_servers, reads, commands, moves, growth, offline, expiry, policy, secure, kills, stalled, shutdown,
-    full_disk, few_servers, disasters, salvage, unconverted)}
+    five_servers, three_servers, reads, commands, moves, growth, offline, expiry, policy, space, progress, secure, kills,
+    stalled, shutdown, full_disk, few_servers, disasters, salvage, unconverted)}
 
 
 def main() -> None:

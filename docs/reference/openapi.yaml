@@ -1129,6 +1129,7 @@ paths:
       x-permission: {master: admin}
       parameters:
         - {name: id, in: query, description: Selects one job., schema: {type: integer, format: int64}}
+        - {name: active, in: query, description: Leaves out the finished jobs., schema: {type: boolean, default: false}}
         - $ref: "#/components/parameters/onlyVolume"
         - $ref: "#/components/parameters/pretty"
       responses:
@@ -2594,6 +2595,7 @@ components:
         size: {type: integer, format: int64, description: The size of its data file in bytes.}
         files: {type: integer, format: int64, description: The number of live files.}
         base: {type: string, description: The id of a thin replica's encoding.}
+        indexSize: {type: integer, format: int64, description: "The size of its index, estimated from `files`."}
         localSize: {type: integer, format: int64, description: The size of a thin replica's own file. Its `size` includes the base.}
         uniqueFiles: {type: integer, format: int64, description: The files and deletes that it has and the members lack.}
 
@@ -2708,6 +2710,8 @@ components:
         ratio: {$ref: "#/components/schemas/ShardRatio"}
         replication: {$ref: "#/components/schemas/Replication"}
         shards: {type: array, items: {$ref: "#/components/schemas/ShardLocation"}, description: The shards to write.}
+        diskBytesBefore: {type: integer, format: int64, description: "For an encode: the space of the replicas, indexes and shards now."}
+        diskBytesAfter: {type: integer, format: int64, description: "For an encode: an estimate of that space afterwards."}
 
     ShardLocation:
       type: object
@@ -2740,6 +2744,8 @@ components:
         requested: {type: boolean, description: False if the leader started it by itself.}
         queued: {type: boolean, description: Whether a waiting job waits only for its turn.}
         step: {type: string, description: The current step.}
+        stepPercent: {type: integer, format: int64, description: How far a long step is.}
+        stepSecondsLeft: {type: integer, format: int64, description: "The time left in that step, at its rate so far."}
         ratio: {$ref: "#/components/schemas/ShardRatio"}
         replication: {$ref: "#/components/schemas/Replication"}
         shards: {type: array, items: {$ref: "#/components/schemas/ShardLocation"}, description: The shards that it writes.}
@@ -2748,7 +2754,7 @@ components:
         source: {type: string, description: The server that it copies from.}
         target: {type: string, description: The server that it copies to.}
         bytes: {type: integer, format: int64, description: The size of the volume.}
-        copied: {type: integer, format: int64, description: The bytes copied so far.}
+        copied: {type: integer, format: int64, description: "The progress of the copy and its verification, as a part of `bytes`."}
         asked: {type: integer, format: int64, description: "When it was requested, in Unix seconds."}
         begun: {type: integer, format: int64, description: Unix seconds.}
         ended: {type: integer, format: int64, description: Unix seconds.}
@@ -2780,7 +2786,7 @@ components:
         reason: {type: string, enum: [asked, drain, balance]}
         state: {type: string, enum: [waiting, copying, switching, done, failed, stopped]}
         bytes: {type: integer, format: int64, description: The size of the volume.}
-        copied: {type: integer, format: int64, description: The bytes copied so far.}
+        copied: {type: integer, format: int64, description: "The progress of the copy and its verification, as a part of `bytes`."}
         asked: {type: integer, format: int64, description: "When it was requested, in Unix seconds."}
         begun: {type: integer, format: int64, description: Unix seconds.}
         ended: {type: integer, format: int64, description: Unix seconds.}

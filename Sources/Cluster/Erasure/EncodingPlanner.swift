@@ -63,10 +63,12 @@ struct EncodingPlanner<Map: ClusterMap> {
         let members = set.members.sorted { rank($0) < rank($1) }
         let rewrites = RewritePlanner(planner: planner, set: set, isTemporary: true)
         let (site, layout) = try findRoom(for: ratio, domain, from: members, rewrites)
+        let setting = ThinReplicaPlanner(planner: planner, set: set).setting(for: layout.placement)
+        let diskBytes = (set.diskSize, Footprint.encoded(members[0], ratio, copies: setting.copies))
         guard site.isInPlace, let source = site.member else {
             var job = rewrites.move(
                 to: site, spare: members, .encode, then: .encoding(ratio, domain))
-            job.ratio = ratio
+            (job.ratio, job.diskBytes) = (ratio, diskBytes)
             return job
         }
         let others = members.filter { $0.directory != source.directory }
@@ -82,8 +84,7 @@ struct EncodingPlanner<Map: ClusterMap> {
             source.liveSize, ratio, layout.targets.map(\.location)
         )
         job.claims = [site.claim] + shardPlanner.claims(layout.targets, ratio, bytes: job.bytes)
-        job.replication = ThinReplicaPlanner(planner: planner, set: set).setting(
-            for: layout.placement)
+        (job.replication, job.diskBytes) = (setting, diskBytes)
         return job
     }
 

@@ -96,7 +96,10 @@ struct ErasureChecker<Map: ClusterMap> {
             Int64(clamping: set.row.encodings.decodedAt ?? 0) <= latest
         else { return nil }
         do throws(Obstacle) {
-            return try planner.plan(.encode(nil, force: false), for: set.id)
+            let job = try planner.plan(.encode(nil, force: false), for: set.id)
+            // A single replica gains protection from its shards, but several gain only space.
+            let plain = Footprint.plain(set.members[0], copies: set.wanted)
+            return set.wanted == 1 || job.diskBytes?.after ?? 0 < plain ? job : nil
         } catch {
             // A failed job shows the operator why the policy has no effect, and backs off.
             guard error.kind == .refused else { return nil }

@@ -17,9 +17,11 @@ struct ShardRun: Sendable {
     {
         switch operation {
         case .write, .extract:
-            job.updateJob { $0.copied = 0 }
-            return try await job.call(.shards(operation), on: server) { [job] bytes in
+            var size: UInt64 = 0
+            job.updateJob { ($0.copied, size) = (0, $0.bytes) }
+            return try await job.call(.shards(operation), on: server) { [job, total = size] bytes in
                 job.updateJob { ($0.copied, $0.bytes) = (bytes, max($0.bytes, bytes)) }
+                job.report(bytes, of: total, on: server.key)
             }.shards
         default: return try await job.call(.shards(operation), on: server).shards
         }
@@ -100,13 +102,20 @@ struct ShardRun: Sendable {
     // MARK: Verifying
 
     /// Has the holders read these copies, and returns the copies with their new status.
-    private func read(_ copies: [ObservedShard]) async throws(StepError) -> [ObservedShard] {
+    private func read(_ copies: [ObservedShard], of encoding: Encoding) async throws(StepError)
+        -> [ObservedShard]
+    {
         // A server reads one shard at a time, so that its disk does not seek between them.
         let results = await Set(copies.map(\.server.key)).sorted().inParallel {
             key throws(StepError) -> [ObservedShard] in
             var read: [ObservedShard] = []
-            for var copy in copies where copy.server.key == key {
-                let reply = try await perform(.verify(copy.status.id), on: copy.server)
+            let own = copies.filter { $0.server.key == key }
+            defer { job.updateJob { $0.stepProgress.end(on: key) } }
+            for var copy in own {
+                let part = (read.count, of: own.count)
+                let reply = try await job.call(.shards(.verify(copy.status.id)), on: copy.server) {
+                    job.report($0, of: encoding.baseSize, on: key, part: part)
+                }.shards
                 guard let status = reply.shards.first(where: { $0.id == copy.status.id }) else {
                     throw StepError(.failed, "\(copy.server.url) did not verify \(copy.status.id)")
                 }
@@ -129,7 +138,7 @@ struct ShardRun: Sendable {
     func requireIntact(_ encoding: Encoding, tolerating spare: Int = 0) async throws(StepError) {
         var shards = ShardSet(encoding, among: try job.currentReplicas().shards)
         if shards.lacking.count <= spare {
-            shards = ShardSet(encoding, among: try await read(shards.intact))
+            shards = ShardSet(encoding, among: try await read(shards.intact, of: encoding))
         }
         guard shards.lacking.count > spare else { return }
         throw StepError(
@@ -138,7 +147,8 @@ struct ShardRun: Sendable {
 
     func scrub() async throws(StepError) {
         for base in try job.currentReplicas().bases {
-            let found = ShardSet(base.encoding, among: try await read(base.copies))
+            let found = ShardSet(
+                base.encoding, among: try await read(base.copies, of: base.encoding))
             job.updateJob { $0.damagedShards += found.damaged.map(\.location) }
             guard !found.missing.isEmpty else { continue }
             job.updateJob { $0.remark = "no connected server has shard \(found.missing.listed())" }
@@ -154,7 +164,7 @@ struct ShardRun: Sendable {
         // verifies it first, which makes the removal fail.
         let shards = try readyShards(shard.encoding, in: try job.currentReplicas())
         let copies = shards.copies.filter { $0.status.id == shard }
-        let kept = try await read(copies.filter { $0.server.key == other })
+        let kept = try await read(copies.filter { $0.server.key == other }, of: shards.encoding)
         guard kept.contains(where: { $0.status.isIntact(in: shards.encoding) }) else {
             throw StepError(.failed, "the copy of \(shard) that was to stay is missing or damaged")
         }

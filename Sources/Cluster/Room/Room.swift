@@ -84,16 +84,6 @@ struct Room {
     }
 }
 
-extension ObservedReplica {
-    /// An estimate of the replica's index and small files, which heartbeats do not report.
-    private var overhead: UInt64 { 1024 + 80 * min(info.fileCount, 1 << 40) }
-
-    /// The room that the replica needs on another disk.
-    var movedSize: UInt64 { min(localSize, 1 << 52) + overhead }
-    /// The room that a compacted full copy needs.
-    var rewrittenSize: UInt64 { min(liveSize, 1 << 52) + overhead }
-}
-
 extension Planner {
     func room(on server: ConnectedServer, for set: ReplicaSet) -> Room {
         Room(of: server, diskType: set.row.diskType, self)

@@ -183,6 +183,9 @@ package struct Job: Sendable {
     /// The volume's size, and how much of it is copied.
     package internal(set) var bytes: UInt64 = 0
     package internal(set) var copied: UInt64 = 0
+    package internal(set) var stepProgress = StepProgress()
+    /// The space that the volume takes now and after an encode, with its indexes.
+    package internal(set) var diskBytes: (before: UInt64, after: UInt64)?
     /// When the job was requested, started and ended, in Unix seconds, for display.
     package internal(set) var asked: UInt64 = 0
     package internal(set) var begun, ended: UInt64?
@@ -220,10 +223,20 @@ package struct Job: Sendable {
     var servers: [ServerKey] = []
     /// The disk space that the job, or its current part, is going to fill.
     var claims: [RoomClaim] = []
+    /// The ``Scheduler``'s slot version at which a queued request last found its servers busy.
+    var busyAt: Int?
     /// Whether the job has started, and its next part waits for room within the limits of `load`.
     var awaitsSlot = false
 
     package var step: Step? { state == .running && position < steps.count ? steps[position] : nil }
+
+    /// The change, if committing it is all that this control job does.
+    var recordedChange: CatalogChange? {
+        guard kind == .record, steps.count == 1, case .record(let change) = steps[0] else {
+            return nil
+        }
+        return change
+    }
 
     /// Whether the job ends so soon by itself that nothing waits for a request to stop it.
     var isBrief: Bool { load == .light && ![.expire, .join].contains(kind) }

@@ -90,6 +90,10 @@ package struct Scheduler: Sendable {
     private var requestCursor = 0
     /// The job id from which on queued requests have never been examined.
     private var firstNewRequest = 0
+    /// Changes whenever a slot may have become free, and every second for all other causes.
+    ///
+    /// A request that has found its servers busy is not planned again until then.
+    private var slotVersion = 0
     private var knownDrains: [DirectoryID] = []
     private var restrictionChanges: [VolumeID] = []
     private var lastID = 0
@@ -109,7 +113,19 @@ package struct Scheduler: Sendable {
     package var isAwaitingSweep: Bool { if case .pending = sweep { true } else { false } }
 
     /// The running jobs, then the queued ones, then the ended ones from newest to oldest.
-    package var jobs: [Job] { running.values.sorted { $0.id < $1.id } + waiting + ended.reversed() }
+    package var jobs: [Job] { jobs(id: nil, volume: nil, includingEnded: true) }
+
+    /// Like ``jobs``, but copies only the selected ones, since waiting commands ask often.
+    package func jobs(id: Int?, volume: VolumeID?, includingEnded: Bool) -> [Job] {
+        func selected(_ jobs: [Job]) -> [Job] {
+            jobs.indices.filter { index in
+                (id == nil || jobs[index].id == id)
+                    && (volume == nil || jobs[index].volume == volume)
+            }.map { jobs[$0] }
+        }
+        return selected(Array(running.values)).sorted { $0.id < $1.id } + selected(waiting)
+            + selected(includingEnded ? ended : []).reversed()
+    }
 
     /// Whether a volume has a job, or has not been checked since it changed.
     package func isBusy(_ id: VolumeID) -> Bool {
@@ -255,6 +271,7 @@ package struct Scheduler: Sendable {
         }
         guard nextPatrol <= now else { return }
         nextPatrol = now + .seconds(1)
+        slotVersion += 1
         claims.removeExpired(now: now)
         let rows = map.catalog.rows(from: patrolCursor, limit: Scheduler.patrolLimit)
         patrolCursor = rows.count < Scheduler.patrolLimit ? 0 : rows[rows.count - 1].id
@@ -289,6 +306,10 @@ package struct Scheduler: Sendable {
         var index = waiting.indices.first { waiting[$0].id >= first } ?? waiting.count
         var passed = 0
         while index < waiting.count, passed < Scheduler.blockedLimit {
+            guard waiting[index].busyAt != slotVersion else {
+                (index, passed) = (index + 1, passed + 1)
+                continue
+            }
             let queued = waiting[index]
             guard let request = queued.request else { break }
             do throws(Obstacle) {
@@ -305,6 +326,7 @@ package struct Scheduler: Sendable {
                     (waiting[index].error, waiting[index].isQueued) = (
                         error.description, error.isQueue
                     )
+                    if error == Scheduler.busyServers { waiting[index].busyAt = slotVersion }
                     (index, passed) = (index + 1, passed + 1)
                     continue
                 }
@@ -414,6 +436,7 @@ package struct Scheduler: Sendable {
             running[id] = job
         }
         guard let part = try plan(self) else { return nil }
+        if (job.load, job.servers) != (part.load, part.servers) { slotVersion += 1 }
         (job.load, job.servers, job.awaitsSlot) = (
             part.load, part.servers, isSlotTaken(for: part, of: id)
         )
@@ -457,6 +480,7 @@ package struct Scheduler: Sendable {
         claims.end(job, now: conditions.now)
         dirty.append(id)
         if job.load != .light { retryBacklog() }
+        if !job.kind.isControl { slotVersion += 1 }
         var note = notes[id] ?? VolumeSchedulingState()
         note.errors[job.kind] = error?.description
         // These kinds of job back off even after a success, so that a slow disk cannot cause a

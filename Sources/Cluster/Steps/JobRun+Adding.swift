@@ -73,7 +73,9 @@ extension JobRun {
         do throws(StepError) {
             try await call(.copy(id, from: source.server.address, isJoining: isJoining), on: target)
             {
-                [self] bytes in updateJob { $0.copied = bytes }
+                [self] bytes in
+                updateJob { $0.copied = bytes }
+                report(bytes, of: source.localSize, on: key)
             }
         } catch {
             updateNote { $0.addFailedTarget(key) }

@@ -255,19 +255,24 @@ extension JobRun {
         let garbage = try await measureGarbage(of: members)
         guard garbage.contains(where: { $0 > threshold }) else { return }
         updateJob { $0.isCompacting = true }
-        let wanting = zip(members, garbage).filter { $1 > 0 }.map(\.0.server)
+        let wanting = zip(members, garbage).filter { $1 > 0 }.map(\.0)
         var begun: [ConnectedServer] = []
         do throws(StepError) {
-            for server in wanting {
-                begun.append(server)
-                try await call(.compact(id), on: server)
+            for (number, member) in wanting.enumerated() {
+                begun.append(member.server)
+                // The members take turns, so their progress adds up to that of one server.
+                try await call(.compact(id), on: member.server) {
+                    report(
+                        $0, of: member.info.size, on: wanting[0].server.key,
+                        part: (number, of: wanting.count))
+                }
             }
             let set = try currentReplicas()
             guard set.isActive, set.members.map(\.directory) == members.map(\.directory) else {
                 throw StepError(.stale, "a replica was lost during the compaction")
             }
-            for server in wanting {
-                try await call(.commitCompaction(id), on: server)
+            for member in wanting {
+                try await call(.commitCompaction(id), on: member.server)
                 begun.removeFirst()
             }
         } catch {

@@ -47,10 +47,7 @@ struct JobRun: Sendable {
     /// Runs a job to completion, and returns its error if it failed.
     static func run(_ job: Job, _ environment: any ClusterEnvironment) async -> StepError? {
         var run = JobRun(job: job, environment: environment)
-        let route =
-            (job.source.map { " from \($0.url)" } ?? "")
-            + (job.target.map { " to \($0.url)" } ?? "")
-        let name = "\(job.kind.rawValue) of volume \(job.volume)\(route)"
+        let name = job.logName
         let isRoutine = job.kind.isControl || [.create, .vacuum, .heal, .audit].contains(job.kind)
         if job.load == .transfer { environment.log(.info, "\(name) started") }
         if !job.remark.isEmpty { environment.log(.warning, "\(name): \(job.remark)") }
@@ -64,8 +61,7 @@ struct JobRun: Sendable {
             environment.log(isRoutine ? .debug : .info, "\(name) done")
             return nil
         } catch {
-            let isExpected = error.kind == .cancelled || error.kind == .stale && job.kind.isControl
-            environment.log(isExpected ? .debug : .warning, "\(name) failed: \(error)")
+            environment.logFailure(of: job, error)
             return error
         }
     }
@@ -88,7 +84,9 @@ struct JobRun: Sendable {
                 scheduler.controlling[id] != nil
                 || job.yieldsToTools && conditions.lockHolder != nil
             if isExclusive, isBlocked { return Bool?.none }
-            scheduler.update(job) { ($0.steps, $0.position) = (steps, position) }
+            scheduler.update(job) {
+                ($0.steps, $0.position, $0.stepProgress) = (steps, position, StepProgress())
+            }
             scheduler.markDirty([id])
             return true
         }
@@ -175,15 +173,7 @@ struct JobRun: Sendable {
     }
 
     func record(_ change: CatalogChange) async throws(StepError) {
-        switch try await environment.propose(change) {
-        case .applied: return
-        case .conflict: throw StepError(.stale, "volume \(id) changed meanwhile: try again")
-        case .full:
-            throw StepError(
-                .refused,
-                "the catalog is full: it holds \(Catalog.replicaLimit) replicas and "
-                    + "\(Catalog.volumeLimit) volumes")
-        }
+        if let error = await environment.propose([(id, change)])[0] { throw error }
     }
 
     /// Edits and commits the volume's catalog row, retrying on conflicts; `edit` throws to abort.
@@ -221,8 +211,11 @@ struct JobRun: Sendable {
         }
         let directive = Directive(volume: id, openID: status.openID, epoch: epoch, action: action)
         let limit = timeout ?? (action.isLong ? JobRun.longTimeout : JobRun.shortTimeout)
+        defer { if action.isLong { updateJob { $0.stepProgress.end(on: replica.server.key) } } }
         do throws(StepError) {
-            return try await environment.perform(directive, on: replica.server, timeout: limit)
+            return try await environment.perform(directive, on: replica.server, timeout: limit) {
+                report($0, of: replica.info.size, on: replica.server.key)
+            }
         } catch {
             throw error.naming(replica.server)
         }
@@ -244,6 +237,17 @@ struct JobRun: Sendable {
         try? environment.withState { scheduler, _, _ in scheduler.update(job, body) }
     }
 
+    /// Shows that a server has done `bytes` of `total`, in one of the equal parts of the step.
+    func report(
+        _ bytes: UInt64, of total: UInt64, on server: ServerKey, part: (Int, of: Int) = (0, of: 1)
+    ) {
+        let share =
+            (Double(part.0) + min(1, Double(bytes) / Double(max(1, total)))) / Double(part.of)
+        try? environment.withState { scheduler, _, conditions in
+            scheduler.update(job) { $0.stepProgress.record(share, on: server, now: conditions.now) }
+        }
+    }
+
     func updateNote(_ body: (inout VolumeSchedulingState) -> Void) {
         try? environment.withState { scheduler, _, _ in
             body(&scheduler.notes[id, default: VolumeSchedulingState()])
@@ -255,6 +259,21 @@ struct JobRun: Sendable {
             throw StepError(.unreachable, "a server of the job has disconnected")
         }
         return server
+    }
+}
+
+extension Job {
+    fileprivate var logName: String {
+        let route =
+            (source.map { " from \($0.url)" } ?? "") + (target.map { " to \($0.url)" } ?? "")
+        return "\(kind.rawValue) of volume \(volume)\(route)"
+    }
+}
+
+extension ClusterEnvironment {
+    func logFailure(of job: Job, _ error: StepError) {
+        let isExpected = error.kind == .cancelled || error.kind == .stale && job.kind.isControl
+        log(isExpected ? .debug : .warning, "\(job.logName) failed: \(error)")
     }
 }
 

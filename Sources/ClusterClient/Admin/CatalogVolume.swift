@@ -18,7 +18,7 @@ package struct CatalogVolume: Sendable, Decodable {
         var issues: [String]
         /// The id of a thin replica's encoding.
         var base: String?
-        var localSize: UInt64?
+        var localSize, indexSize: UInt64?
 
         /// The size of the replica's own data file, which for a thin replica excludes the shards.
         package var diskSize: UInt64 { localSize ?? size ?? 0 }
@@ -86,8 +86,10 @@ package struct CatalogVolume: Sendable, Decodable {
     /// The connected shards that hold the volume's files.
     package var shards: [ListedEncoding.Shard] { bases.flatMap { $0.shards ?? [] } }
     package var missingShards: [Int] { bases.flatMap { $0.missing ?? [] } }
-    /// The bytes in the members' data files and in ``shards``.
-    package var diskSize: UInt64 { (members.map(\.diskSize) + shards.map(\.size)).reduce(0, +) }
+    /// The bytes in the members' data files and indexes, and in ``shards``.
+    package var diskSize: UInt64 {
+        (members.map { $0.diskSize + ($0.indexSize ?? 0) } + shards.map(\.size)).reduce(0, +)
+    }
 
     /// A message about missing or damaged shards, or `nil` if there are none.
     package var shardProblem: String? {

@@ -25,13 +25,21 @@ package struct ListedJob: Sendable, Decodable {
     package var damagedShards: [PlacedShard]?
     /// The number of files that a forced job has given up.
     package var lostFiles: UInt64?
+    /// How far the current step is, and its estimated time to the end.
+    package var stepPercent, stepSecondsLeft: UInt64?
 
-    /// The current step, with its progress if the step reports any.
+    /// The current step, with its progress and the time left if the step reports them.
     package var progress: String? {
+        guard let step else { return nil }
         let amount = "\(Quantity.size(copied)) of \(Quantity.size(bytes))"
-        return step.map {
-            $0 == "copy" ? amount : copied > 0 && copied < bytes ? "\($0), \(amount)" : $0
+        var text = step
+        if step == "copy", copied > 0 || stepPercent == nil {
+            text = amount
+        } else if let stepPercent {
+            text += ", \(stepPercent) %"
         }
+        guard let seconds = stepSecondsLeft else { return text }
+        return "\(text), \(Quantity.time(Int64(clamping: seconds))) left in this step"
     }
 
     package var isRefused: Bool { cause.map { $0 == .refused } ?? false }
@@ -58,6 +66,8 @@ package struct JobPlan: Sendable, Decodable {
     package var remark, ratio, replication, source, target: String?
     /// The shards that would be written.
     package var shards: [PlacedShard]?
+    /// The space that the volume takes now and after an encode.
+    package var diskBytesBefore, diskBytesAfter: UInt64?
 }
 
 /// The error of a job that was refused, failed or was stopped.
@@ -104,21 +114,19 @@ extension AdminSession {
 
     /// Submits a job and waits for it to end, resubmitting it if the leader changes.
     ///
-    /// After a leader change, `isDone` checks whether the job already took effect. `onProgress`
-    /// receives each state of the job while it waits or runs.
+    /// After a leader change, `isDone` checks whether the job already took effect.
     ///
     /// - Returns: The finished job, or `nil` if it finished under a previous leader.
     @discardableResult
     package func perform(
         _ kind: String, _ id: VolumeID, _ parameters: [(String, String)] = [],
-        isDone: (CatalogVolume?) -> Bool = { _ in false },
-        onProgress: (ListedJob) -> Void = { _ in }
+        isDone: (CatalogVolume?) -> Bool = { _ in false }
     ) async throws(JobFailure) -> ListedJob? {
         while true {
             let job = try await submit(kind, id, parameters, as: ListedJob.One.self).job
             let ended: ListedJob?
             do throws(ClientFailure) {
-                ended = try await follow(job, onProgress)
+                ended = try await follow(job)
                 if ended == nil, isDone(try await client.catalogVolume(id)) { return nil }
             } catch {
                 throw JobFailure(error.description)
@@ -155,7 +163,7 @@ extension AdminSession {
     }
 
     /// Polls a job until it ends, or returns `nil` if the leader no longer knows it.
-    private func follow(_ submitted: ListedJob, _ onProgress: (ListedJob) -> Void)
+    private func follow(_ submitted: ListedJob)
         async throws(ClientFailure) -> ListedJob?
     {
         var (pause, movedAt) = (Duration.milliseconds(20), ContinuousClock.now)
@@ -165,7 +173,6 @@ extension AdminSession {
             let found = try await jobs([("id", "\(submitted.id)")])
             guard let job = found.first(where: submitted.isSame) else { return nil }
             guard job.state == .waiting || job.state == .running else { return job }
-            onProgress(job)
             if job.state == .running || job.isQueued { movedAt = .now }
             guard ContinuousClock.now - movedAt > AdminSession.timeout else { continue }
             // Cancel the blocked job, so that it cannot start after the command has failed.

@@ -9,25 +9,26 @@ import Synchronization
 final class CommitQueue: Sendable {
     typealias Proposal = @Sendable ([CatalogChange]) async -> Result<[CatalogOutcome], StepError>
 
+    typealias Outcomes = [Result<CatalogOutcome, StepError>]
+
     private struct Pending {
-        let change: CatalogChange
-        let waiter: CheckedContinuation<Result<CatalogOutcome, StepError>, Never>
+        let changes: [CatalogChange]
+        let waiter: CheckedContinuation<Outcomes, Never>
     }
 
     private let state = Mutex((pending: [Pending](), isWriting: false))
 
-    /// Commits a change; waits even if the task is cancelled, so that no commit outlives its job.
-    func commit(
-        _ change: CatalogChange, through propose: @escaping Proposal
-    ) async throws(StepError) -> CatalogOutcome {
-        try await withCheckedContinuation { waiter in
+    /// Commits changes; waits even if the task is cancelled, so that no commit outlives its job.
+    func commit(_ changes: [CatalogChange], through propose: @escaping Proposal) async -> Outcomes {
+        guard !changes.isEmpty else { return [] }
+        return await withCheckedContinuation { waiter in
             let isWriting = state.withLock { state in
-                state.pending.append(Pending(change: change, waiter: waiter))
+                state.pending.append(Pending(changes: changes, waiter: waiter))
                 defer { state.isWriting = true }
                 return state.isWriting
             }
             if !isWriting { Task { await write(through: propose) } }
-        }.get()
+        }
     }
 
     private func write(through propose: Proposal) async {
@@ -38,10 +39,13 @@ final class CommitQueue: Sendable {
                 return state.pending[...]
             }
             if pending.isEmpty { return }
-            for batch in CatalogChange.batches(pending.map(\.change)) {
+            var outcomes = Outcomes()[...]
+            for batch in CatalogChange.batches(pending.flatMap(\.changes)) {
                 let result = await propose(batch)
-                for index in batch.indices {
-                    pending.removeFirst().waiter.resume(returning: result.map { $0[index] })
+                outcomes += batch.indices.map { index in result.map { $0[index] } }
+                while let count = pending.first?.changes.count, count <= outcomes.count {
+                    pending.removeFirst().waiter.resume(returning: Array(outcomes.prefix(count)))
+                    outcomes.removeFirst(count)
                 }
             }
         }

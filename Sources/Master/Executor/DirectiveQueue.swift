@@ -25,13 +25,14 @@ final class DirectiveQueue: Sendable {
 
     func perform(
         _ directive: Directive, on server: ServerKey, _ peer: any VolumeServerPeer,
-        timeout: Duration
+        timeout: Duration, progress: @escaping @Sendable (UInt64) -> Void = { _ in }
     ) async throws(StepError) -> DirectiveReply {
         let slot = ResultSlot()
         if directive.action.isLong {
             // A long directive runs in the caller's task, so that stopping the job cancels the
             // server's work.
-            await DirectiveQueue.send([(directive, slot)], to: peer, timeout: timeout)
+            await DirectiveQueue.send(
+                [(directive, slot)], to: peer, timeout: timeout, progress: progress)
         } else {
             let destination = Destination(server: server, timeout: timeout)
             let (isFirst, isBusy) = state.withLock { state in
@@ -68,11 +69,12 @@ final class DirectiveQueue: Sendable {
 
     private static func send(
         _ batch: [(directive: Directive, slot: ResultSlot)], to peer: any VolumeServerPeer,
-        timeout: Duration
+        timeout: Duration, progress: @escaping @Sendable (UInt64) -> Void = { _ in }
     ) async {
         var failure = StepError(.unreachable, "the directive got no result")
         do throws(PeerError) {
-            try await peer.direct(batch.map(\.directive), timeout: timeout) { index, result in
+            try await peer.direct(batch.map(\.directive), timeout: timeout, progress: progress) {
+                index, result in
                 batch[index].slot.fill(result)
             }
         } catch {

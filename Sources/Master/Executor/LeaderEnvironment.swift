@@ -61,26 +61,36 @@ final class LeaderEnvironment: ClusterEnvironment {
 
     func notifyStateChanged() { shared.change { $0.stateVersion += 1 } }
 
-    func commit(_ change: CatalogChange) async throws(StepError) -> CatalogOutcome {
-        if Task.isCancelled { throw LeaderEnvironment.stopped }
-        let outcome = try self.change { shared -> CatalogOutcome? in
-            guard !shared.topology.catalog.isEnabled else { return nil }
-            let outcome = shared.topology.catalog.apply(change)
-            shared.noteCommitted([change])
-            return outcome
+    func commit(_ changes: [CatalogChange]) async -> [Result<CatalogOutcome, StepError>] {
+        guard !changes.isEmpty else { return [] }
+        do throws(StepError) {
+            if Task.isCancelled { throw LeaderEnvironment.stopped }
+            if let outcomes = try applyInMemory(changes) { return outcomes.map { .success($0) } }
+        } catch {
+            return changes.map { _ in .failure(error) }
         }
-        if let outcome { return outcome }
-        if change.usesErasureCoding { try requireReadable(change) }
-        return try await commits.commit(change) { [self] in await propose($0) }
+        let refusals = changes.map(refusal)
+        let readable = zip(changes, refusals).compactMap { $1 == nil ? $0 : nil }
+        var results = await commits.commit(readable) { [self] in await propose($0) }[...]
+        return refusals.map { $0.map { .failure($0) } ?? results.removeFirst() }
     }
 
-    /// Throws unless every master can decode the change, because one that cannot would stop.
-    private func requireReadable(_ change: CatalogChange) throws(StepError) {
-        if let blocker = consensus.raftStatus.erasureBlocker {
-            throw StepError(.refused, blocker)
+    /// Applies changes while the catalog is off, and otherwise returns `nil`.
+    private func applyInMemory(_ changes: [CatalogChange]) throws(StepError) -> [CatalogOutcome]? {
+        try change { shared in
+            guard !shared.topology.catalog.isEnabled else { return nil }
+            let outcomes = changes.map { shared.topology.catalog.apply($0) }
+            shared.noteCommitted(changes)
+            return outcomes
         }
-        guard (try? MasterCommand(decoding: MasterCommand.changeCatalog([change]).encoded)) != nil
-        else { throw StepError(.failed, "the encoding has impossible sizes") }
+    }
+
+    /// Refuses a change unless every master can decode it, because one that cannot would stop.
+    private func refusal(of change: CatalogChange) -> StepError? {
+        guard change.usesErasureCoding else { return nil }
+        if let blocker = consensus.raftStatus.erasureBlocker { return StepError(.refused, blocker) }
+        let decoded = try? MasterCommand(decoding: MasterCommand.changeCatalog([change]).encoded)
+        return decoded == nil ? StepError(.failed, "the encoding has impossible sizes") : nil
     }
 
     func newEncoding(_ ratio: ShardRatio) -> Encoding {
@@ -116,10 +126,12 @@ final class LeaderEnvironment: ClusterEnvironment {
     }
 
     func perform(
-        _ directive: Directive, on server: ConnectedServer, timeout: Duration
+        _ directive: Directive, on server: ConnectedServer, timeout: Duration,
+        progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(StepError) -> DirectiveReply {
         let peer = try await link(to: server, within: timeout).peer
-        return try await directives.perform(directive, on: server.key, peer, timeout: timeout)
+        return try await directives.perform(
+            directive, on: server.key, peer, timeout: timeout, progress: progress)
     }
 
     /// Waits until a server can accept directives, and returns the link to it.

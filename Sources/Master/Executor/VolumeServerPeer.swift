@@ -9,7 +9,7 @@ import ReplicaControl
 protocol VolumeServerPeer: Sendable {
     /// Performs one operation for the leader of the Raft term `term`.
     ///
-    /// During a copy, `progress` receives the number of bytes copied so far.
+    /// During a copy or a compaction, `progress` receives the number of bytes that are done.
     func call(
         _ call: ServerOperation, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(PeerError) -> CallResult
@@ -21,6 +21,7 @@ protocol VolumeServerPeer: Sendable {
     /// Executes directives concurrently, and passes each result with its directive's index to `receive`.
     func direct(
         _ directives: [Directive], timeout: Duration,
+        progress: @escaping @Sendable (UInt64) -> Void,
         receive: @escaping @Sendable (Int, DirectiveResult) -> Void
     ) async throws(PeerError)
 

@@ -293,10 +293,11 @@ extension MasterCore {
     func jobs(_ parameters: Parameters) throws(Refusal) -> [Job] {
         let id = try parameters.number("id", as: Int.self)
         let volume = try parameters.number("volumeId", as: VolumeID.self)
+        let isActive = try parameters.flag("active")
         guard let scheduler = shared.withLock({ $0.leader?.scheduler }) else {
             throw .lostLeadership
         }
-        return scheduler.jobs.filter { $0.id == id ?? $0.id && $0.volume == volume ?? $0.volume }
+        return scheduler.jobs(id: id, volume: volume, includingEnded: !isActive)
     }
 
     /// Runs an `accept` job, which resumes a volume with its remaining replicas, and waits for it.

@@ -63,6 +63,10 @@ struct JobPlan: JSONFields {
         json.field("remark", job.remark)
         if let source = job.source { json.field("source", source.url) }
         if let target = job.target { json.field("target", target.url) }
+        if let (before, after) = job.diskBytes {
+            json.field("diskBytesBefore", before)
+            json.field("diskBytesAfter", after)
+        }
         job.writeShards(to: &json)
     }
 }
@@ -75,7 +79,11 @@ extension Job: JSONFields {
         json.field("collection", collection)
         json.field("state", state.rawValue)
         json.field("requested", request != nil)
-        if let step { json.field("step", step.name) }
+        if let step {
+            json.field("step", step.name)
+            if let share = stepProgress.share { json.field("stepPercent", Int(share * 100)) }
+            if let seconds = stepProgress.secondsLeft { json.field("stepSecondsLeft", seconds) }
+        }
         if let source { json.field("source", source.url) }
         if let target { json.field("target", target.url) }
         writeProgress(to: &json)

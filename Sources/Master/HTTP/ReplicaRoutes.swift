@@ -170,6 +170,7 @@ extension LeaderView {
         json.field("witness", observed.isWitness)
         json.field("size", observed.info.size)
         json.field("files", observed.info.files)
+        if let size = observed.indexSize { json.field("indexSize", size) }
         if let base = observed.status?.base {
             json.field("base", Encoding.name(of: base.id))
             json.field("localSize", observed.localSize)

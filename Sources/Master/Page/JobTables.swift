@@ -17,14 +17,15 @@ extension Table<Job> {
                 Column("To") { "\($0.target?.url ?? "")" },
                 Column("State", "state", by: { $0.state.rawValue }) { job in
                     let step = job.step?.name
-                    let hasProgress = ["copy", "writeShards", "rebuildShards", "extract"].contains(
-                        step)
-                    let share = Double(job.copied) / Double(max(job.bytes, 1))
-                    let words = [job.error, job.remark].filter { !$0.isEmpty }.joined(
+                    let progress = step == nil ? nil : job.stepProgress
+                    let left = progress?.secondsLeft.map {
+                        "\(Quantity.time(Int64($0))) left in this step"
+                    }
+                    let words = [left ?? "", job.error, job.remark].filter { !$0.isEmpty }.joined(
                         separator: "; ")
                     return """
                         \(job.state.rawValue)\(step.map { ": \($0)" } ?? "" as String)\
-                        \(hasProgress ? HTML.bar(share) : "")\
+                        \(progress?.share.map { HTML.bar($0) } ?? "")\
                         \(words.isEmpty ? "" : "<small>\(words)</small>" as HTML)
                         """
                 },

@@ -36,6 +36,7 @@ struct Compactor: ~Copyable, Sendable {
             rebase?.isCompaction = true
         }
         var copied: CompactionProgress?
+        defer { volume.meters.rewrite.reset() }
         do throws(NeedleError) {
             volume.environment.space.makeRoom(for: volume.compactedBytes)
             try volume.exclusively { () throws(NeedleError) in try volume.prepareForChange() }
@@ -43,6 +44,7 @@ struct Compactor: ~Copyable, Sendable {
             let isFull = volume.environment.space.reason != nil
             if !isFull { try volume.checkpoint() }
             let progress = try volume.repairingIndex { () throws(NeedleError) in
+                volume.meters.rewrite.reset()
                 if let rebase { return try Rebaser.copy(volume, rebase) }
                 return try copyLiveNeedles(withUnindexed: isFull, for: volume)
             }
@@ -119,6 +121,8 @@ struct Compactor: ~Copyable, Sendable {
         let index = try NeedleIndex(volume: volume.id, path: volume.paths.index(number))
         var copier = Self.makeCopier(from: source.data, to: target, index: index, for: volume)
         let now = volume.environment.now() / 1_000_000_000
+        let meter = volume.meters.rewrite
+        meter.begin(total: live)
         do throws(NeedleError) {
             var pages = try IndexPages(source.index)
             while let page = try pages.next() {
@@ -137,6 +141,7 @@ struct Compactor: ~Copyable, Sendable {
                 try RecordRuns.forEach(live[...], in: source.data) {
                     file, bytes throws(NeedleError) in
                     try copier.copyLive(file.key, file.entry, loaded: bytes, now: now)
+                    meter.advance(by: source.data.length(size: file.entry.size))
                 }
             }
             for (key, entry) in unindexed.ascending where !entry.isDeleted {

@@ -51,6 +51,10 @@ private struct FingerprintPass {
 
     mutating func run() throws(NeedleError) {
         var stalls = 0
+        let meter = volume.meters.fingerprints
+        meter.begin(
+            total: UInt64(try volume.state.withLock { $0.generation }.index.statistics().entries))
+        defer { meter.reset() }
         while let first = volume.state.withLock({ $0.tally?.next }) {
             let (generation, entries) = try volume.summarizedPage(
                 first...NeedleKey.max, limit: Self.pageSize)
@@ -70,6 +74,7 @@ private struct FingerprintPass {
             try volume.exclusively { [volume] () throws(NeedleError) in
                 try FingerprintPass.countPage(of: volume)
             }
+            meter.advance(by: UInt64(entries.count))
             stalls = volume.state.withLock { $0.tally?.next } == first ? stalls + 1 : 0
             guard stalls < Self.maximumStalls else {
                 throw .index(volume.id, "the fingerprints from key \(hex(first)) on are not kept")

@@ -91,8 +91,16 @@ package final class VolumeMove: Sendable {
         let source = volume.state.withLock { $0.generation }
         var copy = Copy(data: DataMirror(of: source.data, in: try createFile()), source: source)
         defer { prepared.withLock { [copy] in $0 = copy } }
-        try copy.data.advance(to: volume.state.withLock { $0.end }, pace: pace)
-        try volume.repairingIndex { () throws(NeedleError) in try copyIndex(&copy, pace: pace) }
+        let meter = volume.meters.rewrite
+        let entries = sharesIndex ? 0 : volume.state.withLock { $0.counts.files }
+        meter.begin(total: volume.ownDataBytes + entries * Volume.recordOverhead)
+        defer { meter.reset() }
+        func advance(_ bytes: Int) throws(NeedleError) {
+            meter.advance(by: UInt64(bytes))
+            try pace(bytes)
+        }
+        try copy.data.advance(to: volume.state.withLock { $0.end }, pace: advance)
+        try volume.repairingIndex { () throws(NeedleError) in try copyIndex(&copy, pace: advance) }
         for _ in 0..<Compactor.catchUpRounds {
             // Later records are exempt from the rate limit, or the copy might never catch up.
             let bytes = try copy.data.advance(to: volume.state.withLock { $0.end }) {

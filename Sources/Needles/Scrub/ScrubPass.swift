@@ -67,6 +67,8 @@ struct ScrubPass {
     /// Whether a compaction has replaced the data file, which invalidates this pass.
     var isOutdated: Bool { volume.state.withLock { $0.generation.data !== verifier.data } }
 
+    var bytesLeft: UInt64 { end - min(cursor.position, end) }
+
     /// Scans about `bytes` more bytes, and returns whether the pass is complete.
     ///
     /// Blocks.

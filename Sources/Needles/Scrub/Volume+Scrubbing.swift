@@ -20,6 +20,9 @@ public struct ScrubResult: Sendable, Equatable {
 }
 
 extension Volume {
+    /// The number of verified bytes after which the progress is updated.
+    private static let meteredBytes: UInt64 = 4 << 20
+
     /// The volume's last file, if it failed verification during the index rebuild at startup.
     ///
     /// Recovery treats it as a torn write, although it may have been acknowledged. Writing the file
@@ -44,11 +47,18 @@ extension Volume {
     ///
     /// The number can exceed the count of ``damagedKeys``, because that list has a size limit.
     func countDamagedFiles() throws(NeedleError) -> Int {
-        var pass = ScrubPass(self, pacer: makePacer())
-        while try !pass.advance(bytes: RecordCursor.bytesPerBatch) {
-            if pass.isOutdated { pass = ScrubPass(self, pacer: makePacer()) }
+        let meter = meters.verification
+        defer { meter.reset() }
+        while true {
+            var pass = ScrubPass(self, pacer: makePacer())
+            meter.reset()
+            meter.begin(total: pass.bytesLeft)
+            repeat {
+                let before = pass.bytesLeft
+                if try pass.advance(bytes: Self.meteredBytes) { return pass.damagedFiles }
+                meter.advance(by: before - pass.bytesLeft)
+            } while !pass.isOutdated
         }
-        return pass.damagedFiles
     }
 
     /// Checks every live file in the index against the data file, and returns the problems found.

@@ -70,9 +70,10 @@ extension DataFile {
 
 extension IndexBuilder {
     /// Adds the files of a thin replica's base, which precede all other records.
-    mutating func applyBase() throws(NeedleError) {
+    mutating func applyBase(meter: PassMeter? = nil) throws(NeedleError) {
         try data.thin?.table.forEach { (row) throws(NeedleError) in
             try apply(row.record, summary: row.summary)
+            meter?.advance(by: UInt64(BaseRow.length))
         }
         counts.lastAppend = max(counts.lastAppend, data.thin?.table.header.lastAppend ?? 0)
         noteLastRecord(0)

@@ -32,6 +32,11 @@ final class Rebaser {
         case delete(BaseRow, IndexEntry?)
     }
 
+    /// The estimated shares that the phases take of the time that is left when they begin.
+    private enum Weight {
+        static let scan = 0.6, join = 0.3, listing = 0.1
+    }
+
     /// The number of entries that are listed, and sorted by their place in the base, at a time.
     private static let batchSize = 16_384
     /// The largest unused range of the base that is read to join two reads.
@@ -95,16 +100,21 @@ final class Rebaser {
             return (table, base)
         }
         try base.verify { request.isCancelled() || volume.committer.isClosed }
-        return (
-            try TableScan.run(base, superBlock, paths: paths, on: environment.disk, pace: pace),
-            base
-        )
+        let meter = volume.meters.rewrite
+        meter.begin(total: encoding.baseSize, weight: Weight.scan)
+        let table = try TableScan.run(base, superBlock, paths: paths, on: environment.disk) {
+            (bytes) throws(NeedleError) in
+            meter.advance(by: bytes)
+            try pace(bytes)
+        }
+        return (table, base)
     }
 
+    private var meter: PassMeter { volume.meters.rewrite }
     private var keepsBase: Bool { source.data.thin?.base.encoding == request.target }
 
     private func copy() throws(NeedleError) -> CompactionProgress {
-        let data = try createFile()
+        let (data, bytes) = try createFile()
         let number = volume.takeGenerationNumber()
         let index = try NeedleIndex(volume: volume.id, path: volume.paths.index(number))
         let progress = CompactionProgress(
@@ -115,7 +125,7 @@ final class Rebaser {
         progress.rebase = request
         progress.copier.expired = ExpiredFiles()
         do throws(NeedleError) {
-            try copyRecords(progress)
+            try copyRecords(progress, bytes: bytes)
             try Compactor.settle(data, index, like: source)
         } catch {
             index.close()
@@ -125,10 +135,14 @@ final class Rebaser {
         return progress
     }
 
-    private func createFile() throws(NeedleError) -> DataFile {
+    /// Returns the new file, and the space that was reserved for it.
+    private func createFile() throws(NeedleError) -> (DataFile, bytes: UInt64) {
         var bytes = (target?.table.header.tailStart ?? 0) + Volume.recordOverhead
+        meter.begin(
+            total: UInt64(try source.index.statistics().entries),
+            weight: target == nil ? Weight.listing : Weight.join)
         var steps: [Step] = []
-        try forEachStep { step in
+        try forEachStep(onPage: { meter.advance(by: UInt64($0)) }) { step in
             if steps.count <= Self.batchSize { steps.append(step) }
             guard case .copy(let file, _) = step else { return bytes += 3 * view.length(size: 0) }
             bytes += view.length(size: file.entry.size)
@@ -137,21 +151,22 @@ final class Rebaser {
         volume.environment.space.makeRoom(for: bytes)
         let file = try Compactor.createTargetFile(superBlock, bytes, for: volume)
         guard let (table, base) = target else {
-            return DataFile(volume: volume.id, file: file, superBlock: superBlock)
+            return (DataFile(volume: volume.id, file: file, superBlock: superBlock), bytes)
         }
         var header = table.header
         header.superBlock = superBlock
         let head = header.bytes
         try disk { () throws(DiskError) in try file.write(head.readableBytesSpan, at: 0) }
         try table.copy(to: file)
-        return DataFile(header, local: file, base: base)
+        return (DataFile(header, local: file, base: base), bytes)
     }
 
-    private func copyRecords(_ progress: CompactionProgress) throws(NeedleError) {
+    private func copyRecords(_ progress: CompactionProgress, bytes: UInt64) throws(NeedleError) {
         let now = volume.wallSeconds
         var (local, inBase) = ([KeyedEntry](), [KeyedEntry]())
         var damagedBytes: UInt64 = 0
-        try progress.copier.builder.applyBase()
+        meter.begin(total: bytes)
+        try progress.copier.builder.applyBase(meter: meter)
         try forEachStep { (step) throws(NeedleError) in
             switch step {
             case .delete(let row, let entry):
@@ -173,10 +188,14 @@ final class Rebaser {
         progress.copier.builder.counts.deletedBytes -= min(damagedBytes, garbage)
     }
 
-    /// Checks at intervals only, because a check costs as much as copying a small file.
-    private func checkCancellation(before entry: IndexEntry) throws(NeedleError) {
+    /// Counts a file as progress, and checks for cancellation.
+    ///
+    /// The check is made at intervals only, because it costs as much as copying a small file.
+    private func willCopy(_ entry: IndexEntry) throws(NeedleError) {
         if uncheckedBytes == 0 { try request.checkCancellation(of: volume) }
-        uncheckedBytes += view.length(size: entry.size)
+        let length = view.length(size: entry.size)
+        meter.advance(by: length)
+        uncheckedBytes += length
         if uncheckedBytes >= Self.checkedBytes { uncheckedBytes = 0 }
     }
 
@@ -192,7 +211,7 @@ final class Rebaser {
         _ files: inout [KeyedEntry], _ progress: CompactionProgress, now: UInt64
     ) throws(NeedleError) {
         try RecordRuns.forEach(files[...], in: view) { file, bytes throws(NeedleError) in
-            try checkCancellation(before: file.entry)
+            try willCopy(file.entry)
             try progress.copier.copyLive(file.key, file.entry, loaded: bytes, now: now)
         }
         files = []
@@ -213,7 +232,7 @@ final class Rebaser {
             let isLoaded = (try? view.thin?.base.load(start..<end)) != nil
             try RecordRuns.forEach(run, in: view, isBaseLoaded: isLoaded) {
                 file, bytes throws(NeedleError) in
-                try checkCancellation(before: file.entry)
+                try willCopy(file.entry)
                 try copyFromBase(file.key, file.entry, bytes, progress, now: now)
             }
         }
@@ -251,7 +270,9 @@ final class Rebaser {
     }
 
     /// Joins the replica's entries with the target's rows, in key order.
-    private func forEachStep(_ body: (Step) throws(NeedleError) -> Void) throws(NeedleError) {
+    private func forEachStep(
+        onPage: (Int) -> Void = { _ in }, _ body: (Step) throws(NeedleError) -> Void
+    ) throws(NeedleError) {
         if let knownSteps {
             for step in knownSteps { try body(step) }
             return
@@ -266,7 +287,10 @@ final class Rebaser {
         /// Handles the entries below `key`, or all, and returns the entry of `key`.
         func advance(to key: NeedleKey?) throws(NeedleError) -> IndexEntry? {
             while true {
-                if place == page.count { (page, place) = (try pages.next(read) ?? [], 0) }
+                if place == page.count {
+                    onPage(page.count)
+                    (page, place) = (try pages.next(read) ?? [], 0)
+                }
                 guard place < page.count, case let file = page[place], file.key <= key ?? .max
                 else { return nil }
                 place += 1

@@ -73,7 +73,7 @@ struct CopyCheck {
     /// `origin.keepsIndex` is set.
     init?(
         _ file: any DiskFile, rows: any DiskFile, paths: VolumePaths, origin: CopyOrigin,
-        now: UInt64, bases: BaseProvider? = nil, summarizes: Bool = false,
+        now: UInt64, bases: BaseProvider? = nil, summarizes: Bool = false, meter: PassMeter? = nil,
         on target: any Disk = PosixDisk()
     ) throws(NeedleError) {
         let id = paths.name.id
@@ -98,7 +98,7 @@ struct CopyCheck {
         let index = try NeedleIndex(volume: id, path: CopyCheck.folder(paths) + "/index")
         var builder = IndexBuilder(index: index, data: data, from: nil)
         var scan = try CopyScan(data, length: length, rows: rows, indexed: origin.indexedLength)
-        try scan.run(into: &builder, summarizes: summarizes)
+        try scan.run(into: &builder, summarizes: summarizes, meter: meter)
         guard origin.indexedLength != nil || scan.skipped.all > 0 || !origin.keepsIndex else {
             index.close()
             CopyCheck.discard(paths)

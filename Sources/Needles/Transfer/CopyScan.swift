@@ -73,8 +73,11 @@ struct CopyScan {
     /// Scans the whole file and adds its records to `builder`.
     ///
     /// `summarizes` adds their fingerprints, which saves a new replica from reading them again.
-    mutating func run(into builder: inout IndexBuilder, summarizes: Bool) throws(NeedleError) {
-        try builder.applyBase()
+    mutating func run(into builder: inout IndexBuilder, summarizes: Bool, meter: PassMeter?)
+        throws(NeedleError)
+    {
+        meter?.begin(total: data.thin?.localOffset(length) ?? length)
+        try builder.applyBase(meter: meter)
         var cursor = RecordCursor(data, from: end, to: length)
         while true {
             let step = try cursor.next { (offset) throws(NeedleError) in try boundaries(at: offset)
@@ -98,6 +101,7 @@ struct CopyScan {
                 if end >= indexed, !isExact, cursor.isAtEnd { return }
                 try add(damage, to: &builder)
             }
+            meter?.advance(by: cursor.position - end)
             end = cursor.position
         }
     }

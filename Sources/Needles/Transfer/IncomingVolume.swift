@@ -25,6 +25,8 @@ public final class IncomingVolume: Sendable {
     ///
     /// There is no `CopyCheck` if the indexing is left to the normal opening of the volume.
     private let checked = Mutex<(isDone: Bool, check: CopyCheck?)>((false, nil))
+    /// The progress of ``check(_:)``.
+    package let checkMeter = PassMeter()
 
     /// Extra bytes allowed in the `.idx`, for files written on the source during the copy.
     private static let indexSlack: UInt64 = 64 << 20
@@ -108,7 +110,7 @@ public final class IncomingVolume: Sendable {
                 checked.check = try CopyCheck(
                     file, rows: index, paths: paths, origin: origin,
                     now: store.environment(directory).now(), bases: store.configuration.bases,
-                    summarizes: origin.indexedLength != nil)
+                    summarizes: origin.indexedLength != nil, meter: checkMeter)
                 checked.isDone = true
             }
             return Set((checked.check?.damaged ?? [:]).keys)

@@ -15,15 +15,19 @@ extension RemoteVolumeServer {
     ///
     /// Results are delivered as they arrive, so a stuck replica delays no other. Unless the call throws,
     /// `receive` is called exactly once per directive, and it is never called after the return. Running
-    /// directives are cancelled at the timeout, or with the calling task.
+    /// directives are cancelled at the timeout, or with the calling task. If there is only one
+    /// directive, `progress` receives how far it is, as a part of the volume's size.
     package func direct(
         _ directives: [Directive], timeout: Duration,
+        progress: @escaping @Sendable (UInt64) -> Void = { _ in },
         receive: @escaping @Sendable (Int, DirectiveResult) -> Void
     ) async throws(PeerError) {
         let request = VolumeServerPb_DirectRequest.with {
             $0.directives = directives.map(\.message)
         }
-        try await watchedCall(timeout: timeout) { try await read(request, $0, $1, receive) }
+        try await watchedCall(timeout: timeout) {
+            try await read(request, $0, $1, progress, receive)
+        }
     }
 
     /// Has the server carry out a shard operation, which is cancelled with the calling task.
@@ -83,12 +87,13 @@ extension RemoteVolumeServer {
 
     private func read(
         _ request: VolumeServerPb_DirectRequest, _ client: RPCClient, _ activity: Activity,
-        _ receive: (Int, DirectiveResult) -> Void
+        _ progress: (UInt64) -> Void, _ receive: (Int, DirectiveResult) -> Void
     ) async throws {
         try await client.serverStreaming(VolumeServerPb_VolumeServer.direct, request) { responses in
             var pending = Set(request.directives.indices)
             for try await response in responses {
                 activity.isRecent.store(true, ordering: .relaxed)
+                if response.processedBytes > 0 { progress(response.processedBytes) }
                 for result in response.results where pending.remove(Int(result.index)) != nil {
                     receive(Int(result.index), result.result)
                 }

@@ -1,3 +1,4 @@
+import Needles
 import RPC
 import ReplicaControl
 import Synchronization
@@ -33,7 +34,26 @@ extension VolumeRPCService {
                 }
             }
             defer { group.cancelAll() }
-            for await _ in results.wakes { try await response.write(results.take()) }
+            for await _ in results.wakes {
+                var message = results.take()
+                if count == 1, message.results.isEmpty {
+                    message.processedBytes = processedBytes(of: request.directives[0])
+                }
+                try await response.write(message)
+            }
+        }
+    }
+
+    /// Returns how far a running directive is, or 0 if that is unknown.
+    private func processedBytes(of message: VolumeServerPb_Directive) -> UInt64 {
+        guard let directive = try? Directive(message),
+            let volume = service.store.volume(directive.volume)
+        else { return 0 }
+        return switch directive.action {
+        case .prepare: volume.processedBytes { $0.fingerprints }
+        case .heal(_, readsAll: true): volume.processedBytes { $0.verification }
+        case .rebase, .moveToDirectory: volume.processedBytes { $0.rewrite }
+        default: 0
         }
     }
 }

@@ -23,12 +23,13 @@ extension VolumeRPCService {
         try checkMaintenance()
         let id = request.volumeID
         if context.isSeaweedFS { try toolGuard.requireCompactable(id) }
-        let size = service.store.volume(id)?.info.size ?? 0
+        let volume = service.store.volume(id)
+        let size = volume?.info.size ?? 0
         let peer = peer
         // If the caller disconnects, the task is cancelled, but a compaction that has started keeps
         // running.
         try await VolumeRPCService.withKeepalive(response) {
-            .init()
+            .with { $0.processedBytes = Int64(volume?.processedBytes { $0.rewrite } ?? 0) }
         } while: {
             try await peer.vacuumCompact(id)
         }

@@ -244,12 +244,13 @@ extension VolumeRPCService {
     func volumeStatus(
         request: VolumeServerPb_VolumeStatusRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeStatusResponse {
-        let info = try VolumeRPCService.volume(
+        let volume = try VolumeRPCService.volume(
             request.volumeID, service.store,
             otherwise: RPCError(
-                code: .unknown, message: "not found volume id \(request.volumeID)")
-        ).info
+                code: .unknown, message: "not found volume id \(request.volumeID)"))
+        let info = volume.info
         return .with {
+            $0.verifiedBytes = volume.processedBytes { $0.verification }
             $0.isReadOnly = info.isReadOnly
             $0.volumeSize = info.size
             $0.fileCount = info.fileCount

@@ -99,16 +99,19 @@ public struct VolumeServerPb_DirectRequest: WireMessage {
 /// The results that are ready. A message without any shows that the server is still working.
 public struct VolumeServerPb_DirectResponse: WireMessage {
     public var results: [VolumeServerPb_DirectiveResult] = []
+    public var processedBytes: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
         switch field {
         case 1: try reader.read(&results)
+        case 2: try reader.read(&processedBytes)
         default: reader.keep()
         }
     }
     public func write(to writer: inout WireWriter) {
         writer.write(1, results)
+        writer.write(2, processedBytes)
     }
 }
 

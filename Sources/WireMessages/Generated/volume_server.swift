@@ -388,6 +388,7 @@ public struct VolumeServerPb_VolumeStatusResponse: WireMessage {
     public var volumeSize: UInt64 = 0
     public var fileCount: UInt64 = 0
     public var fileDeletedCount: UInt64 = 0
+    public var verifiedBytes: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -396,6 +397,7 @@ public struct VolumeServerPb_VolumeStatusResponse: WireMessage {
         case 2: try reader.read(&volumeSize)
         case 3: try reader.read(&fileCount)
         case 4: try reader.read(&fileDeletedCount)
+        case 1001: try reader.read(&verifiedBytes)
         default: reader.keep()
         }
     }
@@ -404,6 +406,7 @@ public struct VolumeServerPb_VolumeStatusResponse: WireMessage {
         writer.write(2, volumeSize)
         writer.write(3, fileCount)
         writer.write(4, fileDeletedCount)
+        writer.write(1001, verifiedBytes)
     }
 }
 

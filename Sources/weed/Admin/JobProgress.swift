@@ -1,31 +1,63 @@
 internal import ClusterClient
 internal import Model
-internal import Synchronization
+internal import ReplicaControl
 
-/// A progress bar for one job per volume, which also shows the step of the first running job.
-final class JobProgress: Sendable {
+/// Shows how far the leader's jobs for some volumes are, while a command waits for them.
+struct JobProgress: Sendable {
+    private static let interval = Duration.seconds(1)
+
     private let bar: ProgressBar
-    private let steps = Mutex<[VolumeID: String]>([:])
 
-    init(_ label: String, volumes: Int) {
-        bar = ProgressBar(label, total: UInt64(volumes), unit: .items("volumes"))
+    /// Runs `body` with a progress bar, and counts the volumes that `body` reports as finished.
+    ///
+    /// Without `countsVolumes`, the line shows only the first running job.
+    static func showing<R>(
+        _ label: String, of ids: [VolumeID], countsVolumes: Bool = true, _ cluster: AdminSession,
+        _ body: (JobProgress) async throws(CommandFailure) -> R
+    ) async throws(CommandFailure) -> R {
+        // A bar for one volume would stay empty until the end.
+        let bar =
+            countsVolumes && ids.count > 1
+            ? ProgressBar(label, total: UInt64(ids.count), unit: .items("volumes"))
+            : ProgressBar(label, unit: .share)
+        let progress = JobProgress(bar: bar)
+        let watcher = Task {
+            if Terminal.showsStatus, !ids.isEmpty { await progress.watch(Set(ids), cluster) }
+        }
+        defer {
+            watcher.cancel()
+            bar.finish()
+        }
+        return try await body(progress)
     }
-
-    func update(_ job: ListedJob) { show(job.progress, of: job.volume, idle: job.error ?? "") }
 
     /// Counts a volume as finished, whatever the result of its job.
-    func end(_ id: VolumeID) {
-        bar.advance()
-        show(nil, of: id, idle: "")
-    }
+    func advance() { bar.advance() }
 
-    func finish() { bar.finish() }
-
-    private func show(_ step: String?, of id: VolumeID, idle: String) {
-        let first = steps.withLock { steps in
-            steps[id] = step
-            return steps.min { $0.key < $1.key }
+    private func watch(_ ids: Set<VolumeID>, _ cluster: AdminSession) async {
+        while (try? await Task.sleep(for: Self.interval)) != nil {
+            let jobs = ((try? await cluster.jobs([("active", "true")])) ?? []).filter {
+                ids.contains($0.volume) && ($0.state == .running || $0.state == .waiting)
+            }
+            // The leader lists the running jobs first.
+            bar.note(
+                jobs.first.map { "volume \($0.volume): \($0.progress ?? $0.error ?? "waiting")" }
+                    ?? "")
         }
-        bar.note(first.map { "volume \($0.key): \($0.value)" } ?? idle)
+    }
+}
+
+extension Outcomes {
+    /// Like ``record(each:on:_:)``, with the progress of the volumes' jobs under `label`.
+    func record(
+        jobs label: String, of ids: [VolumeID], _ cluster: AdminSession,
+        _ body: @escaping @Sendable (VolumeID) async throws(CommandFailure) -> String
+    ) async {
+        try? await JobProgress.showing(label, of: ids, cluster) { progress in
+            await record(each: ids) { id async throws(CommandFailure) in
+                defer { progress.advance() }
+                return try await body(id)
+            }
+        }
     }
 }

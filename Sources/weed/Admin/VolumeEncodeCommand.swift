@@ -170,21 +170,23 @@ extension VolumeAdmin {
             }
             .map { "\($0.value.count) on \($0.key)" }
             if !holders.isEmpty { text += "; shards: \(holders.joined(separator: ", "))" }
+            if let before = plan.diskBytesBefore, let after = plan.diskBytesAfter {
+                text +=
+                    "; about \(Quantity.size(after)) on disk instead of \(Quantity.size(before))"
+            }
             return Coding.adding(plan.remark, to: text)
         }
 
         func run() throws {
             let (ids, outcomes) = (try ids(), Outcomes(admin.format))
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                let progress = JobProgress(kind.rawValue, volumes: ids.count)
-                defer { progress.finish() }
-                await outcomes.record(each: ids) { id async throws(CommandFailure) in
-                    defer { progress.end(id) }
+                await outcomes.record(jobs: kind.rawValue, of: ids, cluster) {
+                    id async throws(CommandFailure) in
                     let job: ListedJob?
                     do throws(JobFailure) {
                         // Both jobs can be repeated, so a new leader is simply asked again.
                         job = try await cluster.perform(
-                            kind.rawValue, id, parameters, onProgress: progress.update)
+                            kind.rawValue, id, parameters)
                     } catch {
                         throw CommandFailure("not \(kind)d: \(error.text)")
                     }

@@ -91,6 +91,8 @@ extension VolumeAdmin {
                         json.field("state", "\(job.state)")
                         json.field("bytes", job.bytes)
                         json.field("copied", job.copied)
+                        if let percent = job.stepPercent { json.field("stepPercent", percent) }
+                        if let left = job.stepSecondsLeft { json.field("stepSecondsLeft", left) }
                         let texts = [
                             ("step", job.step), ("source", job.source), ("target", job.target),
                             ("error", job.error), ("remark", job.remark),

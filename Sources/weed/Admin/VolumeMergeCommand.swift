@@ -86,7 +86,8 @@ extension VolumeAdmin {
             }
             try AdminSession.with(admin.masters) { [merged] cluster async throws(CommandFailure) in
                 await channels.close()
-                await outcomes.record(each: merged) { id async throws(CommandFailure) in
+                await outcomes.record(jobs: "merge", of: merged, cluster) {
+                    id async throws(CommandFailure) in
                     do throws(JobFailure) {
                         try await cluster.perform(
                             "merge", id, node.map { [("node", $0.http)] } ?? [])

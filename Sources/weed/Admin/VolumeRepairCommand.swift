@@ -73,7 +73,8 @@ extension VolumeAdmin {
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()
                 let ids = named.isEmpty ? try await Repair.incomplete(cluster) : named
-                await outcomes.record(each: ids) { id async throws(CommandFailure) in
+                await outcomes.record(jobs: "repair", of: ids, cluster) {
+                    id async throws(CommandFailure) in
                     try await Repair.repair(id, cluster)
                 }
             }

@@ -129,7 +129,9 @@ extension VolumeAdmin {
                 let volumes = try await self.volumes(ids, cluster)
                 if try await cluster.hasJobs() {
                     try await cluster.checkUnlocked()
-                    return await outcomes.record(each: volumes.map(\.id)) {
+                    return await outcomes.record(
+                        jobs: "replication", of: volumes.map(\.id), cluster
+                    ) {
                         id async throws(CommandFailure) in
                         try await Replication.submit(
                             wanted, of: id, isConfirmed: isConfirmed, cluster)

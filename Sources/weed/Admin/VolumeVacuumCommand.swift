@@ -94,14 +94,19 @@ extension VolumeAdmin {
                 let before = try await volumes(ids, cluster)
                 let hasJobs = try await cluster.catalogAccess() == .available
                 let earlier = hasJobs ? try await cluster.failedVacuums() : []
-                for id in ids.isEmpty ? [0] : ids {
-                    _ = try await cluster.ask(
-                        MasterPb_Seaweed.vacuumVolume,
-                        .with {
-                            $0.garbageThreshold = Float(garbage)
-                            $0.volumeID = id
-                            $0.collection = collection
-                        }, within: nil)
+                let watched = hasJobs ? before.map(\.id) : []
+                try await JobProgress.showing("vacuum", of: watched, countsVolumes: false, cluster)
+                {
+                    _ async throws(CommandFailure) in
+                    for id in ids.isEmpty ? [0] : ids {
+                        _ = try await cluster.ask(
+                            MasterPb_Seaweed.vacuumVolume,
+                            .with {
+                                $0.garbageThreshold = Float(garbage)
+                                $0.volumeID = id
+                                $0.collection = collection
+                            }, within: nil)
+                    }
                 }
                 var after = try await cluster.volumes(collection: wanted, ids)
                 let deadline = ContinuousClock.now + (hasJobs ? .zero : Vacuum.heartbeatTimeout)

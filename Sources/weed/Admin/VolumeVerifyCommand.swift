@@ -101,8 +101,12 @@ extension VolumeAdmin {
                     var found: [Finding] = []
                     // Each server verifies one volume at a time.
                     for (id, bytes) in volumes {
+                        let watcher = Task {
+                            await Verify.watch(id, on: node, of: bytes, progress, cluster)
+                        }
                         let finding = await Verify.verify(id, on: node, cluster)
-                        progress.advance(bytes)
+                        watcher.cancel()
+                        progress.advance(bytes - (await watcher.value))
                         if format == .text {
                             for problem in finding.problems {
                                 progress.recordDifference(Terminal.line("\(node.http): \(problem)"))
@@ -143,15 +147,15 @@ extension VolumeAdmin {
             let rows = volumes.compactMap(\.encoded).filter { row in
                 node == nil || row.shards.contains { $0.node == node?.http }
             }
-            let bar = ProgressBar(
-                "verify shards", total: UInt64(rows.count), unit: .items("volumes"))
-            defer { bar.finish() }
             var findings: [Finding] = []
-            await OrderedWork.run(rows, parallel: AdminSession.parallelJobs) { row in
-                await verifyShards(of: row, cluster)
-            } deliver: { found in
-                findings += found.filter { node == nil || $0.node == node?.http }
-                bar.advance()
+            try? await JobProgress.showing("verify shards", of: rows.map(\.volume), cluster) {
+                progress in
+                await OrderedWork.run(rows, parallel: AdminSession.parallelJobs) { row in
+                    await verifyShards(of: row, cluster)
+                } deliver: { found in
+                    findings += found.filter { node == nil || $0.node == node?.http }
+                    progress.advance()
+                }
             }
             return findings
         }
@@ -210,6 +214,22 @@ extension VolumeAdmin {
                 }
             }
             return findings
+        }
+
+        /// Shows how far a server is with a replica until the task is cancelled, and returns that.
+        private static func watch(
+            _ id: VolumeID, on node: PeerAddress, of bytes: UInt64, _ progress: ComparisonProgress,
+            _ cluster: AdminSession
+        ) async -> UInt64 {
+            var shown: UInt64 = 0
+            while Terminal.showsStatus, (try? await Task.sleep(for: .seconds(1))) != nil {
+                let status = try? await cluster.ask(
+                    node, VolumeServerPb_VolumeServer.volumeStatus, .with { $0.volumeID = id })
+                let done = max(shown, min(status?.verifiedBytes ?? 0, bytes))
+                progress.advance(done - shown)
+                shown = done
+            }
+            return shown
         }
 
         private static func verify(

@@ -1,0 +1,58 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Estimates the disk space of volumes, including the indexes, which heartbeats do not report.
+///
+/// The sizes follow from `docs/reference/format.md`, for index pages that are full.
+enum Footprint {
+    /// The bytes per file in an index, without and with fingerprints.
+    static let entryBytes: UInt64 = 35, fingerprintedEntryBytes: UInt64 = 76
+    /// The bytes per file in a thin replica's table.
+    private static let tableRowBytes: UInt64 = 48
+
+    /// Returns the space of `copies` full replicas without garbage.
+    static func plain(_ source: ObservedReplica, copies: Int) -> UInt64 {
+        UInt64(copies) * (source.boundedLiveSize + source.boundedFiles * fingerprintedEntryBytes)
+    }
+
+    /// Returns the space of the shards and thin replicas that an encode makes of `source`.
+    static func encoded(_ source: ObservedReplica, _ ratio: ShardRatio, copies: Int) -> UInt64 {
+        let shards = source.boundedLiveSize * UInt64(ratio.total) / UInt64(ratio.data)
+        let thin = source.boundedFiles * (tableRowBytes + fingerprintedEntryBytes)
+        // Each page of a shard has a checksum.
+        return shards + shards / 1000 + UInt64(copies) * thin
+    }
+}
+
+extension ObservedReplica {
+    // The bounds keep a server's false report from causing an overflow.
+    fileprivate var boundedFiles: UInt64 { min(info.files, 1 << 40) }
+    fileprivate var boundedLiveSize: UInt64 { min(liveSize, 1 << 52) }
+
+    /// The estimated size of the replica's index, or `nil` if its server is of another kind.
+    package var indexSize: UInt64? {
+        status.map {
+            boundedFiles
+                * ($0.hasFingerprints ? Footprint.fingerprintedEntryBytes : Footprint.entryBytes)
+        }
+    }
+
+    /// An upper estimate of the index, with its deleted files, and of the replica's small files.
+    private var overhead: UInt64 {
+        1024 + (Footprint.fingerprintedEntryBytes + 4) * min(info.fileCount, 1 << 40)
+    }
+
+    /// The room that the replica needs on another disk.
+    var movedSize: UInt64 { min(localSize, 1 << 52) + overhead }
+    /// The room that a compacted full copy needs.
+    var rewrittenSize: UInt64 { boundedLiveSize + overhead }
+}
+
+extension ReplicaSet {
+    /// The space that the members, their indexes and the shards take.
+    var diskSize: UInt64 {
+        let sizes = members.map { $0.localSize &+ ($0.indexSize ?? 0) } + shards.map(\.status.size)
+        return sizes.reduce(0, &+)
+    }
+}

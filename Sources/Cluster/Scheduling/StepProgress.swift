@@ -1,0 +1,32 @@
+/// How far the servers are with the current step of a job.
+package struct StepProgress: Sendable {
+    private struct Sample {
+        let share: Double
+        let time: Duration
+    }
+
+    /// The first and the latest report of each server that is still working.
+    private var reports: [ServerKey: (first: Sample, last: Sample)] = [:]
+
+    /// The part that the slowest server has done, from 0 to 1; `nil` until a server reports one.
+    package var share: Double? { reports.values.map(\.last.share).min() }
+
+    /// The time until the last server is done, at the rates so far; `nil` until they are known.
+    package var secondsLeft: UInt64? {
+        var longest: Double?
+        for (first, last) in reports.values where last.share > first.share {
+            let seconds = (last.time - first.time) / .seconds(1)
+            longest = max(longest ?? 0, seconds * (1 - last.share) / (last.share - first.share))
+        }
+        return longest.map { UInt64(min($0, 1e9).rounded(.up)) }
+    }
+
+    /// Records a report; a smaller share than before means that the server has begun anew.
+    mutating func record(_ share: Double, on server: ServerKey, now: Duration) {
+        let sample = Sample(share: min(share, 1), time: now)
+        let first = reports[server].flatMap { $0.last.share <= sample.share ? $0.first : nil }
+        reports[server] = (first ?? sample, sample)
+    }
+
+    mutating func end(on server: ServerKey) { reports[server] = nil }
+}
