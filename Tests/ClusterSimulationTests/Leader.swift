@@ -267,11 +267,10 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     func replicas(of id: VolumeID) -> [ObservedReplica] {
         connections.compactMap { connection in
             guard let entry = connection.report.replicas[id] else { return nil }
-            var replica = ObservedReplica(
+            return ObservedReplica(
                 server: connection.facts, directory: entry.directory,
-                info: entry.info, status: entry.status)
-            (replica.isHeld, replica.isNew) = (entry.isHeld, connection.new.contains(id))
-            return replica
+                info: entry.info, status: entry.status, isNew: connection.new.contains(id),
+                isHeld: entry.isHeld)
         }
     }
 

@@ -11,7 +11,15 @@ private struct FixedMap: ClusterMap {
     let acceptedVolumeID: VolumeID = 100
     let volumeSizeLimit: UInt64 = 1 << 20
     var connectedServers: [ConnectedServer] = [0, 1, 2].map { FixedMap.server($0) }
-    var open: [ObservedReplica] = []
+    struct Report {
+        var server: ConnectedServer
+        var directory: DirectoryID
+        var info: VolumeInfo
+        var status: ReplicaStatus?
+        var isMarkedReadOnly = false
+    }
+
+    var open: [Report] = []
     var absences: [ServerKey: Absence] = [:]
     var conditions = Conditions(now: .seconds(100), wallSeconds: 1_000_000)
     private let scheduler = Scheduler(
@@ -42,7 +50,7 @@ private struct FixedMap: ClusterMap {
             guard server.key < 2 else { continue }
             row.force(.member, for: server.directories[0].id)
             open.append(
-                ObservedReplica(
+                Report(
                     server: server, directory: server.directories[0].id, info: info, status: status)
             )
         }
@@ -55,7 +63,13 @@ private struct FixedMap: ClusterMap {
     }
     func capacity(of server: ServerKey, diskType: String) -> Capacity { Capacity() }
     func disks(of server: ServerKey, diskType: String) -> [DiskRoom] { [] }
-    func replicas(of id: VolumeID) -> [ObservedReplica] { open }
+    func replicas(of id: VolumeID) -> [ObservedReplica] {
+        open.map {
+            ObservedReplica(
+                server: $0.server, directory: $0.directory, info: $0.info, status: $0.status,
+                isMarkedReadOnly: $0.isMarkedReadOnly)
+        }
+    }
     func volumes(on server: ServerKey) -> [VolumeID] {
         open.filter { $0.server.key == server }.map(\.info.id)
     }
@@ -114,7 +128,7 @@ private struct FixedMap: ClusterMap {
     }
 
     @Test func whatIsUnknownIsNotHealthy() throws {
-        let changes: [(VolumeIssue.Kind, (inout ObservedReplica) -> Void)] = [
+        let changes: [(VolumeIssue.Kind, (inout FixedMap.Report) -> Void)] = [
             (.inactive, { $0.status?.phase = .suspended }), (.inactive, { $0.status?.epoch = 7 }),
             (.silent, { $0.server = FixedMap.server(0, isSilent: true) }),
             (.hints, { $0.status?.hints = 1 }), (.damaged, { $0.status?.damagedFiles = 1 }),

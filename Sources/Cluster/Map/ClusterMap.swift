@@ -138,26 +138,33 @@ package struct Capacity: Sendable, Hashable {
 }
 
 /// A replica as its server last reported it.
-package struct ObservedReplica: ProtocolPeer, Sendable {
-    package var server: ConnectedServer
-    package var directory: DirectoryID
-    package var info: VolumeInfo
+///
+/// This is a class because views of a volume hold each replica in several lists.
+package final class ObservedReplica: ProtocolPeer, Sendable {
+    package let server: ConnectedServer
+    package let directory: DirectoryID
+    package let info: VolumeInfo
     /// The replication state; `nil` if the server takes no directives or the catalog is disabled.
-    package var status: ReplicaStatus?
+    package let status: ReplicaStatus?
     /// Whether the replica appeared after its server connected, as when a tool copies or mounts it.
-    package var isNew = false
+    package let isNew: Bool
     /// Whether writes are paused for a move that an earlier release started.
-    package var isHeld = false
+    package let isHeld: Bool
     /// Whether the replica is read-only solely because an operator or a tool marked it.
-    package var isMarkedReadOnly = false
+    package let isMarkedReadOnly: Bool
 
     package init(
-        server: ConnectedServer, directory: DirectoryID, info: VolumeInfo, status: ReplicaStatus?
+        server: ConnectedServer, directory: DirectoryID, info: VolumeInfo, status: ReplicaStatus?,
+        isNew: Bool = false, isHeld: Bool = false, isMarkedReadOnly: Bool = false
     ) {
-        self.server = server
-        self.directory = directory
-        self.info = info
-        self.status = status
+        (self.server, self.directory, self.info, self.status) = (server, directory, info, status)
+        (self.isNew, self.isHeld, self.isMarkedReadOnly) = (isNew, isHeld, isMarkedReadOnly)
+    }
+
+    func replacing(status: ReplicaStatus?) -> ObservedReplica {
+        ObservedReplica(
+            server: server, directory: directory, info: info, status: status, isNew: isNew,
+            isHeld: isHeld, isMarkedReadOnly: isMarkedReadOnly)
     }
 
     /// Its server's level, once the catalog is enabled and the server has reported a status.

@@ -44,7 +44,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     package init?(_ id: VolumeID, in map: some ClusterMap) {
         let (isCatalogEnabled, authority) = (map.catalog.isEnabled, map.catalog.authority)
         var observed = map.replicas(of: id)
-        if !isCatalogEnabled { for index in observed.indices { observed[index].status = nil } }
+        if !isCatalogEnabled { observed = observed.map { $0.replacing(status: nil) } }
         let stored = map.catalog[id]
         guard var row = stored ?? ReplicaSet.firstRow(observed, map.legacyMembership, authority)
         else {

@@ -3,12 +3,19 @@ internal import Model
 internal import ReplicaControl
 
 /// Builds the steps of a job and chooses its source and target servers.
-struct Planner<Map: ClusterMap> {
+///
+/// This is a class because every check of a volume hands it on, and its fields are costly to copy.
+final class Planner<Map: ClusterMap> {
     let map: Map
     let conditions: Conditions
     let scheduler: Scheduler
     /// Whether the planner is ``afterOtherJobs``.
-    var awaitsOtherJobs = false
+    let awaitsOtherJobs: Bool
+
+    init(map: Map, conditions: Conditions, scheduler: Scheduler, awaitsOtherJobs: Bool = false) {
+        (self.map, self.conditions, self.scheduler) = (map, conditions, scheduler)
+        self.awaitsOtherJobs = awaitsOtherJobs
+    }
 
     // MARK: Adding replicas
 

@@ -340,12 +340,12 @@ package struct Scheduler: Sendable {
     private mutating func check(
         _ id: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
     ) -> [Job] {
+        // Skipping is safe, because each job marks its volume dirty when it ends.
+        guard controlling[id] == nil, running[id]?.isReconfiguring != true else { return [] }
         guard id <= map.acceptedVolumeID, let set = ReplicaSet(id, in: map) else {
             notes[id] = nil
             return []
         }
-        // Skipping is safe, because each job marks its volume dirty when it ends.
-        guard controlling[id] == nil, running[id]?.isReconfiguring != true else { return [] }
         var checker = Checker(
             planner: planner(map, conditions), set: set, note: notes[id] ?? VolumeSchedulingState())
         let job = checker.nextJob()

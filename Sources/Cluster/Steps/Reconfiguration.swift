@@ -271,9 +271,7 @@ struct Reconfiguration: Sendable {
             let reply = try await job.direct(
                 replica, .fence(resetsChanges: resets), epoch: epoch, timeout: timeout)
             if resets { job.updateNote { $0.resets[reply.status.openID] = epoch } }
-            var fenced = Fenced(replica: replica, digest: reply.digest)
-            fenced.replica.status = reply.status
-            return fenced
+            return Fenced(replica: replica.replacing(status: reply.status), digest: reply.digest)
         }
         let all = members + outsiders
         var results = await all.inParallel { replica throws(StepError) in

@@ -46,8 +46,8 @@ struct ReplicaGate {
             return nil
         }
         var epoch = try await beginEpoch(for: directory, unlisting: false)
-        replica.status = try await job.direct(replica, .fence(resetsChanges: false), epoch: epoch)
-            .status
+        let reply = try await job.direct(replica, .fence(resetsChanges: false), epoch: epoch)
+        replica = replica.replacing(status: reply.status)
         if set.row.formerMembers.contains(directory) { try await awaitVerdictOfMembers() }
         let now = try job.currentReplicas()
         if ReplicaEvidence(now).provesStale(replica) {

@@ -334,11 +334,10 @@ struct ServerNode: ProtocolPeer {
     func replica(of id: VolumeID) -> ObservedReplica? {
         guard let facts, let reported = volumes[id] else { return nil }
         let directory = directory(reported.info.diskID, facts)
-        var replica = ObservedReplica(
-            server: facts, directory: directory, info: reported.info, status: reported.status)
-        (replica.isNew, replica.isHeld) = (reported.isNew, held.contains(id))
-        replica.isMarkedReadOnly = isMarkedReadOnly(reported)
-        return replica
+        return ObservedReplica(
+            server: facts, directory: directory, info: reported.info, status: reported.status,
+            isNew: reported.isNew, isHeld: held.contains(id),
+            isMarkedReadOnly: isMarkedReadOnly(reported))
     }
 
     /// Returns the scheduler's view of one of this server's shards.
