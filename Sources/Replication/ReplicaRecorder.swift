@@ -52,7 +52,11 @@ struct ReplicaRecorder: Sendable {
             )
             file = new
             if new.goal != old?.goal ?? 0 { return true }
-            return old.map { !$0.wasActive || $0.directory != directory } ?? false
+            guard let old else { return false }
+            // Outside the epoch protocol, ``storeEpoch(_:)`` has not synced the new epoch. With the
+            // old one, a restored catalog could take the replica for a stale former member.
+            if activation.mode != .epochs, old.epoch != 0, old.epoch != epoch { return true }
+            return !old.wasActive || old.directory != directory
         }
     }
 

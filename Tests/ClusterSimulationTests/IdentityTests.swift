@@ -61,6 +61,22 @@ import Testing
         }
     }
 
+    @Test(arguments: [VolumeMode.compatibility, .single])
+    func aPowerCutDoesNotMakeAReactivatedReplicaLookStale(_ mode: VolumeMode) {
+        World.play(racks: [2], seeds: 1...8) { world in
+            let (id, machine) = (try world.makeVolume(1, on: [0, 1]), world.machines[0])
+            guard let server = machine.server, let old = server.status(id)?.storedEpoch, old != 0
+            else { throw World.Unmet(description: "no stored epoch") }
+            try ReplicaRecorder(world.volume(id, on: 0), server).activate(
+                Activation(mode: mode, replication: nil, peers: []), epoch: old &+ 1)
+            machine.cutPower()
+            machine.start()
+            try world.wait(for: "the replica to open") { machine.server?.volumes[id] != nil }
+            let stored = try world.volume(id, on: 0).replicaFile?.epoch
+            try world.expect(stored == old &+ 1, "the epoch of the activation")
+        }
+    }
+
     @Test func rolesEndWhenNoMemberVouches() {
         World.play(racks: [3], catching: [.roles]) { world in
             let id = try world.makeVolume(2, on: [0, 1, 2])
