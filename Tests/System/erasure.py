@@ -411,7 +411,7 @@ def space(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     port = cluster.members(tiny)[0].port
     in_parallel(lambda key: check(cluster.request(port, f"/{tiny},{key:06x}00000001", "PUT", bytes(200)).status == 201, "an upload"),
                 range(1, 16_001))
-    check(cluster.row(tiny)["replicas"][0]["files"] > 0, "no heartbeat")
+    cluster.wait("the heartbeats", lambda: all(replica["files"] == 16_000 for replica in cluster.row(tiny)["replicas"]))
     # This volume is encoded after the policy has had its chance with the other.
     (full,) = cluster.grow("full", "-replication=001")
     time.sleep(6)
@@ -425,6 +425,7 @@ def space(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     cluster.settle(12)
     used = sum(path.stat().st_blocks * 512 for server in cluster.servers for path in server.directory.glob("tiny_*"))
     for name, told in ("the plan", plan["diskBytesAfter"]), ("the listing", cluster.listed(tiny)[0]["diskBytes"]):
+        say(f"  {name} says {told / used:.2f} times what the disks hold")
         check(0.9 < told / used < 1.05, f"{name} says {told} bytes, and the disks hold {used}")
 
 
@@ -455,6 +456,7 @@ def progress(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     for _number in range(200):
         files.add("collection=cold", files.random.randbytes(90_000))
     files.delete_some(0.05)
+    cluster.wait("a heartbeat", lambda: cluster.row(volume)["replicas"][0]["size"] > 18_000_000)
     watch("volume verify")
     watch("volume vacuum -garbage=0", r"compact, \d+ %")
     watch("volume replication 001", r"MB of [\d.]+ MB")

@@ -64,7 +64,7 @@ struct EncodingPlanner<Map: ClusterMap> {
         let rewrites = RewritePlanner(planner: planner, set: set, isTemporary: true)
         let (site, layout) = try findRoom(for: ratio, domain, from: members, rewrites)
         let setting = ThinReplicaPlanner(planner: planner, set: set).setting(for: layout.placement)
-        let diskBytes = (set.diskSize, Footprint.encoded(members[0], ratio, copies: setting.copies))
+        let diskBytes = (set.diskSize, Footprint(set).encoded(ratio, copies: setting.copies))
         guard site.isInPlace, let source = site.member else {
             var job = rewrites.move(
                 to: site, spare: members, .encode, then: .encoding(ratio, domain))

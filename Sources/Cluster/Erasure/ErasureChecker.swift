@@ -98,7 +98,7 @@ struct ErasureChecker<Map: ClusterMap> {
         do throws(Obstacle) {
             let job = try planner.plan(.encode(nil, force: false), for: set.id)
             // A single replica gains protection from its shards, but several gain only space.
-            let plain = Footprint.plain(set.members[0], copies: set.wanted)
+            let plain = Footprint(set).plain(copies: set.wanted)
             return set.wanted == 1 || job.diskBytes?.after ?? 0 < plain ? job : nil
         } catch {
             // A failed job shows the operator why the policy has no effect, and backs off.

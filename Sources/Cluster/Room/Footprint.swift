@@ -2,24 +2,32 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// Estimates the disk space of volumes, including the indexes, which heartbeats do not report.
+/// Estimates the disk space of a volume, including the indexes, which heartbeats do not report.
 ///
 /// The sizes follow from `docs/reference/format.md`, for index pages that are full.
-enum Footprint {
+struct Footprint {
     /// The bytes per file in an index, without and with fingerprints.
-    static let entryBytes: UInt64 = 35, fingerprintedEntryBytes: UInt64 = 76
+    fileprivate static let entryBytes: UInt64 = 35, fingerprintedEntryBytes: UInt64 = 76
     /// The bytes per file in a thin replica's table.
     private static let tableRowBytes: UInt64 = 48
 
-    /// Returns the space of `copies` full replicas without garbage.
-    static func plain(_ source: ObservedReplica, copies: Int) -> UInt64 {
-        UInt64(copies) * (source.boundedLiveSize + source.boundedFiles * fingerprintedEntryBytes)
+    private let bytes, files: UInt64
+
+    /// Takes the live files of the largest member, because the others' heartbeats may lag.
+    init(_ set: ReplicaSet) {
+        let largest = set.members.max { $0.liveSize < $1.liveSize }
+        (bytes, files) = (largest?.boundedLiveSize ?? 0, largest?.boundedFiles ?? 0)
     }
 
-    /// Returns the space of the shards and thin replicas that an encode makes of `source`.
-    static func encoded(_ source: ObservedReplica, _ ratio: ShardRatio, copies: Int) -> UInt64 {
-        let shards = source.boundedLiveSize * UInt64(ratio.total) / UInt64(ratio.data)
-        let thin = source.boundedFiles * (tableRowBytes + fingerprintedEntryBytes)
+    /// Returns the space of full replicas without garbage.
+    func plain(copies: Int) -> UInt64 {
+        UInt64(copies) * (bytes + files * Self.fingerprintedEntryBytes)
+    }
+
+    /// Returns the space of the shards and of `copies` thin replicas.
+    func encoded(_ ratio: ShardRatio, copies: Int) -> UInt64 {
+        let shards = bytes * UInt64(ratio.total) / UInt64(ratio.data)
+        let thin = files * (Self.tableRowBytes + Self.fingerprintedEntryBytes)
         // Each page of a shard has a checksum.
         return shards + shards / 1000 + UInt64(copies) * thin
     }

@@ -225,7 +225,10 @@ extension VolumeAdmin {
             while Terminal.showsStatus, (try? await Task.sleep(for: .seconds(1))) != nil {
                 let status = try? await cluster.ask(
                     node, VolumeServerPb_VolumeServer.volumeStatus, .with { $0.volumeID = id })
-                let done = max(shown, min(status?.verifiedBytes ?? 0, bytes))
+                // The size from the leader may lag behind the server's.
+                let share = status.map { Double($0.verifiedBytes) / Double(max(1, $0.volumeSize)) }
+                let done = max(
+                    shown, min(bytes, UInt64(min(share ?? 0, 1) * Double(min(bytes, 1 << 52)))))
                 progress.advance(done - shown)
                 shown = done
             }
