@@ -84,3 +84,9 @@ uint64_t weed_file_identity(const char *path) {
     uint64_t created = (uint64_t)status.stx_btime.tv_sec * 1000000000 + status.stx_btime.tv_nsec;
     return created == 0 ? 0 : created ^ status.stx_ino * 0x9e3779b97f4a7c15;
 }
+
+static _Thread_local int is_event_loop;
+
+void weed_mark_event_loop(void) { is_event_loop = 1; }
+
+int weed_is_event_loop(void) { return is_event_loop; }

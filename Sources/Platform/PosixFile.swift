@@ -11,7 +11,7 @@ final class PosixFile: DiskFile {
         self.path = path
     }
 
-    deinit { close(descriptor) }
+    deinit { SlowClose.close(descriptor) }
 
     private func failure(_ call: String) -> DiskError {
         DiskError(call: call, path: path, code: errno)

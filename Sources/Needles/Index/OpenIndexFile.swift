@@ -1,4 +1,5 @@
 internal import LMDB
+internal import Platform
 internal import Synchronization
 
 /// A counted reference to an index file that is open in this process.
@@ -29,15 +30,22 @@ final class OpenIndexFile: Sendable {
         }
     }
 
-    deinit { OpenIndexFile.leave(environment) }
+    deinit {
+        guard OpenIndexFile.leave(environment), SlowClose.isOnEventLoop,
+            !PosixDisk().exists(environment.path)
+        else { return }
+        SlowClose.closeLater { [environment] in environment.close() }
+    }
 
-    private static func leave(_ environment: Environment) {
+    /// Returns whether the caller was the last user.
+    private static func leave(_ environment: Environment) -> Bool {
         registry.withLock { files in
             guard var file = files[environment.path], file.environment === environment else {
-                return
+                return false
             }
             file.users -= 1
             files[environment.path] = file.users > 0 ? file : nil
+            return file.users == 0
         }
     }
 

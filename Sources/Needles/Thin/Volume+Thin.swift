@@ -37,15 +37,24 @@ package struct RebaseRequest: Sendable {
 }
 
 /// A rebase that only waits for its switch; the caller commits or discards it.
-package struct PreparedRebase: Sendable {
-    let volume: Volume
-    let progress: CompactionProgress
+package final class PreparedRebase: Sendable {
+    private let volume: Volume
+    /// Both methods take this, so that the space of the unused files is free when they return.
+    private let progress: Mutex<CompactionProgress?>
+
+    init(volume: Volume, progress: CompactionProgress) {
+        self.volume = volume
+        self.progress = Mutex(progress)
+    }
 
     /// Switches to the new data file, and returns the number of files that were given up.
     ///
     /// Blocks.
     @discardableResult
     package func commit() throws(NeedleError) -> UInt64 {
+        guard let progress = progress.withLock({ $0.take() }) else {
+            throw .invalid("volume \(volume.id) has no compaction to commit")
+        }
         _ = try volume.compactor.commit(progress, for: volume)
         return progress.copier.lostFiles
     }
@@ -53,7 +62,10 @@ package struct PreparedRebase: Sendable {
     /// Removes the new data file, unless it was committed.
     ///
     /// Blocks.
-    package func discard() { volume.compactor.discard(progress, for: volume) }
+    package func discard() {
+        guard let progress = progress.withLock({ $0.take() }) else { return }
+        volume.compactor.discard(progress, for: volume)
+    }
 }
 
 /// The verified table of a base, as another replica sent it.
