@@ -8,7 +8,7 @@ import time
 from dataclasses import dataclass
 
 from harness import Client
-from servers import get, port
+from servers import Server, get, port
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 FILE_BYTES = 1024
@@ -33,12 +33,17 @@ def wrk(server, host, script, arguments, connections, seconds):
     """Runs wrk with one thread; the answers' statuses are checked."""
     command = ["wrk", "-t1", f"-c{connections}", f"-d{seconds}s", "--timeout", "10s", "-s",
                os.path.join(HERE, script), f"http://{host}", "--"] + arguments
+    return client_sample(server, command)
+
+
+def client_sample(server, command):
+    """Runs a client that prints the line RESULT; returns its sample and its number of requests."""
     before = server.cpu_seconds()
     result = subprocess.run(command, capture_output=True, text=True)
     spent = server.cpu_seconds() - before
     lines = [line for line in result.stdout.splitlines() if line.startswith("RESULT ")]
     if not lines:
-        return Sample(0, fault="wrk: " + (result.stderr or result.stdout).strip()[-200:]), 0
+        return Sample(0, fault=f"{command[0]}: " + (result.stderr or result.stdout).strip()[-200:]), 0
     requests, microseconds, broken, status, p50, p99 = map(float, lines[0].split()[1:])
     fault = ""
     if status:
@@ -92,13 +97,17 @@ class Writes:
         return sample
 
     def write(self, server, connections, seconds, count, block):
+        return self.upload(server, count, block, connections, lambda path: wrk(
+            server, server.volume, "post.lua", [path, self.suffix, self.form], connections, seconds))
+
+    def upload(self, server, count, block, unfinished, send):
+        """Passes a file of fresh ids to `send`, which may leave `unfinished` of its uploads unanswered."""
         collection = next(self.collections)
         get(f"http://{server.master}/vol/grow?count=7&collection={collection}{self.query}")
         ids = server.file_ids(count, collection, self.query, block)
         path = write_lines(os.path.join(self.base, "writes.paths"), ids)
-        sample, requests = wrk(
-            server, server.volume, "post.lua", [path, self.suffix, self.form], connections, seconds)
-        sample.fault = sample.fault or self.check(server, ids[:requests], connections)
+        sample, requests = send(path)
+        sample.fault = sample.fault or self.check(server, ids[:requests], unfinished)
         server.delete_collection(collection)
         return sample, requests
 
@@ -130,6 +139,26 @@ class Writes:
             return ""
         return f"{ids[index]} was answered but reads back as {status}" + (
             "" if status == 404 else f", {len(body)} bytes")
+
+
+class Paced:
+    """Sends the requests of a load at `rate` per second, instead of as fast as they are answered."""
+
+    def __init__(self, base: str, rate: int, seconds: int) -> None:
+        self.base, self.rate, self.count = base, rate, rate * seconds
+        self.program = os.path.join(base, "paced")
+        subprocess.run([os.environ.get("CC", "cc"), "-O2", "-o", self.program, os.path.join(HERE, "paced.c")], check=True)
+
+    def send(self, server: Server, paths: str, suffix: str, form: str) -> tuple[Sample, int]:
+        return client_sample(server, [self.program, port(server.volume), str(self.rate), paths, suffix, form])
+
+    def read(self, load: Reads, server: Server) -> Sample:
+        with open(load.path) as file:
+            paths = random.choices(file.read().split(), k=self.count)
+        return self.send(server, write_lines(os.path.join(self.base, "paced.paths"), paths), "", "get")[0]
+
+    def write(self, load: Writes, server: Server) -> Sample:
+        return load.upload(server, self.count, 16, 0, lambda paths: self.send(server, paths, load.suffix, load.form))[0]
 
 
 class OriginalBenchmark:

@@ -93,6 +93,10 @@ def sections(run):
         lines += ["- Anonymous memory after the single-server workloads: "
                   + ", ".join(f"{name} {number(size)} MB" for name, size in run["memory_mb"].items())]
     lines += ["", *comparison(run, "SeaweedFS"), *comparison(run, "nginx")]
+    if run.get("paced"):
+        lines += ["## Latency at equal rates", "", *table(["Workload", "Requests per second", "Median, ms", "p99, ms"], [
+            [title, number(row["rate"]), *(f"{number(row['weed'][key])} / {number(row['SeaweedFS'][key])}" for key in ("p50_ms", "p99_ms"))]
+            for title, row in run["paced"].items()])]
     if run["syncs"]:
         lines += ["## Syncs per write", "", *table(
             ["Assign", "Syncs per 1 KB write"], [[title, spread(value)] for title, value in run["syncs"].items()])]
