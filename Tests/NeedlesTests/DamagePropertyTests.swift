@@ -32,6 +32,8 @@ import Testing
         (71_437_376_306_741, false),
         // A compaction copied a record without a time, which hid the envelopes after it.
         (880_000_001_555, false),
+        // A damaged size in the last record made the volume look like one of format version 2.
+        (660_000_000_508, false),
     ])
     func seedsThatFailedOnceHold(seed: UInt64, isThin: Bool) throws {
         let run = try DamageCase(seed: seed, pool: pool, isThin: isThin)

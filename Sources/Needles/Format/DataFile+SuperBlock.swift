@@ -16,8 +16,11 @@ extension DataFile {
             var other = superBlock
             other.version = version == 3 ? 2 : 3
             let fingerprint = try Volume.fingerprint(reading(as: other), record: index.lastRecord)
+            // A damaged size can leave just the other version's footer before the end of the file.
+            var scanner = RecordScanner(reading(as: other), from: index.lastRecord, to: length)
             if fingerprint == index.fingerprint,
-                try fingerprint != Volume.fingerprint(self, record: index.lastRecord)
+                try fingerprint != Volume.fingerprint(self, record: index.lastRecord),
+                case .record = try scanner.next()
             {
                 throw wrongVersion(expected: other.version)
             }
