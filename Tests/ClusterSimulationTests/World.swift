@@ -80,7 +80,7 @@ final class World: @unchecked Sendable {
     var erasure: ErasureDisturbances { ErasureDisturbances(world: self) }
     var now: Ticks { timeline.now }
     /// Long enough for the pause before an expiry to end among faults.
-    var faultTime: Ticks { (aim?.step == .pause ? 80 : 40) * second }
+    var faultTime: Ticks { ([.pause, .configure].contains(aim?.step) ? 80 : 40) * second }
 
     func chance(_ percent: Int) -> Bool { generator.next() % 100 < percent }
 
