@@ -65,7 +65,7 @@ struct VolumePeer: Sendable {
 
     /// Discards a volume's compacted copy.
     func vacuumCleanup(_ id: VolumeID) async throws(PeerError) {
-        try await run(for: id) { store in try volume(id, store).discardCompaction() }
+        try await run(for: id) { store in try volume(id, store).abortCompaction() }
     }
 
     private func volume(_ id: VolumeID, _ store: VolumeStore) throws(NeedleError) -> Volume {

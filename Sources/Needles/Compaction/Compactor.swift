@@ -16,6 +16,8 @@ struct Compactor: ~Copyable, Sendable {
 
     /// The compaction that waits to be committed or discarded.
     let prepared = Mutex(CompactionProgress?.none)
+    /// Whether ``abort(for:)`` was called since the last compaction began; a rebase ignores it.
+    private let isAborted = Atomic(false)
 
     /// Copies the live needles, and keeps the result in ``prepared``.
     @discardableResult
@@ -29,11 +31,13 @@ struct Compactor: ~Copyable, Sendable {
                 throw .invalid("volume \(volume.id) is already being compacted")
             }
             state.isCompacting = true
+            isAborted.store(false, ordering: .sequentiallyConsistent)
         }
         var rebase = rebase
         if rebase == nil, let base = volume.base {
             rebase = RebaseRequest(to: base)
             rebase?.isCompaction = true
+            rebase?.isCancelled = { volume.compactor.wasAborted }
         }
         var copied: CompactionProgress?
         defer { volume.meters.rewrite.reset() }
@@ -51,7 +55,11 @@ struct Compactor: ~Copyable, Sendable {
             copied = progress
             // Fences wait for the commit of a rebase, so little work may be left for it.
             if rebase?.isCompaction == false { try approach(progress, for: volume) }
-            prepared.withLock { $0 = progress }
+            // The lock orders this check and an abort, so that one of them discards the copy.
+            try prepared.withLock { prepared throws(NeedleError) in
+                if rebase?.isCompaction != false { try checkAbort(of: volume) }
+                prepared = progress
+            }
             return progress
         } catch {
             abandon(copied, for: volume)
@@ -92,6 +100,18 @@ struct Compactor: ~Copyable, Sendable {
     func discard(_ only: CompactionProgress? = nil, for volume: Volume) {
         let progress = prepared.withLock { only == nil || $0 === only ? $0.take() : nil }
         if let progress { abandon(progress, for: volume) }
+    }
+
+    /// Discards the prepared copy, or makes a compaction that is still copying fail.
+    func abort(for volume: Volume) {
+        isAborted.store(true, ordering: .sequentiallyConsistent)
+        discard(for: volume)
+    }
+
+    private var wasAborted: Bool { isAborted.load(ordering: .sequentiallyConsistent) }
+
+    private func checkAbort(of volume: Volume) throws(NeedleError) {
+        if wasAborted { throw .invalid("volume \(volume.id): the compaction was stopped") }
     }
 
     private func abandon(_ progress: CompactionProgress?, for volume: Volume) {
@@ -140,6 +160,7 @@ struct Compactor: ~Copyable, Sendable {
                 if copier.builder.digest != nil { try source.index.addSummaries(to: &live) }
                 try RecordRuns.forEach(live[...], in: source.data) {
                     file, bytes throws(NeedleError) in
+                    try checkAbort(of: volume)
                     try copier.copyLive(file.key, file.entry, loaded: bytes, now: now)
                     meter.advance(by: source.data.length(size: file.entry.size))
                 }

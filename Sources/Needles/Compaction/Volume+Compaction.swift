@@ -17,6 +17,9 @@ extension Volume {
     /// Discards the copy that ``compact()`` made, if there is one.
     public func discardCompaction() { compactor.discard(for: self) }
 
+    /// Like ``discardCompaction()``, but also stops a ``compact()`` that is still copying.
+    package func abortCompaction() { compactor.abort(for: self) }
+
     /// Whether a compaction is running, as opposed to waiting for its commit.
     var isCompactingNow: Bool {
         state.withLock { $0.isCompacting } && compactor.prepared.withLock { $0 == nil }

@@ -27,7 +27,7 @@ extension VolumeRPCService {
         let size = volume?.info.size ?? 0
         let peer = peer
         // If the caller disconnects, the task is cancelled, but a compaction that has started keeps
-        // running.
+        // running until a cleanup.
         try await VolumeRPCService.withKeepalive(response) {
             .with { $0.processedBytes = Int64(volume?.processedBytes { $0.rewrite } ?? 0) }
         } while: {
