@@ -18,7 +18,7 @@ package enum ProgressUnit: Sendable, Equatable {
     case bytes
     /// Countable items, named by a plural noun such as `files`.
     case items(String)
-    /// A fraction without a meaningful amount: only the percentage and the time left are shown.
+    /// No meaningful amount, so none is shown.
     case share
 }
 

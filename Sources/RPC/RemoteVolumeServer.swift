@@ -54,6 +54,8 @@ package struct RemoteVolumeServer: Sendable {
 
     /// Makes the server copy a volume from `source`; `progress` receives the bytes copied so far.
     ///
+    /// The server then checks the copy, and the checked bytes count a second time.
+    ///
     /// With `isJoining`, the new replica may lack the latest changes, and waits for the leader to
     /// activate it.
     package func copyVolume(
@@ -69,7 +71,8 @@ package struct RemoteVolumeServer: Sendable {
         try await channels.stream(address, timeout: Self.copyTimeout) { client in
             try await client.serverStreaming(Methods.volumeCopy, request) {
                 for try await response in $0 where response.processedBytes > 0 {
-                    progress(UInt64(response.processedBytes))
+                    progress(
+                        UInt64(response.processedBytes) + UInt64(clamping: response.checkedBytes))
                 }
             }
         }

@@ -29,8 +29,6 @@ final class ProgressBar: ProgressMeter {
     private static let intervalMilliseconds = 200
     /// The number of samples that the rate is averaged over, which covers ten seconds.
     private static let window = 50
-    /// The total that represents 100% when progress is given as a fraction.
-    private static let whole: UInt64 = 1_000_000
     private static let queue = DispatchQueue(label: "weed.progress")
 
     private let state: Mutex<State>
@@ -51,12 +49,6 @@ final class ProgressBar: ProgressMeter {
 
     func update(done: UInt64, total: UInt64?) {
         state.withLock { ($0.shown.done, $0.shown.total) = (done, total) }
-    }
-
-    /// Sets the fraction done, from 0 to 1, of a bar whose unit is `share`.
-    func update(share: Double) {
-        let share = share > 0 ? min(share, 1) : 0
-        update(done: UInt64(share * Double(ProgressBar.whole)), total: ProgressBar.whole)
     }
 
     /// Sets the text at the end of the line.

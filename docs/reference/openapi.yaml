@@ -2744,6 +2744,8 @@ components:
         requested: {type: boolean, description: False if the leader started it by itself.}
         queued: {type: boolean, description: Whether a waiting job waits only for its turn.}
         step: {type: string, description: The current step.}
+        stepNumber: {type: integer, format: int64, description: "Its position, from 1. A job may add steps as it runs."}
+        checking: {type: boolean, description: "True if a copy has arrived, and the two fields below describe its check."}
         stepPercent: {type: integer, format: int64, description: How far a long step is.}
         stepSecondsLeft: {type: integer, format: int64, description: "The time left in that step, at its rate so far."}
         ratio: {$ref: "#/components/schemas/ShardRatio"}
@@ -2754,7 +2756,7 @@ components:
         source: {type: string, description: The server that it copies from.}
         target: {type: string, description: The server that it copies to.}
         bytes: {type: integer, format: int64, description: The size of the volume.}
-        copied: {type: integer, format: int64, description: "The progress of the copy and its verification, as a part of `bytes`."}
+        copied: {type: integer, format: int64, description: The bytes copied so far.}
         asked: {type: integer, format: int64, description: "When it was requested, in Unix seconds."}
         begun: {type: integer, format: int64, description: Unix seconds.}
         ended: {type: integer, format: int64, description: Unix seconds.}
@@ -2786,7 +2788,7 @@ components:
         reason: {type: string, enum: [asked, drain, balance]}
         state: {type: string, enum: [waiting, copying, switching, done, failed, stopped]}
         bytes: {type: integer, format: int64, description: The size of the volume.}
-        copied: {type: integer, format: int64, description: "The progress of the copy and its verification, as a part of `bytes`."}
+        copied: {type: integer, format: int64, description: The bytes copied so far.}
         asked: {type: integer, format: int64, description: "When it was requested, in Unix seconds."}
         begun: {type: integer, format: int64, description: Unix seconds.}
         ended: {type: integer, format: int64, description: Unix seconds.}

@@ -7,6 +7,8 @@ package struct StepProgress: Sendable {
 
     /// The first and the latest report of each server that is still working.
     private var reports: [ServerKey: (first: Sample, last: Sample)] = [:]
+    /// Whether a copy has arrived, and the figures are those of its check.
+    package internal(set) var isChecking = false
 
     /// The part that the slowest server has done, from 0 to 1; `nil` until a server reports one.
     package var share: Double? { reports.values.map(\.last.share).min() }

@@ -74,8 +74,11 @@ extension JobRun {
             try await call(.copy(id, from: source.server.address, isJoining: isJoining), on: target)
             {
                 [self] bytes in
-                updateJob { $0.copied = bytes }
-                report(bytes, of: source.localSize, on: key)
+                let (size, isChecking) = (source.localSize, bytes > source.localSize)
+                updateJob {
+                    ($0.copied, $0.stepProgress.isChecking) = (min(bytes, size), isChecking)
+                }
+                report(isChecking ? bytes - size : bytes, of: size, on: key)
             }
         } catch {
             updateNote { $0.addFailedTarget(key) }

@@ -27,17 +27,19 @@ package struct ListedJob: Sendable, Decodable {
     package var lostFiles: UInt64?
     /// How far the current step is, and its estimated time to the end.
     package var stepPercent, stepSecondsLeft: UInt64?
+    var stepNumber: Int?
+    /// Whether a copy has arrived, and is being checked.
+    var checking: Bool?
 
     /// The current step, with its progress and the time left if the step reports them.
     package var progress: String? {
         guard let step else { return nil }
-        let amount = "\(Quantity.size(copied)) of \(Quantity.size(bytes))"
-        var text = step
-        if step == "copy", copied > 0 || stepPercent == nil {
-            text = amount
-        } else if let stepPercent {
-            text += ", \(stepPercent) %"
+        guard let stepPercent else {
+            return step == "copy" ? "\(Quantity.size(copied)) of \(Quantity.size(bytes))" : step
         }
+        // Steps of the same name follow each other, one for each replica.
+        let text =
+            "step \(stepNumber ?? 1): \(checking == true ? "check the copy" : step), \(stepPercent) %"
         guard let seconds = stepSecondsLeft else { return text }
         return "\(text), \(Quantity.time(Int64(clamping: seconds))) left in this step"
     }

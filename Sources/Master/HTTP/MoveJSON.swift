@@ -81,6 +81,8 @@ extension Job: JSONFields {
         json.field("requested", request != nil)
         if let step {
             json.field("step", step.name)
+            json.field("stepNumber", position + 1)
+            if stepProgress.isChecking { json.field("checking", true) }
             if let share = stepProgress.share { json.field("stepPercent", Int(share * 100)) }
             if let seconds = stepProgress.secondsLeft { json.field("stepSecondsLeft", seconds) }
         }

@@ -186,9 +186,10 @@ extension VolumeRPCService {
         let (volume, length): (Volume, UInt64)
         do {
             (volume, length) = try await VolumeRPCService.withKeepalive(response) {
-                var bytes = UInt64(order.copied.load(ordering: .relaxed))
-                if request.isJoining { bytes = status.progress(bytes, incoming.checkMeter.share) }
-                return .with { $0.processedBytes = Int64(bytes) }
+                .with {
+                    $0.processedBytes = Int64(order.copied.load(ordering: .relaxed))
+                    $0.checkedBytes = Int64(incoming.checkMeter.share * Double($0.processedBytes))
+                }
             } while: {
                 let fetched = try await fetch(incoming, status, from: source, order)
                 joined[id] = nil
@@ -336,20 +337,5 @@ extension VolumeRPCService {
 extension VolumePlace {
     var address: PeerAddress? {
         PeerAddress(advertised: url, grpcPort: grpcPort)
-    }
-}
-
-extension VolumeServerPb_ReadVolumeFileStatusResponse {
-    /// The number of bytes that arrive in the time that the check of one file takes, roughly.
-    private static let bytesPerCheckedFile = 400.0
-
-    /// Returns the progress of a copy as a part of its size, given the share of its check.
-    ///
-    /// With small files the check takes longer than the transfer, so it must count too.
-    fileprivate func progress(_ received: UInt64, _ checkedShare: Double) -> UInt64 {
-        let size = Double(max(1, datFileSize, received))
-        let check = size / 4 + Double(fileCount) * Self.bytesPerCheckedFile
-        let share = (Double(received) + check * checkedShare) / (size + check)
-        return UInt64(min(share * size, 0x1p62))
     }
 }

@@ -51,6 +51,7 @@ public struct VolumeServerPb_VolumeCopyResponse: WireMessage {
     public var lastAppendAtNs: UInt64 = 0
     public var processedBytes: Int64 = 0
     public var compactionRevision: UInt32 = 0
+    public var checkedBytes: Int64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -58,6 +59,7 @@ public struct VolumeServerPb_VolumeCopyResponse: WireMessage {
         case 1: try reader.read(&lastAppendAtNs)
         case 2: try reader.read(&processedBytes)
         case 1001: try reader.read(&compactionRevision)
+        case 1002: try reader.read(&checkedBytes)
         default: reader.keep()
         }
     }
@@ -65,6 +67,7 @@ public struct VolumeServerPb_VolumeCopyResponse: WireMessage {
         writer.write(1, lastAppendAtNs)
         writer.write(2, processedBytes)
         writer.write(1001, compactionRevision)
+        writer.write(1002, checkedBytes)
     }
 }
 

@@ -12,7 +12,7 @@ struct JobProgress: Sendable {
     ///
     /// Without `countsVolumes`, the line shows only the first running job.
     static func showing<R>(
-        _ label: String, of ids: [VolumeID], countsVolumes: Bool = true, _ cluster: AdminSession,
+        _ label: String, of ids: [VolumeID], countsVolumes: Bool = true, _ client: ClusterClient,
         _ body: (JobProgress) async throws(CommandFailure) -> R
     ) async throws(CommandFailure) -> R {
         // A bar for one volume would stay empty until the end.
@@ -22,7 +22,7 @@ struct JobProgress: Sendable {
             : ProgressBar(label, unit: .share)
         let progress = JobProgress(bar: bar)
         let watcher = Task {
-            if Terminal.showsStatus, !ids.isEmpty { await progress.watch(Set(ids), cluster) }
+            if Terminal.showsStatus, !ids.isEmpty { await progress.watch(Set(ids), client) }
         }
         defer {
             watcher.cancel()
@@ -34,9 +34,11 @@ struct JobProgress: Sendable {
     /// Counts a volume as finished, whatever the result of its job.
     func advance() { bar.advance() }
 
-    private func watch(_ ids: Set<VolumeID>, _ cluster: AdminSession) async {
+    private func watch(_ ids: Set<VolumeID>, _ client: ClusterClient) async {
         while (try? await Task.sleep(for: Self.interval)) != nil {
-            let jobs = ((try? await cluster.jobs([("active", "true")])) ?? []).filter {
+            let reply = try? await client.ask(
+                ListedJob.All.self, "GET", "/vol/jobs", [("active", "true")])
+            let jobs = (reply?.jobs ?? []).filter {
                 ids.contains($0.volume) && ($0.state == .running || $0.state == .waiting)
             }
             // The leader lists the running jobs first.
@@ -53,7 +55,7 @@ extension Outcomes {
         jobs label: String, of ids: [VolumeID], _ cluster: AdminSession,
         _ body: @escaping @Sendable (VolumeID) async throws(CommandFailure) -> String
     ) async {
-        try? await JobProgress.showing(label, of: ids, cluster) { progress in
+        try? await JobProgress.showing(label, of: ids, cluster.client) { progress in
             await record(each: ids) { id async throws(CommandFailure) in
                 defer { progress.advance() }
                 return try await body(id)

@@ -77,7 +77,10 @@ extension VolumeAdmin {
                         outcomes.failed(id, error)
                     }
                 }
-                try await Move.monitor(moves, endpoints, timeout, client, outcomes)
+                try await JobProgress.showing("move", of: Array(moves.keys), client) {
+                    progress async throws(CommandFailure) in
+                    try await Move.monitor(moves, endpoints, timeout, client, outcomes, progress)
+                }
             }
             try outcomes.finish()
         }
@@ -89,10 +92,8 @@ extension VolumeAdmin {
             _ begun: [VolumeID: MoveReports.Move], _ endpoints: [(String, String)],
             _ timeout: Duration,
             _ client: ClusterClient,
-            _ outcomes: Outcomes
+            _ outcomes: Outcomes, _ progress: JobProgress
         ) async throws(CommandFailure) {
-            let bar = ProgressBar("move", unit: .share)
-            defer { bar.finish() }
             var moves = begun
             var open = Set(begun.keys)
             var movedAt = ContinuousClock.now
@@ -105,6 +106,7 @@ extension VolumeAdmin {
                         guard next.state.isOver else { continue }
                     }
                     open.remove(id)
+                    progress.advance()
                     outcomes.record(next, of: id)
                 }
                 let waits = open.compactMap { moves[$0]?.state == .waiting ? moves[$0] : nil }
@@ -112,8 +114,6 @@ extension VolumeAdmin {
                 if !open.isEmpty, ContinuousClock.now - movedAt > timeout {
                     return await giveUp(waits, client, outcomes)
                 }
-                bar.update(share: share(moves.values))
-                bar.note(text(moves.count, open.count, waits))
                 if !open.isEmpty { try? await Task.sleep(for: MoveReports.pause) }
             }
         }
@@ -153,20 +153,6 @@ extension VolumeAdmin {
                 (move.state, move.error) = (.failed, error.description)
                 return move
             }
-        }
-
-        private static func share(_ moves: some Collection<MoveReports.Move>) -> Double {
-            let bytes = moves.reduce(0) { $0 + $1.bytes }
-            let copied = moves.reduce(0) {
-                $0 + ($1.state.isOver ? $1.bytes : min($1.copied, $1.bytes))
-            }
-            return Double(copied) / Double(max(1, bytes))
-        }
-
-        private static func text(_ all: Int, _ open: Int, _ waits: [MoveReports.Move]) -> String {
-            let done = "\(all - open) of \(Quantity.count(all, "volume"))"
-            guard waits.count == open, let why = waits.first?.error else { return done }
-            return "\(done), waiting: \(why)"
         }
 
         /// Cancels waiting moves, so that they cannot start after the command has failed.

@@ -95,8 +95,9 @@ extension VolumeAdmin {
                 let hasJobs = try await cluster.catalogAccess() == .available
                 let earlier = hasJobs ? try await cluster.failedVacuums() : []
                 let watched = hasJobs ? before.map(\.id) : []
-                try await JobProgress.showing("vacuum", of: watched, countsVolumes: false, cluster)
-                {
+                try await JobProgress.showing(
+                    "vacuum", of: watched, countsVolumes: false, cluster.client
+                ) {
                     _ async throws(CommandFailure) in
                     for id in ids.isEmpty ? [0] : ids {
                         _ = try await cluster.ask(
@@ -137,7 +138,9 @@ extension VolumeAdmin {
                     outcomes.done(
                         volume.id,
                         "\(Quantity.size(old - size)) reclaimed, size now \(Quantity.size(size))")
-                } else if let error = failed.last(where: { $0.volume == volume.id })?.error {
+                } else if let error = failed.last(where: { $0.volume == volume.id }).map({
+                    $0.error ?? "the job was stopped"
+                }) {
                     outcomes.failed(volume.id, CommandFailure("garbage not reclaimed: \(error)"))
                 } else if let old = infos[volume.id],
                     old.compactRevision < volume.info.compactRevision
@@ -160,13 +163,15 @@ extension VolumeAdmin {
 }
 
 extension AdminSession {
-    /// The vacuum jobs that were tried and failed.
+    /// The vacuum jobs that were tried and failed, or were stopped.
     ///
     /// A job that was refused before its start does not count, because its volume may have no
     /// garbage. An encoded volume's job can also be refused after it has found garbage.
     fileprivate func failedVacuums() async throws(CommandFailure) -> [ListedJob] {
         try await jobs([]).filter {
-            $0.kind == .vacuum && $0.state == .failed && (!$0.isRefused || $0.begun != nil)
+            $0.kind == .vacuum
+                && ($0.state == .stopped
+                    || $0.state == .failed && (!$0.isRefused || $0.begun != nil))
         }
     }
 }

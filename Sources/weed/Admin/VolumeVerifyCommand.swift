@@ -148,7 +148,8 @@ extension VolumeAdmin {
                 node == nil || row.shards.contains { $0.node == node?.http }
             }
             var findings: [Finding] = []
-            try? await JobProgress.showing("verify shards", of: rows.map(\.volume), cluster) {
+            try? await JobProgress.showing("verify shards", of: rows.map(\.volume), cluster.client)
+            {
                 progress in
                 await OrderedWork.run(rows, parallel: AdminSession.parallelJobs) { row in
                     await verifyShards(of: row, cluster)
