@@ -85,8 +85,8 @@ uint64_t weed_file_identity(const char *path) {
     return created == 0 ? 0 : created ^ status.stx_ino * 0x9e3779b97f4a7c15;
 }
 
-static _Thread_local int is_event_loop;
+static _Thread_local int is_request_thread;
 
-void weed_mark_event_loop(void) { is_event_loop = 1; }
+void weed_mark_request_thread(void) { is_request_thread = 1; }
 
-int weed_is_event_loop(void) { return is_event_loop; }
+int weed_is_request_thread(void) { return is_request_thread; }

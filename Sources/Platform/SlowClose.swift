@@ -2,7 +2,8 @@ internal import CPosix
 internal import Glibc
 internal import Synchronization
 
-/// Keeps the last close of a deleted file off the event loops.
+/// Keeps the last close of a deleted file off the threads that requests wait for: the event loops
+/// and the committers.
 ///
 /// That close frees the file's blocks and cached pages, which takes about a second per gigabyte.
 /// Any reader may hold the last reference, so the files' owners cannot choose the thread.
@@ -11,18 +12,18 @@ package enum SlowClose {
         let run: @Sendable () -> Void
     }
 
-    /// The size in blocks of 512 bytes up to which a close is quick enough for a loop.
+    /// The size in blocks of 512 bytes up to which a close is quick enough for them.
     private static let quickBlocks = 8 << 10
     /// The limit on open files also bounds this queue, since each entry has one.
     private static let state = Mutex((waiting: [Close](), isWorking: false))
 
     /// Whether the calling thread must not wait for a close.
-    package static var isOnEventLoop: Bool { weed_is_event_loop() != 0 }
+    package static var isOnRequestThread: Bool { weed_is_request_thread() != 0 }
 
-    /// Closes a descriptor, in the background if that would stall an event loop.
+    /// Closes a descriptor, in the background if that would stall requests.
     static func close(_ descriptor: CInt) {
         var status = stat()
-        guard isOnEventLoop, unsafe fstat(descriptor, &status) == 0, status.st_nlink == 0,
+        guard isOnRequestThread, unsafe fstat(descriptor, &status) == 0, status.st_nlink == 0,
             status.st_blocks > quickBlocks
         else {
             Glibc.close(descriptor)

@@ -1,3 +1,4 @@
+internal import CPosix
 import Glibc
 
 /// A pool of threads has been shut down and takes no more jobs.
@@ -26,15 +27,21 @@ public final class WorkerPool: Sendable {
     /// deterministic.
     public init(name: String, count: Int) {
         isInline = count == 0
-        shared = SharedQueue(name: name, threads: count...count, waitingLimit: .max)
+        shared = SharedQueue(
+            name: name, threads: count...count, waitingLimit: .max, defersSlowCloses: false)
     }
 
     /// Creates a pool that starts with one thread, and grows on demand to `count` threads.
     ///
     /// ``schedule(_:)`` and ``run(_:)`` refuse a job if `waitingLimit` jobs are already queued.
-    package init(name: String, upTo count: Int, waitingLimit: Int = .max) {
+    /// With `defersSlowCloses`, the threads leave such closes to ``SlowClose``.
+    package init(
+        name: String, upTo count: Int, waitingLimit: Int = .max, defersSlowCloses: Bool = false
+    ) {
         isInline = false
-        shared = SharedQueue(name: name, threads: 1...max(1, count), waitingLimit: waitingLimit)
+        shared = SharedQueue(
+            name: name, threads: 1...max(1, count), waitingLimit: waitingLimit,
+            defersSlowCloses: defersSlowCloses)
     }
 
     /// Queues a job.
@@ -107,6 +114,7 @@ public final class WorkerPool: Sendable {
     private let name: String
     private let threadLimit: Int
     private let waitingLimit: Int
+    private let defersSlowCloses: Bool
     private var threads: [SystemThread.Handle] = []
     /// Threads that are not running a job.
     private var idle = 0
@@ -116,12 +124,12 @@ public final class WorkerPool: Sendable {
     private var refusal: String?
     private var refused = 0
 
-    init(name: String, threads count: ClosedRange<Int>, waitingLimit: Int) {
+    init(name: String, threads count: ClosedRange<Int>, waitingLimit: Int, defersSlowCloses: Bool) {
         unsafe mutex = .allocate(capacity: 1)
         unsafe condition = .allocate(capacity: 1)
         self.name = name
         threadLimit = count.upperBound
-        self.waitingLimit = waitingLimit
+        (self.waitingLimit, self.defersSlowCloses) = (waitingLimit, defersSlowCloses)
         unsafe pthread_mutex_init(mutex, nil)
         unsafe pthread_cond_init(condition, nil)
         locked {
@@ -171,6 +179,7 @@ public final class WorkerPool: Sendable {
     }
 
     private func work() {
+        if defersSlowCloses { weed_mark_request_thread() }
         var hasWorked = false
         while let job = pop(hasWorked: hasWorked) {
             switch job {

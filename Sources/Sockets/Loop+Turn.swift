@@ -7,7 +7,7 @@ extension Loop {
     /// Runs the loop until ``stop()``.
     func run() {
         thread.store(UInt(pthread_self()), ordering: .relaxed)
-        weed_mark_event_loop()
+        weed_mark_request_thread()
         var events = [UInt32](repeating: 0, count: Loop.eventsAtOnce)
         var tokens = [UInt64](repeating: 0, count: Loop.eventsAtOnce)
         while true {

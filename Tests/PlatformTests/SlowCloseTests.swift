@@ -1,4 +1,3 @@
-import CPosix
 import Glibc
 import Synchronization
 import TestSupport
@@ -8,7 +7,7 @@ import Testing
 
 @Suite struct SlowCloseTests {
     /// Returns whether a descriptor is still open when its thread has released the file.
-    private func isDeferred(bytes: Int, isDeleted: Bool, onEventLoop: Bool) throws -> Bool {
+    private func isDeferred(bytes: Int, isDeleted: Bool, onRequestThread: Bool) throws -> Bool {
         let scratch = try TemporaryDirectory()
         defer { withExtendedLifetime(scratch) {} }
         let path = scratch.path + "/file"
@@ -30,21 +29,22 @@ import Testing
                 gate.withLock { _ in }
             }
             while !isBlocked.load(ordering: .acquiring) { sched_yield() }
-            SystemThread.start(name: "test") {
-                if onEventLoop { weed_mark_event_loop() }
+            let pool = WorkerPool(name: "test", upTo: 1, defersSlowCloses: onRequestThread)
+            pool.submit {
                 file.withLock { $0 = nil }
                 var after = stat()
                 let isSame = unsafe fstat(descriptor, &after) == 0 && after.st_ino == inode
                 isOpen.store(isSame, ordering: .relaxed)
-            }.join()
+            }
+            pool.shutdown()
         }
         return isOpen.load(ordering: .relaxed)
     }
 
-    @Test func anEventLoopDefersOnlyTheCloseOfALargeDeletedFile() throws {
-        #expect(try isDeferred(bytes: 8 << 20, isDeleted: true, onEventLoop: true))
-        #expect(try !isDeferred(bytes: 8 << 20, isDeleted: true, onEventLoop: false))
-        #expect(try !isDeferred(bytes: 8 << 20, isDeleted: false, onEventLoop: true))
-        #expect(try !isDeferred(bytes: 4096, isDeleted: true, onEventLoop: true))
+    @Test func aRequestThreadDefersOnlyTheCloseOfALargeDeletedFile() throws {
+        #expect(try isDeferred(bytes: 8 << 20, isDeleted: true, onRequestThread: true))
+        #expect(try !isDeferred(bytes: 8 << 20, isDeleted: true, onRequestThread: false))
+        #expect(try !isDeferred(bytes: 8 << 20, isDeleted: false, onRequestThread: true))
+        #expect(try !isDeferred(bytes: 4096, isDeleted: true, onRequestThread: true))
     }
 }

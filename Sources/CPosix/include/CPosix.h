@@ -72,8 +72,8 @@ uint64_t weed_file_identity(const char *path);
 /// Blocks every signal that is not a fault of the calling thread's own.
 void weed_block_signals(void);
 
-/// Marks the calling thread as an event loop, for weed_is_event_loop.
-void weed_mark_event_loop(void);
-int weed_is_event_loop(void);
+/// Marks the calling thread as one that requests wait for; see weed_is_request_thread.
+void weed_mark_request_thread(void);
+int weed_is_request_thread(void);
 
 #endif

@@ -31,7 +31,7 @@ final class OpenIndexFile: Sendable {
     }
 
     deinit {
-        guard OpenIndexFile.leave(environment), SlowClose.isOnEventLoop,
+        guard OpenIndexFile.leave(environment), SlowClose.isOnRequestThread,
             !PosixDisk().exists(environment.path)
         else { return }
         SlowClose.closeLater { [environment] in environment.close() }

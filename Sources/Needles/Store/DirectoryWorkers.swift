@@ -21,7 +21,9 @@ struct DirectoryWorkers: Sendable {
         } else {
             disk = configuration.disk
         }
-        committers = WorkerPool(name: "commit", upTo: configuration.commitThreads)
+        // A committer may hold the last reference to the files that a compaction has replaced.
+        committers = WorkerPool(
+            name: "commit", upTo: configuration.commitThreads, defersSlowCloses: true)
     }
 
     var isStalled: Bool { monitor?.stall != nil }
