@@ -172,7 +172,7 @@ let package = Package(
             "NeedlesTests",
             ["Bytes", "DiskSupport", "LMDB", "Log", "Model", "Needles", "Platform", "TestSupport"]),
         tests("PagesTests", ["Digests", "Log", "Pages"]),
-        tests("PlatformTests", ["CPosix", "Platform", "TestSupport"]),
+        tests("PlatformTests", ["Platform", "TestSupport"]),
         tests(
             "ProcessTests",
             [

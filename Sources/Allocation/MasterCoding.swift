@@ -88,8 +88,9 @@ extension MasterCommand {
         case .changeCatalog(let changes):
             var rows = RowWriter()
             for change in changes { rows.put(change) }
-            // With its own tag, release 0.2 reports such an entry as newer, not its row as invalid.
-            out.put((changes.contains(where: \.usesErasureCoding) ? 11 : 10) as UInt8)
+            // With a tag for each format, an earlier release reports an entry as newer, not its row
+            // as invalid.
+            out.put(9 + (changes.map(\.format).max() ?? .catalog).rawValue)
             out.put(UInt32(rows.bytes.count))
             out.put(raw: rows.bytes)
         }
@@ -119,7 +120,7 @@ extension MasterCommand {
         case 7: self = .clearLegacyMembers
         case 8: self = .expectCopy(try input.integer(), try input.legacyMembers())
         case 9: self = .enableCatalog(authority: try input.integer())
-        case 10, 11:
+        case 10...12:
             let length = Int(try input.integer(UInt32.self))
             var rows = RowReader(Array(try input.take(length)))
             var changes: [CatalogChange] = []
@@ -133,12 +134,11 @@ extension MasterCommand {
 
 extension MasterState {
     /// Version of the encoding, its first byte.
-    package static let version: UInt8 = 4
-    /// The older versions of the encoding.
+    package static let version: UInt8 = 5
+    /// The older versions of the encoding; each ``StateFormat`` from the catalog on adds one.
     ///
     /// A snapshot uses the oldest version that can represent the state, so that earlier releases
     /// can still read it.
-    private static let versionWithoutEncodings: UInt8 = 3
     private static let versionWithoutCatalog: UInt8 = 2
     private static let versionWithoutLegacyMembers: UInt8 = 1
 
@@ -146,14 +146,10 @@ extension MasterState {
     package var encoded: [UInt8] {
         var out = ByteWriter()
         let version =
-            if usesErasureCoding {
-                MasterState.version
-            } else if catalog.isEnabled {
-                MasterState.versionWithoutEncodings
-            } else if legacyMembership != LegacyMembership() {
-                MasterState.versionWithoutCatalog
-            } else {
+            if format == .basic, legacyMembership == LegacyMembership() {
                 MasterState.versionWithoutLegacyMembers
+            } else {
+                MasterState.versionWithoutCatalog + format.rawValue
             }
         out.put(version)
         out.put(predecessor ?? "")
@@ -221,7 +217,7 @@ extension MasterState {
             )
         else { throw .contradictory }
         self = state
-        usesErasureCoding = version > MasterState.versionWithoutEncodings
+        format = StateFormat(rawValue: version &- MasterState.versionWithoutCatalog) ?? .basic
     }
 }
 

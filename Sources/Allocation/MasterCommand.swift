@@ -42,9 +42,8 @@ package enum MasterCommand: Sendable, Hashable {
     case enableCatalog(authority: UInt64)
     /// Applies changes to the catalog; each change succeeds or fails on its own.
     ///
-    /// Use ``CatalogChange/batches(_:)`` to limit the command's size. A master of release 0.1
-    /// cannot apply this command, so it is proposed only after the catalog was enabled. A master of
-    /// release 0.2 cannot apply it if any change ``CatalogChange/usesErasureCoding``.
+    /// Use ``CatalogChange/batches(_:)`` to limit the command's size. A master that does not know
+    /// the ``CatalogChange/format`` of every change cannot apply this command.
     case changeCatalog([CatalogChange])
 }
 

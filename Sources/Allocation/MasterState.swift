@@ -44,11 +44,8 @@ package struct MasterState: Sendable, Hashable {
     package private(set) var legacyMembership = LegacyMembership()
     /// Every volume with its replicas; empty until ``MasterCommand/enableCatalog(authority:)``.
     package private(set) var catalog = Catalog()
-    /// Whether the log has ever held a change that ``CatalogChange/usesErasureCoding``.
-    ///
-    /// Release 0.2 can read the state until then. The flag stays set after the last decode, because
-    /// a disconnected server may still have thin replicas.
-    package internal(set) var usesErasureCoding = false
+    /// The newest format that any command has needed.
+    package internal(set) var format = StateFormat.basic
 
     package init() {}
 
@@ -72,6 +69,7 @@ package struct MasterState: Sendable, Hashable {
         self.allocations = allocations
         self.legacyMembership = legacyMembership
         self.catalog = catalog
+        format = catalog.isEnabled ? .catalog : .basic
     }
 
     /// Applies a committed command; a refused command leaves the state unchanged.
@@ -93,12 +91,13 @@ package struct MasterState: Sendable, Hashable {
     private mutating func enableCatalog(_ authority: UInt64) -> MasterResult {
         guard authority != 0 else { return .refused(.catalogOff) }
         catalog.enable(authority: authority)
+        format = max(format, .catalog)
         return .catalogEnabled
     }
 
     private mutating func changeCatalog(_ changes: [CatalogChange]) -> MasterResult {
         guard catalog.isEnabled else { return .refused(.catalogOff) }
-        if changes.contains(where: \.usesErasureCoding) { usesErasureCoding = true }
+        format = changes.reduce(format) { max($0, $1.format) }
         return .catalogChanged(changes.map { catalog.apply($0) })
     }
 

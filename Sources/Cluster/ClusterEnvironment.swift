@@ -61,10 +61,10 @@ package enum ClusterLogLevel: Sendable {
 /// An operation that the leader can request even from servers that do not execute directives.
 package enum ServerOperation: Sendable, Hashable {
     case create(VolumeInfo, preallocate: UInt64, timeout: Duration)
-    /// Copies a volume from another server.
+    /// Copies a volume from another server, to a disk of the given type.
     ///
     /// With `isJoining`, the new replica may lack the latest changes, and waits to be activated.
-    case copy(VolumeID, from: PeerAddress, isJoining: Bool)
+    case copy(VolumeID, from: PeerAddress, diskType: String, isJoining: Bool)
     /// Deletes a volume; fails with ``StepError/Kind/notFound`` if the server does not have it.
     case delete(VolumeID, DeletionScope)
     case configure(VolumeID, ReplicaPlacement)

@@ -7,4 +7,7 @@ public enum DiskTypeName {
         let lower = isLower ? name : name.lowercased()
         return lower == "hdd" ? "" : lower
     }
+
+    /// Returns the name that users see for an internal one.
+    package static func shown(_ type: String) -> String { type.isEmpty ? "hdd" : type }
 }

@@ -66,6 +66,12 @@ public struct VolumeInfo: Sendable, Hashable {
     /// The number of live files.
     public var files: UInt64 { fileCount - min(deleteCount, fileCount) }
 
+    /// The bytes of the live files' records, without the superblock of an empty volume.
+    package var liveBytes: UInt64 {
+        let live = size - min(deletedByteCount, size)
+        return live > 8 ? live : 0
+    }
+
     /// Bytes of replaced and deleted needles as a share of all bytes, 0 to 1.
     public var garbageRatio: Double { size > 8 ? Double(deletedByteCount) / Double(size - 8) : 0 }
 }

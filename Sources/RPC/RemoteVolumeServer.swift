@@ -59,13 +59,15 @@ package struct RemoteVolumeServer: Sendable {
     /// With `isJoining`, the new replica may lack the latest changes, and waits for the leader to
     /// activate it.
     package func copyVolume(
-        _ id: VolumeID, from source: PeerAddress, isJoining: Bool,
+        _ id: VolumeID, from source: PeerAddress, diskType: String, isJoining: Bool,
         progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(PeerError) {
         let request = VolumeServerPb_VolumeCopyRequest.with {
             $0.volumeID = id
             $0.sourceDataNode = source.long
             $0.sourceIdentity = source.identity ?? ""
+            // An empty name would select the disk type of the source.
+            $0.diskType = DiskTypeName.shown(diskType)
             $0.isJoining = isJoining
         }
         try await channels.stream(address, timeout: Self.copyTimeout) { client in

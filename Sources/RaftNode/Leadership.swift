@@ -41,8 +41,8 @@ public struct Leadership: Sendable, Hashable {
     public var advertise = ""
     /// The ``ReplicatedState/formatLevel`` of the applied state.
     package var formatLevel: UInt8 = 0
-    /// On a leader, a message for each master that blocks the next format level.
-    public var upgradeBlockers: [String] = []
+    /// On a leader, a message for each master that blocks a later format level, by level.
+    package var upgradeBlockers: [UInt8: [String]] = [:]
 
     /// Creates the initial status of a node.
     public init(node: NodeID) { self.node = node }
@@ -60,7 +60,7 @@ public struct Leadership: Sendable, Hashable {
         var stopped: String?
         var advertise: String
         var formatLevel: UInt8
-        var upgradeBlockers: [String]
+        var upgradeBlockers: [UInt8: [String]]
     }
 
     var observedState: ObservedState {

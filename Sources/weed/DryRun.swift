@@ -81,7 +81,7 @@ struct DryRun: Runnable {
 /// Prints the steps of a dry run as they are found, as lines or as a JSON array.
 final class Preview: Sendable {
     private let format: OutputFormat
-    private let counts = Mutex((all: 0, failed: 0))
+    private let counts = Mutex((all: 0, failed: 0, isWhole: false))
 
     fileprivate init(_ format: OutputFormat) { self.format = format }
 
@@ -128,6 +128,12 @@ final class Preview: Sendable {
         await ask("volume \(id)", volume: id, body)
     }
 
+    /// Prints the whole preview of a command whose dry run has the form of its real output.
+    func show(_ output: String) {
+        counts.withLock { $0 = (all: 1, failed: 0, isWhole: true) }
+        Terminal.out(output)
+    }
+
     /// Adds the creation or replacement of a local file.
     func addFile(_ path: String, content: String) {
         add(path) {
@@ -138,7 +144,7 @@ final class Preview: Sendable {
 
     fileprivate func finish() -> (all: Int, failed: Int) {
         let counts = counts.withLock { $0 }
-        if format == .json { Terminal.out(counts.all == 0 ? "[]" : "]") }
-        return counts
+        if format == .json, !counts.isWhole { Terminal.out(counts.all == 0 ? "[]" : "]") }
+        return (counts.all, counts.failed)
     }
 }

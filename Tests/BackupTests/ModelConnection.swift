@@ -43,6 +43,8 @@ struct ModelConnection: Sendable {
 extension ModelConnection: BackupSource {
     var name: String { "master:9333" }
 
+    func rules() -> [CollectionRule]? { nil }
+
     func leaderTime() async -> StatedTime? {
         let now = Int64(WallClock.seconds)
         return StatedTime(wall: now, trusted: now, bootID: 0)

@@ -15,6 +15,8 @@ import Testing
         var lastSeed: UInt64 = 0
     }
 
+    enum Kind { case usual, uneven, withRules }
+
     static func number(_ name: String) -> UInt64? {
         unsafe getenv(name).flatMap { unsafe UInt64(String(cString: $0)) }
     }
@@ -26,7 +28,7 @@ import Testing
 
     /// Runs seeds in order, each on one of some threads, until `failureLimit` have failed.
     static func run(
-        _ seeds: Range<UInt64>, isUneven: Bool = false, plant: Plant? = nil, failureLimit: Int = 1,
+        _ seeds: Range<UInt64>, _ kind: Kind = .usual, plant: Plant? = nil, failureLimit: Int = 1,
         until deadline: ContinuousClock.Instant? = nil
     ) -> Outcome {
         let state = Mutex((next: seeds.lowerBound, outcome: Outcome()))
@@ -40,10 +42,17 @@ import Testing
                     return state.next - 1
                 }
                 guard let seed else { return }
-                let world = World(
-                    seed: seed, plant: plant,
-                    hasErasure: isUneven || plant == nil && hasErasure(seed))
-                if isUneven { UnevenCluster(world).run() } else { try? world.run() }
+                let hasErasure =
+                    switch kind {
+                    case .usual: plant == nil && hasErasure(seed)
+                    case .uneven: true
+                    case .withRules: seed % 3 == 0
+                    }
+                let world = World(seed: seed, plant: plant, hasErasure: hasErasure)
+                if kind == .withRules || plant?.needsRules == true {
+                    world.rules = RuleOperator(world)
+                }
+                if kind == .uneven { UnevenCluster(world).run() } else { try? world.run() }
                 if plant == nil, let violation = world.violation {
                     print("seed \(seed): \(violation)")
                     fflush(nil)
@@ -66,12 +75,12 @@ import Testing
     }
 
     /// Runs the seeds that the environment names, or else the first `count`.
-    private static func runChosen(count: UInt64, isUneven: Bool) -> (first: UInt64, Outcome) {
+    private static func runChosen(count: UInt64, _ kind: Kind) -> (first: UInt64, Outcome) {
         let first = number("CLUSTER_SEED") ?? 1
         let deadline = number("CLUSTER_SECONDS").map { ContinuousClock.now + .seconds($0) }
         let count = number("CLUSTER_COUNT") ?? (deadline == nil ? count : 1 << 32)
         let outcome = run(
-            first..<first + count, isUneven: isUneven,
+            first..<first + count, kind,
             failureLimit: Int(number("CLUSTER_FAILURES") ?? 1), until: deadline)
         print("seeds \(first) to \(outcome.lastSeed): \(outcome.coverage)")
         print("trace \(String(outcome.trace, radix: 16))")
@@ -79,19 +88,26 @@ import Testing
     }
 
     @Test func unevenClustersHold() {
-        #expect(Self.runChosen(count: 20, isUneven: true).1.failures.map(\.seed) == [])
+        #expect(Self.runChosen(count: 20, .uneven).1.failures.map(\.seed) == [])
     }
 
     @Test(arguments: [Plant.storedGoal, .minFreeSpace, .ownDisks, .host])
     func unevenClustersCatchPlantedBugs(_ plant: Plant) throws {
-        let failures = Self.run(1..<201, isUneven: true, plant: plant).failures
+        let failures = Self.run(1..<201, .uneven, plant: plant).failures
         let (seed, violation) = try #require(
             failures.min { $0.seed < $1.seed }, "it was not caught")
         print("planted bug \(plant): seed \(seed): \(violation)")
     }
 
+    @Test func rulesHold() {
+        let outcome = Self.runChosen(count: 20, .withRules).1
+        #expect(outcome.failures.map(\.seed) == [])
+        guard outcome.coverage.counts["seeds"] ?? 0 >= 10 else { return }
+        #expect(outcome.coverage.counts["rule changes during a step"] ?? 0 > 0)
+    }
+
     @Test func seedsHold() {
-        let (first, outcome) = Self.runChosen(count: 200, isUneven: false)
+        let (first, outcome) = Self.runChosen(count: 200, .usual)
         let (unmet, unmetByErasure) = (
             outcome.coverage.unmet(inErasure: false), outcome.coverage.unmet(inErasure: true)
         )

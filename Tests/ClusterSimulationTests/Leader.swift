@@ -73,7 +73,7 @@ final class Connection: @unchecked Sendable {
         ConnectedServer(
             key: key, id: directories[0].name, address: machine.address, location: machine.location,
             host: machine.world.plant == .host ? "" : machine.hostID,
-            directories: directories.map { ($0.name, $0.path) },
+            directories: directories.map { ($0.name, $0.path) }, diskTypes: machine.diskTypes,
             level: machine.world.plant == .ownDisks ? .shards : .current,
             isSilent: isSilent, peerFailures: peerFailures)
     }
@@ -96,11 +96,13 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     let node: Int
     let term: Int
     var scheduler: Scheduler
-    var catalog: Catalog
+    var catalog: Catalog { didSet { world.rules?.plantStaleRule(in: &catalog) } }
     var legacyMembership: LegacyMembership
     var lockHolder: String?
     /// What a script has added to the scheduler's clock, to reach a long timeout.
     var skippedTime = Duration.zero
+    /// How far a script has set the wall clock ahead, which the master does not trust.
+    var clockJump: UInt64 = 0
     private(set) var hasEnded = false
     /// By address.
     private(set) var connections: [Connection] = []
@@ -128,7 +130,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         let now = world.now
         var conditions = Conditions(
             now: .microseconds(now - began) + skippedTime,
-            wallSeconds: UInt64((World.origin + now) / second))
+            wallSeconds: UInt64((World.origin + now) / second) + clockJump)
+        conditions.untrustedSeconds = clockJump
         conditions.isWarmingUp = now - began < 3 * second
         (conditions.lockHolder, conditions.stateVersion) = (lockHolder, stateVersion)
         return conditions
@@ -234,7 +237,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
 
     func capacity(of server: ServerKey, diskType: String) -> Capacity {
         var capacity = Capacity()
-        guard let connection = connection(server) else { return capacity }
+        guard let connection = connection(server), connection.facts.diskTypes.contains(diskType)
+        else { return capacity }
         let report = connection.report
         capacity.isClosed = isDrained(connection.facts)
         capacity.maxVolumes = 24
@@ -253,7 +257,10 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     func disks(of server: ServerKey, diskType: String) -> [DiskRoom] {
         guard let connection = connection(server) else { return [] }
         let report = connection.report
-        return zip(connection.facts.directories, report.rooms).map { directory, room in
+        return zip(connection.facts.directories, report.rooms).compactMap { directory, room in
+            guard connection.machine.directories[Int(room.fileSystem)].diskType == diskType else {
+                return nil
+            }
             let replicas = report.replicas.values.filter { $0.directory == directory.id }
                 .map { $0.status.base == nil ? $0.info.size : $0.status.localSize }
             let shards = connection.shards.values.joined().filter { $0.diskID == room.fileSystem }
@@ -327,7 +334,10 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         _ body: (inout Scheduler, any ClusterMap, Conditions) -> R
     ) throws(StepError) -> R {
         try requireTerm()
-        defer { _ = scheduler.takeRestrictionChanges() }
+        defer {
+            _ = scheduler.takeRestrictionChanges()
+            world.rules?.checkJobs(of: self)
+        }
         return body(&scheduler, self, conditions)
     }
 
@@ -463,7 +473,7 @@ extension CatalogChange {
         switch self {
         case .put(let row): row.id
         case .drop(let id, _): id
-        case .putDirectory, .dropDirectory: nil
+        case .putDirectory, .dropDirectory, .replaceRule: nil
         }
     }
 }
@@ -474,7 +484,7 @@ extension ServerOperation {
         case .create(let info, _, _): info.id
         case .shards(let operation): operation.volume
         case .countUniqueFiles(let comparison): comparison.volume.id
-        case .copy(let id, _, _), .delete(let id, _), .configure(let id, _), .resume(let id),
+        case .copy(let id, _, _, _), .delete(let id, _), .configure(let id, _), .resume(let id),
             .measureGarbage(let id), .compact(let id),
             .commitCompaction(let id), .discardCompaction(let id):
             id

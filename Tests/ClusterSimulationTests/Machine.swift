@@ -18,9 +18,10 @@ final class Machine: @unchecked Sendable {
         let path: String
         let name: String
         let id: DirectoryID
+        let diskType: String
 
-        init(path: String, name: String) {
-            (self.path, self.name, id) = (path, name, DirectoryID(name))
+        init(path: String, name: String, diskType: String) {
+            (self.path, self.name, id, self.diskType) = (path, name, DirectoryID(name), diskType)
         }
     }
 
@@ -70,18 +71,21 @@ final class Machine: @unchecked Sendable {
     var shardOperations: [(ShardOperation, Permit)] = []
     private var startAt: Ticks = 0
 
-    init(_ world: World, number: Int, location: Location, directories count: Int) {
+    init(_ world: World, number: Int, location: Location, diskTypes: [String]) {
         self.world = world
         self.number = number
         address = PeerAddress(host: "s\(number)", port: 8080)
         self.location = location
         indexes = world.makeDirectory()
         diskNumber = world.nextNumber()
-        directories = (0..<count).map { Directory(path: "/disk\($0)", name: "s\(number)d\($0)") }
+        directories = diskTypes.enumerated().map {
+            Directory(path: "/disk\($0)", name: "s\(number)d\($0)", diskType: $1)
+        }
     }
 
     /// The first directory, which stands for both in the oracle: see ``World/folded(_:)``.
     var directory: DirectoryID { directories[0].id }
+    var diskTypes: [String] { Set(directories.map(\.diskType)).sorted() }
     var hasWrongKey: Bool { world.now < wrongKey.until }
     var wallClock: UInt64 { UInt64(World.origin + world.now + clockOffset) * 1000 }
 
@@ -102,12 +106,19 @@ final class Machine: @unchecked Sendable {
 
     /// Chooses a directory that is not being drained for a new replica; returns whether it has room.
     @discardableResult
-    func place(_ id: VolumeID, bytes: UInt64 = 0) -> Bool {
+    func place(_ id: VolumeID, bytes: UInt64 = 0, diskType: String? = nil) -> Bool {
         world.oracle.volumes[id]?.beforeRebuild[number] = nil
-        let roomy = directories.indices.filter { room(in: $0).usableBytes >= bytes }
+        let fitting = directories.indices.filter {
+            diskType ?? directories[$0].diskType == directories[$0].diskType
+        }
+        if fitting.isEmpty {
+            world.fail(17, "\(address.host) gets volume \(id), but has no disk of its type")
+        }
+        let roomy = fitting.filter { room(in: $0).usableBytes >= bytes }
         guard directories.count > 1 else { return !roomy.isEmpty }
-        slots[id] = world.pick(from: roomy.filter { !world.isDrained(directories[$0]) })
-        return slots[id] != nil || sizes.isEmpty
+        let chosen = world.pick(from: roomy.filter { !world.isDrained(directories[$0]) })
+        slots[id] = chosen ?? fitting.first
+        return chosen != nil || sizes.isEmpty
     }
 
     /// The `-minFreeSpace` of directories that have a size.
@@ -344,7 +355,8 @@ final class Machine: @unchecked Sendable {
     /// An empty directory gets a new id.
     private func rename(_ slot: Int) {
         directories[slot] = Directory(
-            path: directories[slot].path, name: "s\(number)n\(world.nextNumber())")
+            path: directories[slot].path, name: "s\(number)n\(world.nextNumber())",
+            diskType: directories[slot].diskType)
         refreshRows()
     }
 

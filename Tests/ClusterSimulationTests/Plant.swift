@@ -138,6 +138,19 @@ enum Plant: String, CaseIterable, Sendable {
     /// The leader takes every server for a machine of its own.
     case host
 
+    /// A step of the life cycle gives a volume the rule's replication.
+    case ruleReplication
+    /// The members are not read before a step of the life cycle deletes a replica.
+    case ruleVerification
+    /// A replica counts as moved as soon as its server has a disk of the other type.
+    case ruleDiskType
+    /// The leader goes on with a rule that was removed.
+    case staleRule
+
+    var needsRules: Bool {
+        [.ruleReplication, .ruleVerification, .ruleDiskType, .staleRule].contains(self)
+    }
+
     /// What brings the rule into play; empty if only a script does.
     var disturbances: [Disturbance] {
         switch self {
@@ -166,13 +179,15 @@ enum Plant: String, CaseIterable, Sendable {
         case .gate: [.foreignDisk, .lateDisk]
         case .roles: [.restoreMembers, .crash, .move]
         case .probe: [.crash]
+        case .ruleReplication, .ruleDiskType, .staleRule: [.delay]
+        case .ruleVerification: [.damage]
         default: []
         }
     }
 
     var placements: [UInt8] {
         switch self {
-        case .singleMark, .verification, .gap: [0]
+        case .singleMark, .verification, .ruleVerification, .gap: [0]
         default: [1, 1, 2]
         }
     }
@@ -182,7 +197,10 @@ enum Plant: String, CaseIterable, Sendable {
         switch self {
         case .durability: [1]
         case .membership, .lookup: [2]
-        case .verification: [3]
+        case .verification, .ruleVerification: [3]
+        case .ruleReplication: [15]
+        case .ruleDiskType: [17]
+        case .staleRule: [18]
         case .damage, .gap: [4]
         case .health, .audit, .overwrite, .partialChanges: [5]
         case .convergence, .scrub: [6]
@@ -302,7 +320,10 @@ extension World {
             let keys: Set<NeedleKey>? = plant == .overwrite ? nil : []
             replica.state.withLock { $0.partialKeys = keys }
         }
-        if plant == .verification, case .heal(let peers, _) = directive.action {
+        let followsRule = leader?.scheduler.running[directive.volume]?.followsRule == true
+        if plant == .verification || plant == .ruleVerification && followsRule,
+            case .heal(let peers, _) = directive.action
+        {
             directive.action = .heal(from: peers, readsAll: false)
         }
         return directive
@@ -360,6 +381,11 @@ extension World {
             return nil
         }
         plantRetirement(in: &row, by: proposer)
+        if plant == .ruleReplication, proposer.scheduler.running[row.id]?.followsRule == true,
+            let replication = proposer.catalog.rules.rule(for: row.collection)?.replication
+        {
+            row.configure(replication)
+        }
         if plant == .membership, row.stage == .established {
             let current = row.members.first.flatMap(machine(with:))?.server?.contents(row.id)
             for machine in machines where row[machine.directory] == .joining {

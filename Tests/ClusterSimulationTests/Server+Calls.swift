@@ -61,8 +61,10 @@ extension Server {
     func handle(
         _ call: ServerOperation, _ permit: Permit?, _ respond: @escaping Completion<CallResult>
     ) {
-        if case .copy(let id, let source, let isJoining) = call {
-            return copy(id, from: world.machine(at: source.http), isHeld: isJoining, respond)
+        if case .copy(let id, let source, let diskType, let isJoining) = call {
+            return copy(
+                id, from: world.machine(at: source.http), diskType: diskType, isHeld: isJoining,
+                respond)
         }
         after(diskTime, orElse: { respond(.failure(StepError(.cancelled, "killed"))) }) { [self] in
             let result = Result { try carryOut(call, permit) }.mapError { StepError($0) }
@@ -80,10 +82,11 @@ extension Server {
         switch call {
         case .create(let info, _, _):
             guard absences[info.id] == nil else { throw NeedleError.exists(info.id) }
-            machine.place(info.id)
+            machine.place(info.id, diskType: info.diskType)
             serve(
                 try Volume.create(
-                    paths: machine.paths(info.id), environment: engine, diskID: 0, diskType: "",
+                    paths: machine.paths(info.id), environment: engine, diskID: 0,
+                    diskType: info.diskType,
                     replication: info.replication, ttl: info.ttl, preallocate: 0))
             host.claim(try volume(info.id))
         case .delete(let id, let scope):
@@ -134,14 +137,14 @@ extension Server {
     // MARK: Copies
 
     func copy(
-        _ id: VolumeID, from source: Machine, isHeld: Bool,
+        _ id: VolumeID, from source: Machine, diskType: String? = nil, isHeld: Bool,
         _ respond: @escaping Completion<CallResult>
     ) {
         guard volumes[id] == nil, absences[id] == nil || absences[id] == .expired,
             world.plant != .convergence
         else { return respond(.failure(StepError(NeedleError.exists(id)))) }
         absences[id] = .opening
-        machine.place(id)
+        machine.place(id, diskType: diskType)
         statusChanged()
         world.request(
             from: machine.number, to: source, mayRepeat: false,
@@ -193,7 +196,10 @@ extension Server {
         try disk.rename(paths.incoming, to: paths.data)
         try paths.syncDirectories(disk)
         try check?.installIndex()
-        let volume = try Volume.open(paths: paths, environment: engine, diskID: 0, diskType: "").0
+        let volume = try Volume.open(
+            paths: paths, environment: engine, diskID: 0,
+            diskType: machine.directory(of: id).diskType
+        ).0
         try check?.report(in: volume)
         return volume
     }

@@ -94,7 +94,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         for (number, directory) in machine.directories.enumerated() {
             shards?.open(
                 ShardDirectory(
-                    number: number, path: directory.path, diskType: "", disk: machine.disk))
+                    number: number, path: directory.path, diskType: directory.diskType,
+                    disk: machine.disk))
         }
         seaweedFS = UnconvertedHost(ShardNetwork(server: self), logger: logger)
         seaweedFS?.open(
@@ -126,7 +127,11 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         if world.plant == .singleMark { try? machine.disk.remove(machine.paths(id).held) }
         do throws(NeedleError) {
             let paths = machine.paths(id)
-            serve(try Volume.open(paths: paths, environment: engine, diskID: 0, diskType: "").0)
+            serve(
+                try Volume.open(
+                    paths: paths, environment: engine, diskID: 0,
+                    diskType: machine.directory(of: id).diskType
+                ).0)
         } catch {
             world.tell("\(name) cannot open volume \(id): \(error)")
             absences[id] = .failed
@@ -255,7 +260,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
                 continue
             }
             report.replicas[volume.id] = Report.Entry(
-                info: volume.info, status: world.planted(status, of: volume.id, at: self),
+                info: world.rules?.planted(volume.info, on: machine) ?? volume.info,
+                status: world.planted(status, of: volume.id, at: self),
                 isHeld: volume.hold != .none,
                 directory: machine.directory(of: volume.id).id)
         }
@@ -333,7 +339,9 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         })
         return try VolumeMove(
             volume, from: machine.directory(of: volume.id).id,
-            to: VolumeMove.Target(id: directory, paths: paths, environment: engine), owner: owner)
+            to: VolumeMove.Target(
+                id: directory, paths: paths, environment: engine,
+                diskType: machine.directories[slot].diskType), owner: owner)
     }
 
     func delete(_ id: VolumeID) throws {

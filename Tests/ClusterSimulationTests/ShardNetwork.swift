@@ -70,7 +70,8 @@ struct ShardNetwork: ShardEnvironment {
         defer { if machine.has(id) { world.noteRollback(of: machine, only: id) } }
         server.serve(
             try Volume.build(
-                paths: machine.paths(id), environment: server.engine, diskID: 0, diskType: "", fill)
+                paths: machine.paths(id), environment: server.engine, diskID: 0,
+                diskType: machine.directory(of: id).diskType, fill)
         )
         world.coverage.count("extractions")
     }

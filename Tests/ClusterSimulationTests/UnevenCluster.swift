@@ -64,7 +64,8 @@ final class UnevenCluster {
             let rack = number < racks ? number : world.pick(0...racks - 1)
             let location = Location(dataCenter: "d\(rack % centers)", rack: "r\(rack)")
             let machine = Machine(
-                world, number: number, location: location, directories: world.pick(1...3))
+                world, number: number, location: location,
+                diskTypes: Array(repeating: "", count: world.pick(1...3)))
             machine.hostID = "r\(rack)h\(sharesHosts ? world.pick(0...5 - racks) / 2 : number)"
             machine.sizes = machine.directories.map { _ in UInt64(world.pick(2...8)) << 20 }
             world.machines.append(machine)

@@ -23,7 +23,10 @@ extension World {
     func createVolume(limit: Int = 5, ttl: TimeToLive? = nil) -> Bool {
         guard let leader, oracle.ids.count < limit else { return false }
         let replication = anyPlacement
-        var pool = leader.connectedServers.filter { !leader.isDrained($0) }
+        let diskType = rules == nil ? "" : "ssd"
+        var pool = leader.connectedServers.filter {
+            !leader.isDrained($0) && $0.diskTypes.contains(diskType)
+        }
         pool.shuffle(using: &generator)
         var chosen: [ConnectedServer] = []
         for server in pool where chosen.count < replication.copies {
@@ -49,7 +52,8 @@ extension World {
     {
         let id = oracle.addVolume(ttl: ttl)
         let info = VolumeInfo(
-            id: id, collection: "", replication: replication, ttl: ttl, diskType: "")
+            id: id, collection: "", replication: replication, ttl: ttl,
+            diskType: rules == nil ? "" : "ssd")
         return submit(
             .create(info, on: chosen.map(\.key), preallocate: 0, timeout: .seconds(5)), id)
     }

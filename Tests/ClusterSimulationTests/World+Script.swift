@@ -15,7 +15,8 @@ extension World {
 
     /// Runs a script with a few seeds, which vary the order of messages; with each of `plants` it has to fail.
     static func play(
-        racks: [Int], directories: Int = 1, seeds: ClosedRange<UInt64> = 1...3,
+        racks: [Int] = [], directories: Int = 1, disks: [[[String]]] = [],
+        seeds: ClosedRange<UInt64> = 1...3,
         repairDelay: Duration? = nil, hasErasure: Bool = false, catching plants: [Plant] = [],
         sourceLocation: SourceLocation = #_sourceLocation,
         _ script: @escaping @Sendable (World) throws -> Void
@@ -25,6 +26,8 @@ extension World {
             (world.isFaulty, world.settings.repairDelay) = (false, repairDelay)
             do {
                 try world.inDirectory {
+                    if !disks.isEmpty { world.rules = RuleOperator(world) }
+                    world.addMachines(withDisks: disks)
                     world.addMachines(racks, directories: directories)
                     world.propose(.enableCatalog(authority: 1))
                     world.elect(after: 0)

@@ -34,11 +34,13 @@ extension World {
         let began = now
         while true {
             try run(for: min(2 * second + (now - began) / 8, 30 * second))
-            if !isDrainPossible { drain([]) }
+            if rules != nil || !isDrainPossible { drain([]) }
             let problems = oracle.ids.compactMap { id in problem(of: id).map { (id, $0) } }
             guard let (id, text) = problems.first else { break }
             if now - began > World.settlingLimit {
-                fail(replicaProblem(of: id) == nil ? 12 : 6, "\(text): \(describe(id))")
+                let invariant =
+                    replicaProblem(of: id) != nil ? 6 : shards.problem(of: id) != nil ? 12 : 17
+                fail(invariant, "\(text): \(describe(id))")
             }
             for (id, text) in problems {
                 tell("volume \(id) has not settled: \(text)")
@@ -57,6 +59,7 @@ extension World {
                 : needsOperator ? "seeds with an operator" : "seeds without an operator")
         coverage.count("seconds to settle", (now - began) / second)
         for id in oracle.ids { readBases(of: id) }
+        try rules?.finish()
         try writeOnceMore()
     }
 
@@ -95,7 +98,9 @@ extension World {
     }
 
     /// What keeps a volume from being in order.
-    func problem(of id: VolumeID) -> String? { replicaProblem(of: id) ?? shards.problem(of: id) }
+    func problem(of id: VolumeID) -> String? {
+        replicaProblem(of: id) ?? shards.problem(of: id) ?? rules?.problem(of: id)
+    }
 
     private func replicaProblem(of id: VolumeID) -> String? {
         guard let leader, let history = oracle.volumes[id] else { return "there is no leader" }

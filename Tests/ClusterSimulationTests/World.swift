@@ -32,6 +32,8 @@ final class World: @unchecked Sendable {
     let oracle = Oracle()
     private(set) lazy var losses = LossChecker(self)
     private(set) lazy var shards = ShardChecker(self)
+    /// Changes rules and checks what follows from them; `nil` in a run without disk types.
+    var rules: RuleOperator?
     var generator: SeededGenerator
     var network = Network()
     var coverage = Coverage()
@@ -148,7 +150,9 @@ final class World: @unchecked Sendable {
     private func setUp() {
         // Odd seeds have one to three servers, which leave no room for most kinds of step.
         var isSmall = plant == nil && seed % 2 == 1
-        if hasErasure {
+        if rules != nil {
+            isSmall = false
+        } else if hasErasure {
             aim = Aim(seed: seed, inErasure: true)
             isSmall = aim == nil && chance(40)
         } else if plant == nil, !isSmall {
@@ -165,9 +169,14 @@ final class World: @unchecked Sendable {
         beginUpkeep()
         let hasSecondCenter = plant == nil && chance(hasErasure ? 15 : 35)
         let small = [[1], [2], [2], [1, 1], [3], [3], [2, 1]][pick(0...6)]
-        addMachines(
-            isSmall ? small : hasSecondCenter ? [3, 3, 3] : [3, pick(hasErasure ? 1...3 : 3...4)],
-            directories: plant == nil && chance(35) ? 2 : 1)
+        if let rules {
+            rules.begin()
+        } else {
+            addMachines(
+                isSmall
+                    ? small : hasSecondCenter ? [3, 3, 3] : [3, pick(hasErasure ? 1...3 : 3...4)],
+                directories: plant == nil && chance(35) ? 2 : 1)
+        }
         if aim?.step.isLegacy == true {
             timeline.after(faultTime - 5 * second) { self.enableCatalog() }
         } else if plant != nil || hasOnlyCrashes || chance(85) {
@@ -185,20 +194,27 @@ final class World: @unchecked Sendable {
             self.provokeRepeatedly()
         }
         guard hasErasure else { return }
-        if chance(25) { timeline.after(2 * second) { self.erasure.addTakeover() } }
+        if rules == nil, chance(25) { timeline.after(2 * second) { self.erasure.addTakeover() } }
         settings.encodeRatio = erasure.anyRatio
         if chance(25) { settings.encodeAfter = .seconds(1) }
+        // Volumes that are always encoded would never be due for a step.
+        guard rules == nil else { return }
         timeline.after(pick(3...10) * second) { self.erasure.encodeRepeatedly() }
     }
 
     /// Starts this many servers in each rack: `a` and `b` of the data center `one`, then `c` of `two`.
     func addMachines(_ counts: [Int], directories: Int = 1) {
-        for (count, rack) in zip(counts, ["a", "b", "c"]) {
+        let diskTypes = Array(repeating: "", count: directories)
+        addMachines(withDisks: counts.map { Array(repeating: diskTypes, count: $0) })
+    }
+
+    /// Like ``addMachines(_:directories:)``, with the disk types of each server in each rack.
+    func addMachines(withDisks racks: [[[String]]]) {
+        for (servers, rack) in zip(racks, ["a", "b", "c"]) {
             let location = Location(dataCenter: rack == "c" ? "two" : "one", rack: rack)
-            for _ in 0..<count {
+            for diskTypes in servers {
                 machines.append(
-                    Machine(
-                        self, number: machines.count, location: location, directories: directories))
+                    Machine(self, number: machines.count, location: location, diskTypes: diskTypes))
             }
         }
         for machine in machines { machine.start() }
@@ -238,9 +254,11 @@ final class World: @unchecked Sendable {
     func commit(_ proposed: CatalogChange, by leader: Leader) -> CatalogOutcome? {
         guard !leader.hasEnded else { return nil }
         guard leader.catalog.isEnabled else { return leader.catalog.apply(proposed) }
-        guard let change = planted(proposed, by: leader),
-            case .catalogChanged(let outcomes) = propose(.changeCatalog([change]))
-        else { return nil }
+        guard let change = planted(proposed, by: leader) else { return nil }
+        rules?.check(change, by: leader)
+        guard case .catalogChanged(let outcomes) = propose(.changeCatalog([change])) else {
+            return nil
+        }
         if let id = change.volume {
             tell(
                 "leader \(leader.term) commits: \(outcomes[0]), \(register.catalog[id]?.text(self) ?? "no \(id)")"

@@ -46,7 +46,7 @@ import Testing
     private func assign(
         _ shared: inout MasterShared, _ place: PlacementConstraint, time: UInt64 = 1
     ) -> VolumeID {
-        let request = AssignRequest(layout: LayoutKey(), constraint: place)
+        let request = AssignRequest(layout: RequestedLayout(LayoutKey()), constraint: place)
         guard case .assigned(let given) = shared.assign(request, key: 1, time: time) else {
             return 0
         }

@@ -111,7 +111,7 @@ final class FakeServer: VolumeServerPeer {
         var result = CallResult()
         switch call {
         case .create(let info, _, _): try await allocateVolume(info)
-        case .copy(let id, let source, let isJoining):
+        case .copy(let id, let source, _, let isJoining):
             try await copyVolume(id, from: source, isJoining: isJoining, progress: progress)
         case .delete(let id, .emptyReplica): try await deleteEmptyVolume(id)
         case .delete(let id, _): try await deleteVolume(id)

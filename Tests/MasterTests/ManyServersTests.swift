@@ -88,7 +88,7 @@ import ReplicaControl
                     collection: "c\(turn)", replication: want, diskType: disk)
                 let report = await core.volumeCreator.grow(GrowthPlan(layout: layout, volumes: 4)) {
                 }
-                let place = "round \(round), \(text) on \(LayoutKey.shown(disk))"
+                let place = "round \(round), \(text) on \(DiskTypeName.shown(disk))"
                 made += report.volumes
                 if report.volumes < 4 {
                     refused += 1

@@ -53,8 +53,9 @@ func assignRequest(
     dataCenter: String = ""
 ) throws -> AssignRequest {
     var request = AssignRequest(
-        layout: LayoutKey(
-            collection: collection, replication: try ReplicaPlacement(parsing: replication)))
+        layout: RequestedLayout(
+            LayoutKey(
+                collection: collection, replication: try ReplicaPlacement(parsing: replication))))
     request.count = count
     request.constraint.dataCenter = dataCenter
     return request

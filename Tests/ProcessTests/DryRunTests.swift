@@ -9,6 +9,7 @@ import Testing
     /// The servers, and the commands that only read; every other command must be previewed below.
     private static let exempt: Set = [
         "server", "master", "volume", "version", "compare", "cluster status", "collection list",
+        "collection rules",
         "volume list", "volume files", "volume verify", "raft list", "raft status", "backup list",
         "backup verify", "index stats", "index list", "index get", "index verify", "config service",
         "config server", "config master", "config volume", "completion bash", "completion zsh",
@@ -58,7 +59,9 @@ import Testing
         }
         guard isRunning else { return state }
         let master = try #require(cluster.master.address("master"))
-        state["leader"] = try Child.curl(["\(master)/vol/ids", "\(master)/vol/drains"])
+        state["leader"] = try Child.curl([
+            "\(master)/vol/ids", "\(master)/vol/drains", "\(master)/col/rules",
+        ])
         state["catalog"] = try Child.curl([1, 2].map { "\(master)/vol/replicas?volumeId=\($0)" })
             .matches(of: /"(?:volume|replication|role|node)":[^,]*/).map { $0.output }.joined()
         return state
@@ -137,6 +140,7 @@ import Testing
 
     private func previewAdministration(_ first: String, _ second: String) throws {
         try preview("collection delete", "-yes a", says: "volume 1: would be deleted")
+        try preview("collection set", "-quota=1B a", says: "new files are refused")
         try preview("volume delete", "-yes -collection=b 2", says: "volume 2: would be deleted")
         try preview("volume delete", "-node=\(first) 1", says: "kept on \(second)")
         try preview("volume delete", "-node=\(second) 2", says: "last replica", code: 1)

@@ -9,18 +9,20 @@ package enum CatalogChange: Sendable, Hashable {
     case drop(VolumeID, revision: UInt64)
     case putDirectory(DirectoryRow)
     case dropDirectory(DirectoryID)
+    /// Replaces a rule, if it is still the stored one; an empty rule stands for none.
+    case replaceRule(CollectionRule, with: CollectionRule)
 }
 
 /// The result of applying a ``CatalogChange``.
 package enum CatalogOutcome: UInt8, Sendable, Hashable {
     case applied
-    /// The stored row has a different revision.
+    /// The stored row has a different revision, or the stored rule is another.
     case conflict
     /// The catalog has reached a limit.
     case full
 }
 
-/// The masters' replicated record of every volume, its replicas, and every data directory.
+/// The masters' replicated record of every volume with its replicas, every data directory and every rule.
 ///
 /// Rows are never evicted: a change that would exceed a limit is refused.
 package struct Catalog: Sendable, Hashable {
@@ -39,6 +41,8 @@ package struct Catalog: Sendable, Hashable {
     ///
     /// All volume pages have lower numbers.
     private static let firstDirectoryPage: UInt64 = 1 << 32
+    /// The number of the page that holds all rules, and exists only in snapshots.
+    private static let rulePage: UInt64 = 1 << 33
 
     /// The catalog's id; 0 while the catalog is not enabled.
     ///
@@ -46,6 +50,7 @@ package struct Catalog: Sendable, Hashable {
     /// raises.
     package private(set) var authority: UInt64 = 0
     package private(set) var directories: [DirectoryID: DirectoryRow] = [:]
+    package private(set) var rules = RuleTable()
     package private(set) var volumeCount = 0
     package private(set) var replicaCount = 0
     private var pages = PageTable()
@@ -122,6 +127,7 @@ package struct Catalog: Sendable, Hashable {
         case .dropDirectory(let id):
             set(nil, for: id.bits, in: Catalog.page(of: id))
             directories[id] = nil
+        case .replaceRule(let old, let new): return rules.replace(old, with: new)
         }
         return .applied
     }
@@ -198,13 +204,25 @@ package struct Catalog: Sendable, Hashable {
 }
 
 extension Catalog {
-    /// The encoded pages by number, for a Raft snapshot; the bytes are shared, not copied.
-    package var encodedPages: [UInt64: [UInt8]] { pages.bytes }
+    /// The encoded pages by number, for a Raft snapshot; the bytes of rows are shared, not copied.
+    package var encodedPages: [UInt64: [UInt8]] {
+        var (encoded, out) = (pages.bytes, RowWriter())
+        for rule in rules.all { out.put(rule) }
+        if !rules.isEmpty { encoded[Catalog.rulePage] = out.bytes }
+        return encoded
+    }
 
     /// Restores a catalog from ``encodedPages``.
     init(authority: UInt64, pages encoded: [UInt64: [UInt8]]) throws(MasterCodingError) {
         self.authority = authority
-        for (number, bytes) in encoded {
+        var input = RowReader(encoded[Catalog.rulePage] ?? [])
+        while !input.isAtEnd {
+            let rule = try input.rule()
+            guard rules.replace(CollectionRule(name: rule.name.text), with: rule) == .applied else {
+                throw .invalidRow(at: input.position)
+            }
+        }
+        for (number, bytes) in encoded where number != Catalog.rulePage {
             let page = try RowPage(decoding: bytes) { (input) throws(MasterCodingError) in
                 try index(&input, inPage: number)
             }

@@ -87,6 +87,23 @@ struct RowWriter {
         }
     }
 
+    /// Appends the name, a bit for each field that is set, and those fields.
+    mutating func put(_ rule: CollectionRule) {
+        put(rule.name.text)
+        put(
+            byte: CollectionRule.Field.allCases.reversed().reduce(0) {
+                $0 << 1 | (rule[$1] == nil ? 0 : 1)
+            })
+        if let replication = rule.replication { put(byte: replication.stored) }
+        if let ttl = rule.ttl { bytes += [ttl.count, ttl.unit.rawValue] }
+        if let type = rule.diskType { put(type) }
+        if let bytes = rule.quotaBytes { put(bytes) }
+        if let seconds = rule.moveAfterSeconds { put(seconds) }
+        if let type = rule.moveTo { put(type) }
+        if rule.encodeAfter != nil { put(rule.encodeAfterSeconds ?? 0) }
+        if let ratio = rule.shards { bytes += [UInt8(ratio.data), UInt8(ratio.parity)] }
+    }
+
     mutating func put(_ change: CatalogChange) {
         switch change {
         case .put(let row):
@@ -102,6 +119,10 @@ struct RowWriter {
         case .dropDirectory(let id):
             put(byte: 4)
             put(id)
+        case .replaceRule(let old, let new):
+            put(byte: 5)
+            put(old)
+            put(new)
         }
     }
 }
@@ -230,12 +251,33 @@ struct RowReader {
         return row
     }
 
+    mutating func rule() throws(MasterCodingError) -> CollectionRule {
+        var rule = CollectionRule(name: try text())
+        let fields = try byte()
+        if fields & 1 != 0 { rule.replication = ReplicaPlacement(stored: try byte()) }
+        if fields & 2 != 0 { rule.ttl = TimeToLive(stored: try byte(), try byte()) }
+        if fields & 4 != 0 { rule.diskType = try text() }
+        if fields & 8 != 0 { rule.quotaBytes = try number() }
+        if fields & 16 != 0 { rule.moveAfterSeconds = try number() }
+        if fields & 32 != 0 { rule.moveTo = try text() }
+        if fields & 64 != 0 {
+            let seconds = try number()
+            rule.encodeAfter = seconds == 0 ? .never : .seconds(seconds)
+        }
+        if fields & 128 != 0 {
+            let ratio = ShardRatio(data: Int(try byte()), parity: Int(try byte()))
+            rule.shards = try checked(ratio)
+        }
+        return rule
+    }
+
     mutating func change() throws(MasterCodingError) -> CatalogChange {
         switch try byte() {
         case 1: return .put(try volume())
         case 2: return .drop(try volumeID(), revision: try number())
         case 3: return .putDirectory(try directory())
         case 4: return .dropDirectory(try place())
+        case 5: return .replaceRule(try rule(), with: try rule())
         default: throw .invalidRow(at: position)
         }
     }
@@ -247,10 +289,13 @@ extension CatalogChange {
     /// A Raft log entry can hold 1 MiB, but smaller entries are applied sooner.
     package static let batchBytes = 128 << 10
 
-    /// Whether the change stores a row that a master of release 0.2 cannot read.
-    package var usesErasureCoding: Bool {
-        guard case .put(let row) = self else { return false }
-        return row.stage == .converting || !row.encodings.isEmpty
+    /// The oldest format that can hold the change.
+    package var format: StateFormat {
+        switch self {
+        case .put(let row) where row.stage == .converting || !row.encodings.isEmpty: .erasureCoding
+        case .replaceRule: .rules
+        default: .catalog
+        }
     }
 
     /// The number of bytes that this change adds to a command.

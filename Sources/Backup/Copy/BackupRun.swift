@@ -16,6 +16,7 @@ package struct BackupRun {
     /// The volumes to back up, with their sizes.
     private var planned: [VolumeID: (name: VolumeName, size: UInt64)] = [:]
     private var unconverted: Set<VolumeID> = []
+    private var rules: [CollectionRule]?
 
     /// The selected ids that neither the cluster nor an earlier run knows.
     private var unknown: [VolumeID] { options.scope.ids.filter { planned[$0] == nil } }
@@ -141,6 +142,7 @@ package struct BackupRun {
         generation.volumes = planned.values.map(\.name.description).sorted()
         generation.ids.include(IssuedIDs(maxVolumeId: planned.keys.max() ?? 0))
         generation.ids.include(try await source.issuedIDs())
+        rules = try await source.rules()
     }
 
     private func absence(of ids: [VolumeID]) -> ClientFailure {
@@ -156,6 +158,7 @@ package struct BackupRun {
         for (name, _) in volumes { try? pruner.prune(name, upTo: generation.number - 1) }
         try pruner.save()
         try directory.save(generation)
+        if let rules { try SavedRules(in: directory).save(rules, generation: generation.number) }
         let total = volumes.reduce(0) { $0 + $1.size }
         let meter = directory.console.meter("backup", total: total)
         defer { meter.finish() }

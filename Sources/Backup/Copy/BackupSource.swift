@@ -16,6 +16,8 @@ package protocol BackupSource: Sendable {
     /// Returns the largest volume id and key that the masters may have issued, or zeros if the
     /// leader reports none.
     func issuedIDs() async throws -> IssuedIDs
+    /// Returns the rules of all collections, or `nil` if the leader does not serve them.
+    func rules() async throws -> [CollectionRule]?
     /// Returns the leader's time, or `nil` if it states none.
     func leaderTime() async -> StatedTime?
     /// Returns the in-sync replicas of a volume, or `nil` if the leader does not know the volume.

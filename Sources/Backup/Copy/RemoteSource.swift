@@ -34,6 +34,10 @@ package struct RemoteSource: BackupSource {
         try await cluster.client.find(IssuedIDs.self, at: "/vol/ids") ?? IssuedIDs()
     }
 
+    package func rules() async throws -> [CollectionRule]? {
+        try await cluster.rules()?.map(\.rule)
+    }
+
     package func leaderTime() async -> StatedTime? {
         let response = try? await cluster.ask(MasterPb_Seaweed.getMasterConfiguration, .init())
         if let time = response.flatMap({ StatedTime($0) }) { return time }

@@ -38,8 +38,9 @@ package struct RemoteTarget: RestoreTarget {
         of info: VolumeInfo, excluding servers: [PeerAddress]
     ) async throws -> [PeerAddress] {
         struct Placement: Decodable { var nodes: [String] }
+        // A setting that is left empty would come from the rule of the default collection.
         let parameters = [
-            ("replication", "\(info.replication)"), ("disk", info.diskType),
+            ("replication", "\(info.replication)"), ("disk", DiskTypeName.shown(info.diskType)),
             ("size", "\(info.size)"),
             ("exclude", servers.map(\.http).joined(separator: ",")),
         ]

@@ -25,7 +25,7 @@ struct EncodingPlanner<Map: ClusterMap> {
             )
         }
         guard let base = set.base, wanted == nil || wanted == base.encoding.ratio else {
-            return try encodeAnew(wanted ?? planner.scheduler.settings.encodeRatio, domain)
+            return try encodeAnew(wanted ?? planner.usualRatio(of: set), domain)
         }
         let present = base.encoding.ratio
         var steps: [Step] = []

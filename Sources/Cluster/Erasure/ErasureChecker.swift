@@ -81,29 +81,4 @@ struct ErasureChecker<Map: ClusterMap> {
         }
         return nil
     }
-
-    /// Returns a job that encodes a full, quiet volume, if the operator has asked for that.
-    ///
-    /// The patrol comes by often enough, so a volume that is not due needs no timer.
-    func policy(_ note: inout Note) -> Job? {
-        guard let quiet = planner.scheduler.settings.encodeAfter, !planner.conditions.isWarmingUp,
-            set.row.encodings.listed.isEmpty, set.isWhole, note.mayTry(.encode, now: now)
-        else { return nil }
-        let latest = Int64(clamping: planner.conditions.wallSeconds) - quiet.components.seconds
-        guard set.isFull(limit: planner.map.sizeLimit(of: set)),
-            set.members.contains(where: { $0.info.files > 0 }),
-            set.members.allSatisfy({ $0.info.modifiedAtSecond <= latest }),
-            Int64(clamping: set.row.encodings.decodedAt ?? 0) <= latest
-        else { return nil }
-        do throws(Obstacle) {
-            let job = try planner.plan(.encode(nil, force: false), for: set.id)
-            // A single replica gains protection from its shards, but several gain only space.
-            let plain = Footprint(set).plain(copies: set.wanted)
-            return set.wanted == 1 || job.diskBytes?.after ?? 0 < plain ? job : nil
-        } catch {
-            // A failed job shows the operator why the policy has no effect, and backs off.
-            guard error.kind == .refused else { return nil }
-            return Job(.encode, set, [.plan(.encoding(planner.scheduler.settings.encodeRatio))])
-        }
-    }
 }

@@ -54,7 +54,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
     private func planUnconverted(_ request: JobRequest) throws(Obstacle) -> Job {
         switch request {
         case .encode(let wanted, let force, let domain):
-            let ratio = wanted ?? planner.scheduler.settings.encodeRatio
+            let ratio = wanted ?? planner.usualRatio(of: set)
             var job = try conversion(force: force)
             let layout = try ShardPlanner(planner: planner, set: set).layout(
                 ratio, domain, bytes: job.bytes)

@@ -167,6 +167,9 @@ package final class ObservedReplica: ProtocolPeer, Sendable {
             isHeld: isHeld, isMarkedReadOnly: isMarkedReadOnly)
     }
 
+    /// The type of the replica's disk; `hdd` is the empty string.
+    var diskType: String { DiskTypeName.inner(info.diskType) }
+
     /// Its server's level, once the catalog is enabled and the server has reported a status.
     package var level: ProtocolLevel { status == nil ? .basic : server.level }
 
@@ -207,8 +210,9 @@ extension ClusterMap {
     /// Returns the size that a volume should not exceed on its members' disks.
     package func sizeLimit(of set: ReplicaSet) -> UInt64 {
         set.members.reduce(volumeSizeLimit) { limit, member in
-            let type = DiskTypeName.inner(member.info.diskType)
-            return min(limit, preferredVolumeSize(on: member.server.key, diskType: type) ?? .max)
+            min(
+                limit, preferredVolumeSize(on: member.server.key, diskType: member.diskType) ?? .max
+            )
         }
     }
 

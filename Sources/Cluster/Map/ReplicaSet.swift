@@ -39,6 +39,8 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     package let members: [ObservedReplica]
     /// The copies of the volume's shards on connected servers, of all encodings.
     package let shards: [ObservedShard]
+    /// The disk type on which plans place new replicas: the row's, except after ``targeting(_:)``.
+    private(set) var diskType: String
 
     /// Returns `nil` if neither the catalog nor any server knows the volume.
     package init?(_ id: VolumeID, in map: some ClusterMap) {
@@ -65,7 +67,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
                     directory: listed.directory, role: listed.role, server: server,
                     absence: server.flatMap { map.absence(of: id, on: $0.key) }))
         }
-        self.row = row
+        (self.row, diskType) = (row, row.diskType)
         self.isCatalogEnabled = isCatalogEnabled
         self.authority = authority
         self.replicas = replicas
@@ -90,6 +92,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
         let diskType = holder?.diskType ?? shards.first?.server.diskTypes.first ?? ""
         let info = VolumeInfo(id: id, collection: collection, diskType: diskType)
         row = VolumeRow(info, stage: .deleted, mode: .single)
+        self.diskType = row.diskType
         (isCatalogEnabled, authority) = (map.catalog.isEnabled, map.catalog.authority)
         (isProvisional, replicas, members, self.shards) = (false, [], [], shards)
     }
@@ -137,6 +140,13 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
                 row.admit(replica.directory)
             }
         }
+    }
+
+    /// Returns the same volume for a plan that places a replica on the given disk type.
+    func targeting(_ diskType: String) -> ReplicaSet {
+        var set = self
+        set.diskType = diskType
+        return set
     }
 
     package var id: VolumeID { row.id }
@@ -282,6 +292,19 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     /// requires.
     package var isWellPlaced: Bool {
         row.replication.fit(members.map(\.server.location)) == min(members.count, wanted)
+    }
+
+    /// Returns the first of `candidates` whose move to `server` leaves the best placement.
+    func replaced(by server: ConnectedServer, among candidates: [ObservedReplica])
+        -> ObservedReplica
+    {
+        func fit(without member: ObservedReplica) -> Int {
+            let others = members.filter { $0.directory != member.directory }
+            return row.replication.fit(others.map(\.server.location) + [server.location])
+        }
+        return candidates.dropFirst().reduce(candidates[0]) {
+            fit(without: $1) > fit(without: $0) ? $1 : $0
+        }
     }
 
     /// The replicas that volume lookups return, with unresponsive servers last.

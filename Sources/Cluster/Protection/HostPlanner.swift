@@ -11,6 +11,7 @@ struct HostPlanner<Map: ClusterMap> {
         for member in set.members {
             let crowd = set.members.count(onHostOf: member.server)
             guard crowd > 1 else { continue }
+            let set = set.targeting(member.diskType)
             let targets = planner.map.connectedServers.filter {
                 $0.groups.rack == member.server.groups.rack
                     && set.members.count(onHostOf: $0) < crowd - 1 && $0.supports(.directives)

@@ -35,7 +35,9 @@ struct DiskBalance<Map: ClusterMap> {
                 && source.fill(adding: -bytes) >= target.fill(adding: bytes)
         }
         for replica in replicas.sorted(by: { $0.localSize > $1.localSize }) {
-            guard let set = ReplicaSet(replica.info.id, in: planner.map), isAllowed(set),
+            guard
+                let set = ReplicaSet(replica.info.id, in: planner.map)?.targeting(replica.diskType),
+                isAllowed(set),
                 set.row[replica.directory] == .member,
                 planner.canMoveWithinServer(replica, of: set),
                 planner.room(on: server, for: set).disk(directory)?.space.usableBytes ?? 0

@@ -83,14 +83,7 @@ struct RewritePlanner<Map: ClusterMap> {
         if let member = site.member, let directory = site.claim.directory {
             job = planner.move(kind, member, of: set, toDirectory: directory)
         } else {
-            func fit(without member: ObservedReplica) -> Int {
-                let others = set.members.filter { $0.directory != member.directory }
-                return set.row.replication.fit(
-                    others.map(\.server.location) + [site.server.location])
-            }
-            let member = spare.dropFirst().reduce(spare[0]) {
-                fit(without: $1) > fit(without: $0) ? $1 : $0
-            }
+            let member = set.replaced(by: site.server, among: spare)
             job = planner.move(kind, member, of: set, to: site.server)
         }
         job.steps.append(.plan(goal))

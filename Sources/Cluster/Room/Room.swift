@@ -86,7 +86,7 @@ struct Room {
 
 extension Planner {
     func room(on server: ConnectedServer, for set: ReplicaSet) -> Room {
-        Room(of: server, diskType: set.row.diskType, self)
+        Room(of: server, diskType: set.diskType, self)
     }
 
     /// A planner that counts on the room which other jobs may leave when they have ended.

@@ -13,7 +13,7 @@ struct RoomClaim: Sendable {
         _ bytes: UInt64, on server: ServerKey, in directory: DirectoryID? = nil, for set: ReplicaSet
     ) {
         (self.server, diskType, self.directory, self.bytes) = (
-            server, set.row.diskType, directory, bytes
+            server, set.diskType, directory, bytes
         )
     }
 }

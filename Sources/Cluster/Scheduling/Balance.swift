@@ -57,7 +57,8 @@ package struct ServerShare: Sendable {
     private static func anticipate(
         _ move: Job, in shares: inout [ServerShare], _ map: some ClusterMap
     ) {
-        var holders = map.replicas(of: move.volume).map(\.server.key)
+        var holders = map.replicas(of: move.volume).filter { $0.diskType == move.diskType }.map(
+            \.server.key)
         if let shard = move.shards.first {
             holders = map.shards(of: move.volume).filter { $0.number == shard.number }.map(
                 \.server.key)
@@ -287,14 +288,16 @@ private struct Movable {
     let volume: VolumeID
     let bytes: UInt64
     let isShard: Bool
+    let diskType: String
 
     static func all(on share: ServerShare, _ map: some ClusterMap) -> [Movable] {
         let key = share.server.key
         let replicas = map.volumes(on: key).compactMap { id -> Movable? in
             guard let replica = map.replicas(of: id).first(where: { $0.server.key == key }),
-                DiskTypeName.inner(replica.info.diskType) == share.diskType
+                replica.diskType == share.diskType
             else { return nil }
-            return Movable(volume: id, bytes: replica.localSize, isShard: false)
+            return Movable(
+                volume: id, bytes: replica.localSize, isShard: false, diskType: share.diskType)
         }
         let shards = map.shardVolumes(on: key).compactMap { id -> Movable? in
             guard let row = map.catalog[id], row.diskType == share.diskType,
@@ -302,7 +305,8 @@ private struct Movable {
                     $0.server.key == key && $0.encoding == row.encodings.listed.last?.encoding.id
                 })
             else { return nil }
-            return Movable(volume: id, bytes: shard.status.size, isShard: true)
+            return Movable(
+                volume: id, bytes: shard.status.size, isShard: true, diskType: share.diskType)
         }
         return replicas + shards
     }
@@ -319,7 +323,7 @@ extension Planner {
         let job =
             item.isShard
             ? try ShardPlanner(planner: self, set: set).balance(from: source, to: target)
-            : try balance(set, from: source, to: target)
+            : try balance(set.targeting(item.diskType), from: source, to: target)
         guard scheduler.running[id] == nil, scheduler.controlling[id] == nil,
             scheduler.hasRoom(.transfer, on: [source.key, target.key])
         else { throw Obstacle(.busy, "it or its servers are busy") }

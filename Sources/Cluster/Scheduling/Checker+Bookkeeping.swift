@@ -180,8 +180,8 @@ extension Checker {
         {
             row.collection = name
         }
-        // A tool may have moved the volume to another disk type.
-        let types = Set(set.members.map { DiskTypeName.inner($0.info.diskType) })
+        // A tool or the life cycle may have moved the volume to another disk type.
+        let types = Set(set.members.map(\.diskType))
         if types.count == 1, let type = types.first { row.diskType = type }
         if row.members != set.row.members, row.mode == .epochs { row.endEpoch() }
         row.settleLoneMember(canFence: set.supports(.directives))

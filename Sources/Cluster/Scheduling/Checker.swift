@@ -56,8 +56,15 @@ struct Checker<Map: ClusterMap> {
             note.add(error, now: now)
         }
         if let job = rebuild ?? maintenanceJob() ?? erasure.upkeep(&note) { return job }
+        // A move to another disk type can misplace members meanwhile, so only a drain comes first.
+        let lifeCycle = LifeCycle(planner: planner, set: set)
+        if lifeCycle.isHalfMoved, !set.members.contains(where: map.isDrained),
+            let job = lifeCycle.nextJob(&note)
+        {
+            return job
+        }
         do throws(Obstacle) {
-            return try relocation() ?? erasure.policy(&note)
+            return try relocation() ?? lifeCycle.nextJob(&note)
         } catch {
             note.add(error, now: now)
             return nil

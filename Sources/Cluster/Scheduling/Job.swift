@@ -93,7 +93,7 @@ package enum Step: Sendable, Hashable {
     case record(CatalogChange)
     case create([ServerKey], preallocate: UInt64, timeout: Duration)
     /// Copies the volume to a server, where the new replica has the role `joining`.
-    case copy(to: ServerKey)
+    case copy(to: ServerKey, diskType: String)
     /// Has a member's server move it to another of its directories.
     case moveToDirectory(from: DirectoryID, to: DirectoryID)
     /// Brings a non-member replica up to date without pausing writes.
@@ -154,7 +154,7 @@ package struct Job: Sendable {
     /// The purpose of a job.
     package enum Kind: String, Sendable, CaseIterable {
         case record, reconfigure, notify
-        case create, repair, rejoin, join, move, drain, balance, placement, replication
+        case create, repair, rejoin, join, move, drain, balance, placement, migrate, replication
         case prepare, heal, audit, compare, merge, accept, forget
         case cleanup, remove, delete, expire, vacuum
         case encode, decode, convert, rebuild, rebase, retire, verify
@@ -163,8 +163,8 @@ package struct Job: Sendable {
         ///
         /// A control job may run alongside the volume's other job, and is omitted from listings.
         package var isControl: Bool { self == .record || self == .reconfigure || self == .notify }
-        /// Whether the job moves a replica or a shard between servers.
-        package var isMove: Bool { [.move, .drain, .balance, .placement].contains(self) }
+        /// Whether the job moves a replica or a shard between servers or disks.
+        package var isMove: Bool { [.move, .drain, .balance, .placement, .migrate].contains(self) }
     }
 
     package internal(set) var id = 0
@@ -216,6 +216,8 @@ package struct Job: Sendable {
 
     /// Whether the job restores the redundancy of a volume that cannot lose another server.
     var isUrgent = false
+    /// Whether the job is a step that a collection's rule asks for, and so yields to all others.
+    var followsRule = false
     /// Whether a vacuum has found enough garbage and started compacting.
     var isCompacting = false
     var load = Load.light
@@ -273,7 +275,7 @@ package struct Job: Sendable {
         self.kind = kind
         self.steps = steps
         self.load = load
-        (collection, diskType) = (set.row.collection, set.row.diskType)
+        (collection, diskType) = (set.row.collection, set.diskType)
         bytes = set.replicaSize
         if load != .light { servers = set.members.map(\.server.key) }
     }

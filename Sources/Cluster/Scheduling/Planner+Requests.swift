@@ -197,6 +197,7 @@ extension Planner {
             throw Obstacle(.refused, "\(try connected(key).url) has no current replica of it")
         }
         try checkMovable(set)
+        let set = set.targeting(member.diskType)
         let others = set.members.filter { $0.server.key != key }
         guard let wanted else {
             let target = try target(

@@ -91,6 +91,31 @@ final class Planner<Map: ClusterMap> {
     /// An encoded volume may first need a setting that the remaining servers can satisfy. A volume
     /// that moves to another rack may have a leftover there, which only needs to rejoin.
     func repair(_ set: ReplicaSet) throws(Obstacle) -> Job {
+        try onAnyDiskType(of: set, usually: set.row.diskType, repairOnOneDiskType)
+    }
+
+    /// Plans for the disk type to which the volume is due to move, or else for any that it is on.
+    ///
+    /// Neither a move that cannot happen nor one that is half done may block a repair or a drain.
+    private func onAnyDiskType(
+        of set: ReplicaSet, usually usual: String, _ plan: (ReplicaSet) throws(Obstacle) -> Job
+    ) throws(Obstacle) -> Job {
+        if case .move(let due) = LifeCycle(planner: self, set: set).dueStep, due != usual,
+            let job = try? plan(set.targeting(due))
+        {
+            return job
+        }
+        do {
+            return try plan(set.targeting(usual))
+        } catch {
+            for type in Set(set.members.map(\.diskType)).subtracting([usual]).sorted() {
+                if let job = try? plan(set.targeting(type)) { return job }
+            }
+            throw error
+        }
+    }
+
+    private func repairOnOneDiskType(_ set: ReplicaSet) throws(Obstacle) -> Job {
         try requireCatalog(set)
         let staying = healthyMembers(set)
         guard let source = staying.min(by: { $0.sourceRank < $1.sourceRank }) else {
@@ -123,7 +148,9 @@ final class Planner<Map: ClusterMap> {
         let key = target.key
         let isFenced = set.canFence(with: target)
         let (row, preparation) = preparationForCopy(of: set, isFenced: isFenced)
-        var steps = preparation + [.copy(to: key)] + (isFenced ? [.catchUp(key)] : [])
+        var steps =
+            preparation + [.copy(to: key, diskType: set.diskType)]
+            + (isFenced ? [.catchUp(key)] : [])
         let drop = replaced(in: set).filter { row[$0] == .member }
         steps.append(.reconfigure(MemberChange(add: key, drop: drop)))
         var job = Job(.repair, set, steps, load: .transfer)
@@ -218,13 +245,15 @@ final class Planner<Map: ClusterMap> {
 
     func drain(_ member: ObservedReplica, of set: ReplicaSet) throws(Obstacle) -> Job {
         try checkMovable(set)
-        var local: Job?
-        if canMoveWithinServer(member, of: set),
-            let disk = room(on: member.server, for: set).roomiest(needsSlot: member.base == nil),
-            let directory = disk.directory, disk.space.usableBytes > member.movedSize
-        {
-            local = move(.drain, member, of: set, toDirectory: directory)
+        return try onAnyDiskType(of: set, usually: member.diskType) { set throws(Obstacle) in
+            try drainOnOneDiskType(member, of: set)
         }
+    }
+
+    private func drainOnOneDiskType(_ member: ObservedReplica, of set: ReplicaSet) throws(Obstacle)
+        -> Job
+    {
+        let local = moveWithinServer(.drain, member, of: set)
         // Another server copies from the best member, and so does not depend on a failing disk.
         let isSound =
             member.status?.damagedFiles == 0 && !member.info.isReadOnly
@@ -276,6 +305,7 @@ final class Planner<Map: ClusterMap> {
             set.members.filter { $0.directory != member.directory }
         }
         func move(_ member: ObservedReplica, mustComplete: Bool) throws(Obstacle) -> Job {
+            let set = set.targeting(member.diskType)
             let target = try target(
                 for: set, staying: others(member), near: member.server.location.dataCenter,
                 mustComplete: mustComplete, level: .directives, toward: relocation)
@@ -298,7 +328,7 @@ final class Planner<Map: ClusterMap> {
         let (key, old) = (target.key, member.directory)
         // A replica left on the target by an interrupted move only needs to catch up.
         let steps: [Step] =
-            (set.replica(on: key) == nil ? [.copy(to: key)] : []) + [
+            (set.replica(on: key) == nil ? [.copy(to: key, diskType: set.diskType)] : []) + [
                 .catchUp(key), .reconfigure(MemberChange(add: key, drop: [old])),
                 .verify(without: [old]), .remove(old, .proof),
             ]
@@ -320,9 +350,18 @@ final class Planner<Map: ClusterMap> {
         return job
     }
 
+    /// Plans to move a member to the roomiest disk of its server, if that has room for it.
+    func moveWithinServer(_ kind: Job.Kind, _ member: ObservedReplica, of set: ReplicaSet) -> Job? {
+        guard canMoveWithinServer(member, of: set),
+            let disk = room(on: member.server, for: set).roomiest(needsSlot: member.base == nil),
+            let directory = disk.directory, disk.space.usableBytes > member.movedSize
+        else { return nil }
+        return move(kind, member, of: set, toDirectory: directory)
+    }
+
     func canMoveWithinServer(_ member: ObservedReplica, of set: ReplicaSet) -> Bool {
         member.supports(.directories) && (try? checkMovable(set)) != nil
-            && !map.capacity(of: member.server.key, diskType: set.row.diskType).isClosed
+            && !map.capacity(of: member.server.key, diskType: set.diskType).isClosed
     }
 
     func checkMovable(_ set: ReplicaSet) throws(Obstacle) {
@@ -379,10 +418,15 @@ final class Planner<Map: ClusterMap> {
             return (
                 replication.fit(rest), map.isDrained(member) ? 1 : 0, damage,
                 members.count(onHostOf: member.server),
-                fill(member.server.key, DiskTypeName.inner(member.info.diskType))
+                fill(member.server.key, member.diskType)
             )
         }
         return members.dropFirst().reduce(members[0]) { rank($1) >= rank($0) ? $1 : $0 }
+    }
+
+    /// Returns the ratio for an encode that names none.
+    func usualRatio(of set: ReplicaSet) -> ShardRatio {
+        map.catalog.rules.rule(for: set.row.collection)?.shards ?? scheduler.settings.encodeRatio
     }
 
     // MARK: Targets
@@ -393,16 +437,17 @@ final class Planner<Map: ClusterMap> {
     /// still needs. Servers in the data center `center` are preferred, and then emptier ones.
     ///
     /// With `mustComplete`, this throws unless all other missing replicas could be placed too. Only
-    /// servers that support `level` are eligible.
+    /// servers that support `level` are eligible, and only those in `centers` if that is given.
     func target(
         for set: ReplicaSet, staying: [ObservedReplica], near center: String, mustComplete: Bool,
-        level: ProtocolLevel, toward relocation: Relocation? = nil
+        level: ProtocolLevel, toward relocation: Relocation? = nil, within centers: [String]? = nil
     ) throws(Obstacle) -> ConnectedServer {
         let replication = set.row.replication
         let places = staying.map(\.server.location)
         let fit = replication.fit(places)
         let pool = map.connectedServers.filter {
             whyIneligible($0, for: set) == nil && $0.supports(level)
+                && centers?.contains($0.location.dataCenter) != false
         }
         let wanted = pool.filter {
             relocation?.wants($0.location, beside: places)
@@ -449,7 +494,7 @@ final class Planner<Map: ClusterMap> {
             // A server that lost a disk looks empty, but may refuse every copy.
             scheduler.notes[set.id]?.failedTargets.firstIndex(of: server.key) ?? -1,
             staying.count(onHostOf: server), scheduler.hasRoom(.transfer, on: [server.key]) ? 0 : 1,
-            fill(server.key, set.row.diskType)
+            fill(server.key, set.diskType)
         )
     }
 
@@ -487,7 +532,7 @@ final class Planner<Map: ClusterMap> {
     func whyIneligible(_ server: ConnectedServer, for set: ReplicaSet, asThin: Bool = false)
         -> String?
     {
-        let (url, type) = (server.url, set.row.diskType)
+        let (url, type) = (server.url, set.diskType)
         if server.isSilent { return "\(url) is not responding" }
         if map.isDrained(server) { return "\(url) is being drained" }
         if !server.supports(.shards), set.isEncoded { return server.lacksErasureCoding }
@@ -497,7 +542,7 @@ final class Planner<Map: ClusterMap> {
         if let replica = set.replica(on: server.key) {
             let isReusable =
                 replica.supports(.directives) && set.isWhole && !map.isDrained(replica)
-                && !set.row.isStranded(replica)
+                && !set.row.isStranded(replica) && replica.diskType == type
                 && set.leftovers.contains { $0.directory == replica.directory }
             return isReusable ? nil : "\(url) already has a replica"
         }
@@ -515,7 +560,7 @@ final class Planner<Map: ClusterMap> {
             let shortage =
                 capacity.isClosed || capacity.maxVolumes == 0
                 ? nil : room(on: server, for: set).shortage(of: bytes, needsSlot: false)
-            return "\(url) has no room for another \(type.isEmpty ? "hdd" : type) volume"
+            return "\(url) has no room for another \(DiskTypeName.shown(type)) volume"
                 + (shortage.map { " (\($0))" } ?? "")
         }
         return room(on: server, for: set).shortage(of: bytes, needsSlot: !isThin)

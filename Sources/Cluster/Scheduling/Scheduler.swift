@@ -75,6 +75,8 @@ package struct Scheduler: Sendable {
     private var backlog = VolumeQueue()
     /// The part of the backlog that is retried first; see ``Job/isUrgent``.
     private var urgentBacklog = VolumeQueue()
+    /// The volumes whose job ``Job/followsRule``, and is retried after the backlog.
+    private var ruleBacklog = VolumeQueue()
     private var loads: [Load: Int] = [:]
     private var serverLoads: [ServerKey: [Load: Int]] = [:]
     /// The scheduled rechecks of volumes.
@@ -283,6 +285,7 @@ package struct Scheduler: Sendable {
     private mutating func retryBacklog() {
         for _ in 0..<64 { if let id = urgentBacklog.popFirst() { dirty.append(id) } }
         for _ in 0..<64 { if let id = backlog.popFirst() { dirty.append(id) } }
+        for _ in 0..<64 { if let id = ruleBacklog.popFirst() { dirty.append(id) } }
     }
 
     /// Starts the queued requests that nothing blocks.
@@ -357,7 +360,13 @@ package struct Scheduler: Sendable {
         if let job {
             if let obstacle = obstacle(to: job, conditions) {
                 if obstacle.kind != .busy { note.obstacle = obstacle.description }
-                if job.isUrgent { urgentBacklog.append(id) } else { backlog.append(id) }
+                if job.isUrgent {
+                    urgentBacklog.append(id)
+                } else if job.followsRule {
+                    ruleBacklog.append(id)
+                } else {
+                    backlog.append(id)
+                }
             } else {
                 started = [start(job, conditions)]
             }
@@ -379,13 +388,15 @@ package struct Scheduler: Sendable {
         if job.yieldsToTools, let holder = conditions.lockHolder {
             return Obstacle(.busy, "\(holder) holds the admin lock")
         }
-        guard hasRoom(job.load, on: job.servers) else { return Scheduler.busyServers }
-        return nil
+        let hasSlot = hasRoom(job.load, on: job.servers, inFirstHalf: job.followsRule)
+        return hasSlot ? nil : Scheduler.busyServers
     }
 
-    func hasRoom(_ load: Load, on servers: [ServerKey]) -> Bool {
-        loads[load] ?? 0 < load.limits.cluster
-            && servers.allSatisfy { serverLoads[$0]?[load] ?? 0 < load.limits.server }
+    /// Returns whether a slot is free; `inFirstHalf` leaves the other half of them to other jobs.
+    func hasRoom(_ load: Load, on servers: [ServerKey], inFirstHalf: Bool = false) -> Bool {
+        func share(of limit: Int) -> Int { inFirstHalf ? (limit + 1) / 2 : limit }
+        return loads[load] ?? 0 < share(of: load.limits.cluster)
+            && servers.allSatisfy { serverLoads[$0]?[load] ?? 0 < share(of: load.limits.server) }
     }
 
     // MARK: Job lifecycle

@@ -15,7 +15,7 @@ struct ToolRules {
 
     /// Throws unless a tool's copy may become a member.
     func checkJoin(of copy: ObservedReplica) throws(Obstacle) {
-        guard set.isEncoded, DiskTypeName.inner(copy.info.diskType) != set.row.diskType else {
+        guard set.isEncoded, copy.diskType != set.row.diskType else {
             return
         }
         throw refusal(

@@ -35,7 +35,7 @@ package struct Conditions: Sendable {
     package var now: Duration
     /// The wall-clock time in Unix seconds.
     package var wallSeconds: UInt64
-    /// How much of ``wallSeconds`` is in doubt, and must not count towards the end of a volume.
+    /// How much of ``wallSeconds`` is in doubt, and must not count towards a volume's age.
     package var untrustedSeconds: UInt64 = 0
     /// Whether the new leader is still waiting for known servers to reconnect.
     package var isWarmingUp = false

@@ -43,7 +43,7 @@ extension JobRun {
         }
     }
 
-    func copy(to key: ServerKey) async throws(StepError) {
+    func copy(to key: ServerKey, diskType: String) async throws(StepError) {
         let (set, target) = (try currentReplicas(), try server(key))
         let failing = try environment.withState { scheduler, _, _ in
             scheduler.notes[id]?.failing ?? []
@@ -69,11 +69,11 @@ extension JobRun {
             }
             row.expectCopy(in: target.directories.map(\.id))
         }
-        let isJoining = target.supports(.directives)
+        let order = ServerOperation.copy(
+            id, from: source.server.address, diskType: diskType,
+            isJoining: target.supports(.directives))
         do throws(StepError) {
-            try await call(.copy(id, from: source.server.address, isJoining: isJoining), on: target)
-            {
-                [self] bytes in
+            try await call(order, on: target) { [self] bytes in
                 let (size, isChecking) = (source.localSize, bytes > source.localSize)
                 updateJob {
                     ($0.copied, $0.stepProgress.isChecking) = (min(bytes, size), isChecking)

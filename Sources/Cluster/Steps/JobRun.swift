@@ -124,7 +124,7 @@ struct JobRun: Sendable {
         case .record(let change): try await record(change)
         case .create(let servers, let preallocate, let timeout):
             try await create(on: servers, preallocate: preallocate, timeout: timeout)
-        case .copy(let server): try await copy(to: server)
+        case .copy(let server, let diskType): try await copy(to: server, diskType: diskType)
         case .moveToDirectory(let old, let new): try await moveMember(from: old, to: new)
         case .catchUp(let server): try await catchUp(server)
         case .reconfigure(let change): try await Reconfiguration(self, change).run()

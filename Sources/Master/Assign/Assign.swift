@@ -9,7 +9,7 @@ import Synchronization
 struct AssignRequest: Sendable {
     /// The number of consecutive file ids.
     var count: UInt64 = 1
-    var layout: LayoutKey
+    var layout: RequestedLayout
     var constraint = PlacementConstraint()
     /// The number of volumes to create if none is writable; 0 selects the default.
     var volumes = 0
@@ -44,6 +44,9 @@ enum AssignAttempt {
     case noVolume
     /// Too few needle keys are reserved.
     case noKeys
+    /// The collection has a quota, and a new leader does not know all its volumes yet.
+    case notCounted
+    case overQuota(bytes: UInt64, quota: UInt64)
     case notLeading
 }
 
@@ -57,6 +60,8 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     case impossible(LayoutKey, why: String)
     /// The leader is new, and is still waiting for the known volume servers to reconnect.
     case warmingUp(seconds: Int)
+    /// The collection's live bytes have reached its quota.
+    case overQuota(collection: String, bytes: UInt64, quota: UInt64)
     /// Too many requests wait for volumes.
     case overloaded(limit: Int)
     case notLeader(cause: String)
@@ -74,6 +79,9 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
                 + (why.map { "; the last attempt failed: \($0)" } ?? "")
         case .impossible(let layout, let why): "no writable volumes for \(layout): \(why)"
         case .warmingUp: "master is \(LegacyError.warmingUp), topology is still loading"
+        case .overQuota(let collection, let bytes, let quota):
+            "collection \"\(collection)\" holds \(Quantity.size(bytes)), and its quota is "
+                + "\(Quantity.size(quota)): delete files, or raise the quota"
         case .overloaded(let limit):
             "\(limit) requests are already waiting for new volumes: try again"
         case .notLeader(let cause): "this master is not the leader: \(cause)"
@@ -100,7 +108,21 @@ extension MasterShared {
         _ request: AssignRequest, key reserved: NeedleKey? = nil,
         time: UInt64 = CoarseClock.nanoseconds
     ) -> AssignAttempt {
-        guard let layout = topology.layouts.find(request.layout),
+        let found: Int?
+        if topology.catalog.rules.isEmpty {
+            found = topology.layouts.find(request.layout.key)
+        } else {
+            let collection = topology.collections.state(
+                of: request.layout.key.collection, topology.catalog.rules)
+            if let quota = collection.rule?.quotaBytes {
+                if collection.isOverQuota {
+                    return .overQuota(bytes: collection.bytes, quota: quota)
+                }
+                guard hasCountedCollections() else { return .notCounted }
+            }
+            found = topology.layouts.find(request.layout.key(under: collection.rule))
+        }
+        guard let layout = found,
             let (position, target) = pickConnected(layout, request.constraint, time)
         else { return leader?.term == nil ? .notLeading : .noVolume }
         guard let (key, needsKeys) = leader?.keys.take(request.count, unless: reserved) else {
@@ -121,6 +143,13 @@ extension MasterShared {
                 fid: FileID(volume: volume, key: key, cookie: cookies.next()),
                 count: request.count, target: target, others: others, needsKeys: needsKeys,
                 needsVolumes: wantsRoom))
+    }
+
+    private mutating func hasCountedCollections() -> Bool {
+        if !topology.hasCountedCollections, warmUpSecondsLeft == nil, topology.outdated.isEmpty {
+            topology.hasCountedCollections = true
+        }
+        return topology.hasCountedCollections
     }
 
     /// Picks a writable volume whose servers are all connected, and the one that gets the upload.
@@ -240,6 +269,16 @@ extension MasterCore {
                 follow(assigned, request.layout)
                 return assigned
             case .notLeading: throw .notLeader(cause: whyNotLeader)
+            case .overQuota(let bytes, let quota):
+                throw .overQuota(
+                    collection: request.layout.key.collection, bytes: bytes, quota: quota)
+            case .notCounted:
+                if try await awaitHeartbeat(after: stateVersion, until: warmDeadline) { continue }
+                // After the last heartbeat, its volumes are still being counted for a moment.
+                guard .now < warmDeadline, (try? await Task.sleep(for: .milliseconds(10))) != nil
+                else {
+                    throw .warmingUp(seconds: shared.withLock { $0.warmUpSecondsLeft } ?? 1)
+                }
             case .noKeys:
                 // Reserve a separate key range, so that a large request leaves keys for others.
                 do {
@@ -250,19 +289,18 @@ extension MasterCore {
             case .noVolume:
                 counters.failedPicks.add()
                 if try await awaitHeartbeat(after: stateVersion, until: warmDeadline) { continue }
-                guard waits < MasterCore.growthWaitLimit else {
-                    throw .growing(request.layout, why: why)
-                }
+                let layout = layout(for: request.layout)
+                guard waits < MasterCore.growthWaitLimit else { throw .growing(layout, why: why) }
                 waits += 1
-                switch try await growth.awaitVolume(for: request) {
+                switch try await growth.awaitVolume(in: layout, for: request) {
                 case .progressed: break
                 case .failed(let reason):
-                    if let cause = topology.whyImpossible(request.layout.replication) {
-                        throw .impossible(request.layout, why: cause)
+                    if let cause = topology.whyImpossible(layout.replication) {
+                        throw .impossible(layout, why: cause)
                     }
                     why = reason
-                    throw .growing(request.layout, why: reason)
-                case .timedOut: throw .growing(request.layout, why: nil)
+                    throw .growing(layout, why: reason)
+                case .timedOut: throw .growing(layout, why: nil)
                 }
             }
         }
@@ -289,8 +327,8 @@ extension MasterCore {
     }
 
     /// Replenishes keys and volumes in the background if the assign found them running low.
-    private func follow(_ assigned: Assigned, _ layout: LayoutKey) {
+    private func follow(_ assigned: Assigned, _ request: RequestedLayout) {
         if assigned.needsKeys { refillKeys() }
-        if assigned.needsVolumes { growth.growAhead(layout, count: 0) }
+        if assigned.needsVolumes { growth.growAhead(layout(for: request), count: 0) }
     }
 }

@@ -95,8 +95,8 @@ struct ConsensusStatus: Sendable, Hashable {
     var supportsCatalog = false
     /// The masters that prevent enabling the catalog, with reasons; set only on the leader.
     var catalogBlockers: [String] = []
-    /// Why the catalog cannot store its first encoding now; set only on the leader.
-    var erasureBlocker: String?
+    /// Why the catalog cannot store its first change of a format now; set only on the leader.
+    var formatBlockers: [StateFormat: String] = [:]
 
     /// A nonzero hash of the cluster id and ``epoch``, by which the catalog detects a recovery.
     var authority: UInt64 { Catalog.authority(cluster: topologyID, epoch: epoch) }

@@ -101,12 +101,14 @@ extension ConsensusStatus {
         stopped = leadership.stopped
         advertise = leadership.advertise
         let blockers = leadership.upgradeBlockers
-        // A catalog that is on is enabled again after a recovery, which needs no newer format.
-        catalogBlockers = leadership.formatLevel == 0 ? blockers : []
-        if !blockers.isEmpty {
-            erasureBlocker =
-                "the first use of erasure coding needs every master to run this release without "
-                + "-holdUpgrade, but " + blockers.joined(separator: "; ")
+        catalogBlockers = blockers[StateFormat.catalog.rawValue] ?? []
+        for (format, use) in [
+            (StateFormat.erasureCoding, "use of erasure coding"), (.rules, "rule"),
+        ] {
+            formatBlockers[format] = blockers[format.rawValue].map {
+                "the first \(use) needs every master to run this release without -holdUpgrade, but "
+                    + $0.joined(separator: "; ")
+            }
         }
         supportsCatalog = isLeading && catalogBlockers.isEmpty
     }

@@ -24,7 +24,8 @@ public struct StoredState: Sendable {
         guard catalog.isEnabled else { return "off" }
         return "on: \(catalog.volumeCount) volumes, \(catalog.replicaCount) replicas, "
             + "\(catalog.directories.count) directories"
-            + (state.usesErasureCoding ? "; erasure coding was used" : "")
+            + (state.format == .erasureCoding ? "; erasure coding was used" : "")
+            + (state.format == .rules ? "; rules were used (\(catalog.rules.count) now)" : "")
     }
 
     /// The encoded Raft commands that restore the active drains after a forced recovery.

@@ -87,8 +87,10 @@ final class LeaderEnvironment: ClusterEnvironment {
 
     /// Refuses a change unless every master can decode it, because one that cannot would stop.
     private func refusal(of change: CatalogChange) -> StepError? {
-        guard change.usesErasureCoding else { return nil }
-        if let blocker = consensus.raftStatus.erasureBlocker { return StepError(.refused, blocker) }
+        guard change.format > .catalog else { return nil }
+        if let blocker = consensus.raftStatus.formatBlockers[change.format] {
+            return StepError(.refused, blocker)
+        }
         let decoded = try? MasterCommand(decoding: MasterCommand.changeCatalog([change]).encoded)
         return decoded == nil ? StepError(.failed, "the encoding has impossible sizes") : nil
     }
@@ -176,7 +178,7 @@ extension MasterShared {
             switch change {
             case .put(let row): row.id
             case .drop(let id, _): id
-            case .putDirectory, .dropDirectory: nil
+            case .putDirectory, .dropDirectory, .replaceRule: nil
             }
         }
         for id in ids where topology.legacyMembership.know(id) {

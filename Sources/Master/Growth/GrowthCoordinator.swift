@@ -1,3 +1,4 @@
+import Allocation
 import Log
 import Model
 import Synchronization
@@ -62,11 +63,13 @@ final class GrowthCoordinator: Sendable {
 
     var inFlight: [Growth] { growths.withLock { Array($0.values) } }
 
-    /// Waits for a new volume of the request's layout, and starts a growth if none is in flight.
-    func awaitVolume(for request: AssignRequest) async throws(AssignRefusal) -> Outcome {
+    /// Waits for a new volume of a layout, and starts a growth if none is in flight.
+    func awaitVolume(in layout: LayoutKey, for request: AssignRequest) async throws(AssignRefusal)
+        -> Outcome
+    {
         let plan = GrowthPlan(
-            layout: request.layout, constraint: request.constraint,
-            volumes: request.volumes > 0 ? request.volumes : defaultCount(for: request.layout),
+            layout: layout, constraint: request.constraint,
+            volumes: volumeCount(for: layout, asked: request.volumes),
             preallocate: request.preallocate)
         var admission = Admission.join(hasSameConstraint: true)
         let outcome = await withCheckedContinuation { (waiter: Waiter) in
@@ -124,8 +127,7 @@ final class GrowthCoordinator: Sendable {
             return key
         }
         guard let key else { return }
-        let volumes = count > 0 ? count : defaultCount(for: layout)
-        start(GrowthPlan(layout: layout, volumes: volumes), key)
+        start(GrowthPlan(layout: layout, volumes: volumeCount(for: layout, asked: count)), key)
     }
 
     /// Forgets the growths of a term that has ended, and fails their waiters.
@@ -159,14 +161,20 @@ final class GrowthCoordinator: Sendable {
         return .start(key)
     }
 
-    /// Returns the number of volumes to create if the request specifies none.
-    private func defaultCount(for layout: LayoutKey) -> Int {
-        let (free, others) = shared.withLock { state in
-            let topology = state.topology
-            let others = topology.layouts.count { $0.volumeCount > 0 && $0.key != layout }
-            return (topology.free(layout.diskType), others)
+    /// Returns the number of volumes to create; `asked` is 0 or less if the request names none.
+    private func volumeCount(for layout: LayoutKey, asked: Int) -> Int {
+        shared.withLock { state in
+            let left = state.topology.collections.state(
+                of: layout.collection, state.topology.catalog.rules
+            ).bytesLeft
+            let limit = GrowthRule.volumes(toHold: left, each: state.topology.volumeSizeLimit)
+            guard asked <= 0 else { return min(limit, asked) }
+            let others = state.topology.layouts.count { $0.volumeCount > 0 && $0.key != layout }
+            let free = state.topology.free(layout.diskType)
+            return min(
+                limit,
+                GrowthRule.volumes(copies: layout.replication.copies, free: free, others: others))
         }
-        return GrowthRule.volumes(copies: layout.replication.copies, free: free, others: others)
     }
 
     /// Runs a registered growth in the background.

@@ -177,7 +177,7 @@ extension MasterHandler {
         let pretty = parameters.isPretty
         let layout: LayoutKey
         do {
-            layout = try parameters.layout(core.configuration)
+            layout = core.layout(for: try parameters.layout(core.configuration))
         } catch {
             return .error(406, error.description, pretty: pretty)
         }

@@ -79,7 +79,7 @@ extension ClusterSummary {
             for space in usable {
                 json.object {
                     $0.field("replication", space.replication.description)
-                    $0.field("diskType", LayoutKey.shown(space.diskType))
+                    $0.field("diskType", DiskTypeName.shown(space.diskType))
                     $0.field("bytes", space.bytes)
                 }
             }

@@ -45,13 +45,13 @@ struct Refusal: Error {
 }
 
 extension MasterHandler {
-    /// Serves the routes that submit, stop and list jobs.
+    /// Serves the routes that submit, stop and list jobs, and those of rules.
     func operate(_ route: Route, _ parameters: Parameters, _ method: HTTPMethod) async -> Reply {
         let isReading = method == .get || method == .head
         let isWriting = method == .post || method == .put
         switch route {
         case .volumeAccept: break
-        case .moves, .drains, .jobs, .placement, .plan:
+        case .moves, .drains, .jobs, .placement, .plan, .rules:
             guard isReading else { return .methodNotAllowed("GET, HEAD") }
         case .balance, .ids:
             guard isReading || isWriting else { return .methodNotAllowed("GET, HEAD, POST") }
@@ -81,6 +81,11 @@ extension MasterHandler {
         case .jobStop: return .object("job", try core.stopJob(parameters), pretty: pretty)
         case .jobs: return .list("jobs", try core.jobs(parameters), pretty: pretty)
         case .ids: return try await core.ids(parameters, isWriting: isWriting)
+        case .rules:
+            return .list("rules", try RuleRoutes(core: core).list(parameters), pretty: pretty)
+        case .rule:
+            return .object(
+                "rule", try await RuleRoutes(core: core).change(parameters), pretty: pretty)
         case .placement: return try core.placement(parameters)
         case .move: return .object("move", try core.move(parameters), 202, pretty: pretty)
         case .moveStop: return .object("move", try core.stopMove(parameters), pretty: pretty)
@@ -133,9 +138,11 @@ extension Parameters {
         return replication
     }
 
+    /// The parameter `shards`, in which a plus sign that the client did not escape arrives as a space.
+    var ratioText: String { String(self["shards"].map { $0 == " " ? "+" : $0 }) }
+
     fileprivate func ratio() throws(Refusal) -> ShardRatio? {
-        // A plus sign that the client did not escape arrives as a space.
-        let text = String(self["shards"].map { $0 == " " ? "+" : $0 })
+        let text = ratioText
         guard !text.isEmpty else { return nil }
         guard let ratio = ShardRatio(parsing: text) else {
             throw Refusal(

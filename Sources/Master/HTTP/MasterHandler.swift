@@ -17,7 +17,7 @@ struct MasterHandler: RequestHandler {
         self.core = core
         self.clients = clients
         plainAssign = AssignRequest(
-            layout: LayoutKey(replication: core.configuration.defaultReplication))
+            layout: RequestedLayout(defaultReplication: core.configuration.defaultReplication))
     }
 
     func handle(_ request: HTTPRequest, _ exchange: Exchange) {
@@ -81,7 +81,7 @@ struct MasterHandler: RequestHandler {
                 administer(route, parameters, request, exchange)
             }
         case .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
-            .forgetServer, .volumeAccept, .ids, .placement, .plan:
+            .forgetServer, .volumeAccept, .ids, .placement, .plan, .rule, .rules:
             withParameters(request, exchange) { parameters in
                 Task(executorPreference: ListingExecutor.shared) {
                     let reply = await operate(route, parameters, request.method)
@@ -269,13 +269,9 @@ extension Reply {
         case .growing, .overloaded, .log(.overloaded), .notLeader: reply.retryAfter = 1
         case .impossible:
             // The status invites a retry, because the missing servers may be starting.
-            reply = .json(503, pretty: pretty) {
-                $0.object {
-                    $0.field("error", refusal.description)
-                    $0.field("cause", CauseName.refused.rawValue)
-                }
-            }
-            reply.retryAfter = 1
+            reply = Refusal(503, refusal.description, cause: .refused).reply(pretty: pretty)
+        case .overQuota:
+            reply = Refusal(406, refusal.description, cause: .quota).reply(pretty: pretty)
         case .warmingUp(let seconds): reply.retryAfter = seconds
         case .log: reply.status = 500
         }

@@ -62,7 +62,7 @@ extension MasterCore {
                         for share in shares.joined() {
                             json.object {
                                 $0.field("node", share.server.url)
-                                $0.field("diskType", LayoutKey.shown(share.diskType))
+                                $0.field("diskType", DiskTypeName.shown(share.diskType))
                                 $0.field("bytes", UInt64(min(max(0, share.bytes), 1e19)))
                                 $0.field("wanted", UInt64(min(max(0, share.wanted), 1e19)))
                             }

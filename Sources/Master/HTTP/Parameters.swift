@@ -19,6 +19,8 @@ struct Parameters: Sendable {
     /// Returns all values of a repeated parameter.
     func all(_ name: String) -> [String] { query.all(name) }
 
+    var names: [String] { query.items.map(\.name) }
+
     /// Whether the client asked for indented JSON.
     var isPretty: Bool { !self["pretty"].isEmpty }
 
@@ -171,8 +173,8 @@ extension Parameters {
     }
 
     /// Parses the collection, replication, TTL and disk type.
-    func layout(_ configuration: MasterConfiguration) throws(ParameterError) -> LayoutKey {
-        try LayoutKey(
+    func layout(_ configuration: MasterConfiguration) throws(ParameterError) -> RequestedLayout {
+        try RequestedLayout(
             collection: self["collection"], replication: self["replication"], ttl: self["ttl"],
             diskType: self["disk"], defaultReplication: configuration.defaultReplication)
     }

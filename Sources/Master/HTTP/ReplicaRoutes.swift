@@ -95,7 +95,7 @@ extension LeaderView {
         json.field("collection", row.collection)
         json.field("replication", row.replication.description)
         json.field("ttl", row.ttl.description)
-        json.field("diskType", LayoutKey.shown(row.diskType))
+        json.field("diskType", DiskTypeName.shown(row.diskType))
         json.field("stage", StageName(row.stage).rawValue)
         json.field("mode", ModeName(row.mode).rawValue)
         json.field("epoch", row.epoch)

@@ -56,7 +56,7 @@ extension MasterCore {
         _ = try requireWarmLeader()
         var plan: GrowthPlan
         do {
-            plan = GrowthPlan(layout: try parameters.layout(configuration), volumes: 1)
+            plan = GrowthPlan(layout: layout(for: try parameters.layout(configuration)), volumes: 1)
         } catch {
             throw Refusal(400, error.description)
         }

@@ -10,7 +10,7 @@ enum Route: Sendable, Hashable, CaseIterable {
     case move, moveStop, moves, drain, drainStop, drains, balance
     case job, jobStop, jobs, replicas, forgetServer
     case ids, placement, plan
-    case collectionDelete, collectionInfo
+    case collectionDelete, collectionInfo, rule, rules
     case submit, delete
     case clusterStatus, clusterReport, clusterHealth, health, ready
     /// `page` is the leader's status page, or this master's if there is no leader.
@@ -39,7 +39,8 @@ enum Route: Sendable, Hashable, CaseIterable {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .file, .page,
             .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
-            .replicas, .forgetServer, .ids, .placement, .plan, .volumePage, .filePage:
+            .replicas, .forgetServer, .ids, .placement, .plan, .volumePage, .filePage, .rule,
+            .rules:
             .leader
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .ownPage, .favicon,
             .statsCounter, .statsMemory, .statsTLS, .unclean, .unknown, .directories:
@@ -51,7 +52,8 @@ enum Route: Sendable, Hashable, CaseIterable {
     var isRepeatable: Bool {
         switch self {
         case .assign, .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .file, .page,
-            .moves, .drains, .jobs, .replicas, .ids, .placement, .plan, .volumePage, .filePage:
+            .moves, .drains, .jobs, .replicas, .ids, .placement, .plan, .volumePage, .filePage,
+            .rules:
             true
         default: false
         }
@@ -62,7 +64,7 @@ enum Route: Sendable, Hashable, CaseIterable {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .move, .moveStop,
             .moves, .drain, .drainStop, .drains, .balance, .directories, .job, .jobStop, .jobs,
-            .replicas, .forgetServer, .ids, .placement, .plan, .filePage:
+            .replicas, .forgetServer, .ids, .placement, .plan, .filePage, .rule, .rules:
             .admin
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page, .ownPage,
             .favicon, .statsCounter, .statsMemory, .statsTLS, .file, .unclean, .unknown,
@@ -102,6 +104,7 @@ enum Route: Sendable, Hashable, CaseIterable {
         ("/vol/replicas", .replicas), ("/vol/server/forget", .forgetServer),
         ("/vol/ids", .ids), ("/vol/placement", .placement), ("/vol/plan", .plan),
         ("/col/delete", .collectionDelete), ("/collection/info", .collectionInfo),
+        ("/col/rule", .rule), ("/col/rules", .rules),
         ("/submit", .submit), ("/delete", .delete), ("/cluster/status", .clusterStatus),
         ("/cluster/report", .clusterReport),
         ("/cluster/healthz", .clusterHealth), ("/healthz", .health), ("/readyz", .ready),

@@ -7,7 +7,7 @@ import ReplicaControl
 /// The master's HTML status page, which shows health issues and their remedies first.
 enum StatusPage {
     /// The prefixes that keep the query parameters of the page's tables apart, one per table.
-    static let tables = ["", "s-", "c-", "m-", "j-", "a-", "r-"]
+    static let tables = ["", "s-", "c-", "m-", "j-", "a-", "r-", "u-"]
 
     /// The maximum number of settings whose usable space is among the key figures.
     private static let usableLimit = 3
@@ -67,7 +67,7 @@ enum StatusPage {
             if leader.health.isWarmingUp { page.verdict = "Checking replication" }
             let disks = DiskRow.rows(leader, disconnected: summary.disconnected, peers)
             page.sections += sections(disks, leader.health.absentServers, address, core.advertised)
-            page.sections += sections(topology, volumes, address, core.advertised)
+            page.sections += sections(leader.view, volumes, address, core.advertised)
             if case let jobs = leader.view.scheduler.jobs, !jobs.isEmpty {
                 let table = Table<Job>.jobs(address).html(jobs, of: jobs.count)
                 page.sections.append(Page.Section(id: "jobs", title: "Jobs", body: table))
@@ -142,8 +142,9 @@ enum StatusPage {
     }
 
     private static func sections(
-        _ topology: Topology, _ rows: [VolumeTableRow], _ address: TableQuery, _ master: String
+        _ view: LeaderView, _ rows: [VolumeTableRow], _ address: TableQuery, _ master: String
     ) -> [Page.Section] {
+        let (topology, collections) = (view.topology, CollectionRow.rows(view, rows))
         let volumes = Table<VolumeTableRow>.volumes(address, topology, master: master)
         let layouts = topology.shownLayouts
         return [
@@ -153,7 +154,11 @@ enum StatusPage {
                     topology.found(rows, by: volumes.search), of: rows.count)),
             Page.Section(
                 id: "collections", title: "Collections",
-                body: Table<Layout>.collections(address).html(layouts, of: layouts.count)),
+                body: Table<CollectionRow>.collections(address).html(
+                    collections, of: collections.count)),
+            Page.Section(
+                id: "layouts", title: "Volumes by setting",
+                body: Table<Layout>.layouts(address).html(layouts, of: layouts.count)),
         ]
     }
 }

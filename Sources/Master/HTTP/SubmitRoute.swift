@@ -73,7 +73,7 @@ extension MasterHandler {
                     return exchange.loop.execute { self.forward(.submit, request, exchange) }
                 }
                 var reply = Reply.refusal(error, pretty: pretty)
-                if reply.retryAfter == nil { reply.status = 500 }
+                if case .noFreeSlots = error { reply.status = 500 }
                 reply.sendLater(request, exchange)
             }
         }

@@ -157,7 +157,7 @@ extension Advice {
             server.diskSpace.filter { $0.value.share >= HealthIssue.fullShare }
                 .sorted { $0.key < $1.key }.map { type, space in
                     "\(server.url) has \(Quantity.size(space.free)) of "
-                        + "\(Quantity.size(space.total)) free (\(LayoutKey.shown(type)))"
+                        + "\(Quantity.size(space.total)) free (\(DiskTypeName.shown(type)))"
                 }
         }
         guard !lines.isEmpty else { return nil }

@@ -56,7 +56,9 @@ extension MasterCore {
         let first =
             silentMasters(view.masters)
             + (leader.view.topology.servers.isEmpty ? [noServer(leader.view)] : [])
-        let all = first + advice.volumes + leader.view.unknownServers + told
+        let all =
+            first + advice.volumes + leader.view.unknownServers + told
+            + RuleSurvey(leader.view).issues(advice)
         return all.filter { $0.effect != .note } + all.filter { $0.effect == .note }
     }
 

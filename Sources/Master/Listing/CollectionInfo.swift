@@ -19,9 +19,7 @@ extension Topology {
             }
             count += 1
             files = files.saturatingAdd(copy.fileCount - min(copy.deleteCount, copy.fileCount))
-            let live = copy.size - min(copy.deletedByteCount, copy.size)
-            // An empty volume has only its 8-byte header, which does not count as used.
-            used = used.saturatingAdd(live > 8 ? live : 0)
+            used = used.saturatingAdd(entry.liveBytes)
         }
         json.object {
             $0.field("Collection", name)

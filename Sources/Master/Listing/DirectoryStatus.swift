@@ -72,7 +72,7 @@ struct DirectoryStatus {
             stream.json.field("ttl", layout.key.ttl.description)
             try await stream.list("writables", layout.writables) { stream.json.value($0) }
             stream.json.field("collection", layout.key.collection)
-            stream.json.field("diskType", LayoutKey.shown(layout.key.diskType))
+            stream.json.field("diskType", DiskTypeName.shown(layout.key.diskType))
             guard layout.volumeCount > layout.slots.count else { return }
             var unwritable = layout.volumes
             unwritable.removeAll { layout.isWritable($0) }

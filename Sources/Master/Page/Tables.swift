@@ -46,7 +46,7 @@ struct DiskRow {
         return (types.isEmpty ? [""] : types).sorted().map { type -> DiskRow in
             var row = DiskRow(url: server.url, place: "\(server.dataCenter), \(server.rack)")
             (row.publicURL, row.state, row.version) = (server.publicURL, server.state, version)
-            (row.type, row.freeSlots) = (LayoutKey.shown(type), server.free(type))
+            (row.type, row.freeSlots) = (DiskTypeName.shown(type), server.free(type))
             row.space = server.diskSpace[type] ?? DiskSpace()
             row.garbage = garbage[type] ?? 0
             row.volumes = server.used[type] ?? 0
@@ -150,9 +150,9 @@ extension Table<VolumeTableRow> {
 }
 
 extension Table<Layout> {
-    static func collections(_ address: TableQuery) -> Table {
+    static func layouts(_ address: TableQuery) -> Table {
         Table(
-            "collections", prefix: "c-", at: address,
+            "layouts", prefix: "c-", at: address,
             columns: [
                 Column("Collection", "name", by: { $0.key.collection }) {
                     $0.key.collection.isEmpty ? "<em>default</em>" : "\($0.key.collection)"
@@ -164,7 +164,7 @@ extension Table<Layout> {
                     $0.key.ttl.isNone ? "none" : "\($0.key.ttl)"
                 },
                 Column("Disk type", "type", by: { $0.key.diskType }) {
-                    "\(LayoutKey.shown($0.key.diskType))"
+                    "\(DiskTypeName.shown($0.key.diskType))"
                 },
                 Column("Volumes", "volumes", number: { UInt64($0.volumeCount) }) {
                     "\(HTML.number($0.volumeCount))"

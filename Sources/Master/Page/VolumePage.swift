@@ -62,7 +62,7 @@ enum VolumePage {
             ("Copies up", "\(set.members.count { !$0.server.isSilent }) of \(set.wanted)"),
             ("Collection", row.collection.isEmpty ? "(default)" : row.collection),
             ("Replication", "\(row.replication)"), ("TTL", row.ttl.isNone ? "none" : "\(row.ttl)"),
-            ("Disk type", LayoutKey.shown(row.diskType)),
+            ("Disk type", DiskTypeName.shown(row.diskType)),
             ("State", view.topology.volumes[id]?.state ?? "unavailable"),
         ]
         let table = replicas(view, address).html(set.replicas, of: set.replicas.count)

@@ -44,9 +44,10 @@ extension MasterRPC {
         request: MasterPb_StatisticsRequest, context: ServerContext
     ) async throws -> MasterPb_StatisticsResponse {
         try core.requireLeadership()
-        let layout = try core.layout(
-            collection: request.collection, replication: request.replication, ttl: request.ttl,
-            diskType: request.diskType)
+        let layout = core.layout(
+            for: try core.layout(
+                collection: request.collection, replication: request.replication, ttl: request.ttl,
+                diskType: request.diskType))
         let topology = try core.leaderTopology()
         let usage = topology.usage(ofCollection: request.collection)
         let slots = topology.slots
@@ -152,9 +153,10 @@ extension MasterRPC {
         request: MasterPb_VolumeGrowRequest, context: ServerContext
     ) async throws -> MasterPb_VolumeGrowResponse {
         try core.requireLeadership()
-        let layout = try core.layout(
-            collection: request.collection, replication: request.replication, ttl: request.ttl,
-            diskType: request.diskType)
+        let layout = core.layout(
+            for: try core.layout(
+                collection: request.collection, replication: request.replication, ttl: request.ttl,
+                diskType: request.diskType))
         let count =
             request.writableVolumeCount > 0
             ? Int(request.writableVolumeCount)

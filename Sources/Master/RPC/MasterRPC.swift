@@ -279,9 +279,9 @@ extension MasterCore {
     /// Parses a request's volume settings, and throws an `RPCError` if they are invalid.
     func layout(
         collection: String, replication: String, ttl: String, diskType: String
-    ) throws -> LayoutKey {
+    ) throws -> RequestedLayout {
         do throws(ParameterError) {
-            return try LayoutKey(
+            return try RequestedLayout(
                 collection: collection, replication: replication, ttl: ttl, diskType: diskType,
                 defaultReplication: configuration.defaultReplication)
         } catch {
@@ -387,7 +387,8 @@ extension RPCError {
                 code: .resourceExhausted,
                 message: "no volume server capacity registered yet for \(layout)")
         case .log(.overloaded): self.init(code: .resourceExhausted, message: "\(refusal)")
-        case .noFreeSlots, .log: self.init(code: .unknown, message: "\(refusal)")
+        // SeaweedFS's clients would retry a full quota for 30 s if it were `resourceExhausted`.
+        case .noFreeSlots, .overQuota, .log: self.init(code: .unknown, message: "\(refusal)")
         case .growing, .impossible, .overloaded:
             self.init(code: .resourceExhausted, message: "\(refusal)")
         case .warmingUp: self.init(code: .unavailable, message: "\(refusal)")

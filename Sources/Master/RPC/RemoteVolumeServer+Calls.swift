@@ -16,8 +16,9 @@ extension RemoteVolumeServer: VolumeServerPeer {
                 AllocateVolume(
                     id: info.id, collection: info.collection, replication: info.replication,
                     ttl: info.ttl, diskType: info.diskType, preallocate: preallocate))
-        case .copy(let id, let source, let isJoining):
-            try await copyVolume(id, from: source, isJoining: isJoining, progress: progress)
+        case .copy(let id, let source, let diskType, let isJoining):
+            try await copyVolume(
+                id, from: source, diskType: diskType, isJoining: isJoining, progress: progress)
         case .delete(let id, let scope):
             try await deleteVolume(
                 id, onlyEmpty: scope == .emptyReplica, keepsDuplicate: scope == .replica)

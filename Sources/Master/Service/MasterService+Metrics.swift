@@ -59,6 +59,7 @@ extension MasterCore {
         MasterCore.write(leader, to: &text)
         ClusterClocks(leader.view.topology, followers: followers.reports).write(to: &text)
         MasterCore.write(leader.view.scheduler, to: &text)
+        RuleSurvey(leader.view).write(to: &text)
         text.gauge(
             "weed_cluster_healthy", "1 if weed cluster status finds no problem, otherwise 0."
         ) {
@@ -94,7 +95,7 @@ extension MasterCore {
                     $0.add(
                         [
                             "collection": layout.key.collection,
-                            "disk": LayoutKey.shown(layout.key.diskType),
+                            "disk": DiskTypeName.shown(layout.key.diskType),
                             "rp": layout.key.replication.description,
                             "ttl": layout.key.ttl.description,
                         ], value(layout))

@@ -312,6 +312,11 @@ enum GrowthRule {
         max(1, min(volumes(copies: copies), free / (4 + others) / copies))
     }
 
+    /// Returns the most volumes that the rest of a quota can fill, and at least one.
+    static func volumes(toHold bytes: UInt64?, each size: UInt64) -> Int {
+        bytes.map { max(1, Int(clamping: $0 / max(1, size))) } ?? .max
+    }
+
     /// Returns the default count for volumes with `copies` replicas.
     static func volumes(copies: Int) -> Int {
         switch copies {

@@ -24,28 +24,6 @@ struct LayoutKey: Sendable, Hashable {
             diskType: volume.diskType)
     }
 
-    /// Parses request parameters; an empty `replication` selects `defaultReplication`.
-    init(
-        collection: String, replication: String, ttl: String, diskType: String,
-        defaultReplication: ReplicaPlacement
-    ) throws(ParameterError) {
-        guard VolumeName.isCreatable(collection: collection) else {
-            throw ParameterError(
-                description: "collection \"\(collection.prefix(255))\" cannot be part of a file "
-                    + "name: use at most 200 bytes without / \\ and control characters, not "
-                    + "starting with a dot")
-        }
-        do {
-            self.init(
-                collection: collection,
-                replication: replication.isEmpty
-                    ? defaultReplication : try ReplicaPlacement(parsing: replication),
-                ttl: try TimeToLive(parsing: ttl), diskType: diskType)
-        } catch {
-            throw ParameterError(description: "\(error)")
-        }
-    }
-
     static func == (left: Self, right: Self) -> Bool {
         left.replication == right.replication && left.ttl == right.ttl
             && left.diskType == right.diskType
@@ -57,9 +35,6 @@ struct LayoutKey: Sendable, Hashable {
     static func canonical(_ diskType: String) -> String {
         diskType.isEmpty ? diskType : DiskTypeName.inner(diskType)
     }
-
-    /// Returns the display name of a canonical disk type.
-    static func shown(_ diskType: String) -> String { diskType.isEmpty ? "hdd" : diskType }
 
     /// Returns whether `self` precedes `other` in listings.
     func isBefore(_ other: LayoutKey) -> Bool {
@@ -78,7 +53,7 @@ extension LayoutKey: CustomStringConvertible {
     /// The form used in error messages.
     var description: String {
         "{collection:\(collection) replication:\(replication) ttl:\(ttl) "
-            + "disk:\(LayoutKey.shown(diskType))}"
+            + "disk:\(DiskTypeName.shown(diskType))}"
     }
 }
 

@@ -302,7 +302,7 @@ struct ServerNode: ProtocolPeer {
 
     /// Describes the server's slot usage and any obstacles to new volumes, for error messages.
     func whyFull(_ diskType: String) -> String {
-        let shown = LayoutKey.shown(diskType)
+        let shown = DiskTypeName.shown(diskType)
         guard let most = maxVolumes[diskType] else {
             return "\(url) has no \(shown) disk"
         }

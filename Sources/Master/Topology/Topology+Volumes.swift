@@ -185,6 +185,12 @@ extension Topology {
                 layout.crowded == layout.slots.count(where: \.isCrowded), "crowded count is off")
             precondition(layout.slots.count <= layout.volumeCount, "phantom writable volume")
         }
+        for (name, state) in collections.all(catalog.rules) {
+            precondition(
+                state.bytes
+                    == volumes(ofCollection: name).reduce(0) { $0 &+ (volumes[$1]?.liveBytes ?? 0) },
+                "the bytes of collection \(name) are off")
+        }
         precondition(
             replicaCount == servers.values.reduce(0) { $0 + $1.volumes.count },
             "replica count is off")

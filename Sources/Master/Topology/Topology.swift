@@ -15,10 +15,10 @@ struct Topology {
     /// The catalog as committed through Raft.
     ///
     /// Until an upgrade enables the catalog in Raft, its rows exist only in this leader's memory.
-    var catalog = Catalog()
+    var catalog = Catalog() { didSet { collections.forgetRules() } }
     /// The active drains, and each volume's valid replicas as release 0.1 recorded them.
     var legacyMembership = LegacyMembership()
-    /// See ``ConsensusStatus/erasureBlocker``.
+    /// See ``ConsensusStatus/formatBlockers``.
     var erasureBlocker: String?
 
     private(set) var servers = ServerTable()
@@ -50,6 +50,9 @@ struct Topology {
     /// The erasure-coded ones among ``volumes``, with the number of members that each wants.
     var encodedVolumes = VolumeTable<(ratio: ShardRatio, members: Int, protection: Protection)>()
     var layouts = Layouts()
+    var collections = Collections()
+    /// Whether ``collections`` has counted the servers that reported in the warm-up.
+    var hasCountedCollections = false
     /// The volumes for which a job has blocked assigns, each with the kind of that job.
     var restrictions: [VolumeID: Job.Kind] = [:]
 

@@ -13,6 +13,8 @@ struct VolumeEntry {
     var isHealthy = false
     /// The index of the volume's ``Layout``, the group of volumes with the same settings.
     var layout: Int
+    /// The live bytes of the largest member, which count towards the collection's quota.
+    var liveBytes: UInt64 = 0
     /// The servers whose replica is an unfinished copy or a former member.
     ///
     /// Listings for admin tools omit these replicas.
@@ -44,6 +46,9 @@ extension Topology {
 
     private mutating func updateEntry(of id: VolumeID, _ set: ReplicaSet?) {
         let old = volumes[id]
+        if let old {
+            collections.count(old.liveBytes, in: layouts[old.layout].key.collection, isAdded: false)
+        }
         guard let set, set.isLive,
             let first = set.members.first ?? set.replicas.first?.observed
         else {
@@ -76,6 +81,8 @@ extension Topology {
         entry.hidden = hasOthers ? set.leftovers.map(\.server.key) : []
         entry.isDisputed = set.isDisputed
         entry.isHealthy = VolumeHealth.hasNoIssue(set, in: self)
+        entry.liveBytes = set.members.reduce(first.info.liveBytes) { max($0, $1.info.liveBytes) }
+        collections.count(entry.liveBytes, in: key.collection, isAdded: true)
         volumes[id] = entry
         if entry.reason == nil {
             let slot = slot(set)

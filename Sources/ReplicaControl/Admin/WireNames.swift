@@ -104,6 +104,8 @@ package enum CauseName: String, Sendable, CaseIterable {
     case unreachable = "unreachable"
     case stale = "stale"
     case cancelled = "cancelled"
+    /// An assign was refused, because the collection has reached its quota.
+    case quota = "quota"
 
     package init(_ kind: StepError.Kind) {
         switch kind {

@@ -41,14 +41,17 @@ enum Confirmation {
     }
 
     /// Throws unless `-yes` was given or the user confirms at the prompt.
-    static func ask(_ summary: String, isGiven: Bool) throws {
+    static func ask(
+        _ summary: String, to action: String = "delete them permanently",
+        otherwise outcome: String = "nothing was deleted", isGiven: Bool
+    ) throws {
         if isGiven { return }
         guard isatty(STDIN_FILENO) == 1, Terminal.errorIsTerminal else {
-            throw CommandFailure("\(summary): pass -yes to delete them permanently")
+            throw CommandFailure("\(summary): pass -yes to \(action)")
         }
-        Terminal.draw("\(summary). Delete them permanently? [y/N] ")
+        Terminal.draw("\(summary). \(action.prefix(1).uppercased())\(action.dropFirst())? [y/N] ")
         guard ["y", "yes"].contains(readLine()?.lowercased() ?? "") else {
-            throw CommandFailure("nothing was deleted")
+            throw CommandFailure(outcome)
         }
     }
 }

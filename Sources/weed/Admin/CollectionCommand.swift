@@ -4,11 +4,11 @@ internal import Model
 internal import ReplicaControl
 internal import WireMessages
 
-/// `weed collection`: lists and deletes collections, which are named groups of volumes.
+/// `weed collection`: manages collections, which are named groups of volumes.
 enum CollectionCommand {
     static let command = Command(
-        "collection", "List or delete collections.",
-        commands: [List.command, Delete.command])
+        "collection", "List or delete collections, and set their rules.",
+        commands: [List.command, SetRuleCommand.command, RulesCommand.command, Delete.command])
 
     /// `weed collection list`.
     struct List: Runnable {

@@ -55,6 +55,18 @@ extension AdminSession {
 
     /// Throws if no volume takes uploads with these options, and none can be created.
     func checkRoom(for options: UploadOptions) async throws {
+        var options = options
+        if let report = try await rules(for: options.collection)?.first {
+            if report.collections?.contains(where: \.overQuota) == true {
+                throw CommandFailure(
+                    "collection \(options.collection.shellWord) has reached its quota: delete files, "
+                        + "or raise it with `weed collection set`")
+            }
+            let rule = report.rule
+            if options.replication.isEmpty { options.replication = rule[.replication] ?? "" }
+            if options.ttl.isEmpty { options.ttl = rule[.ttl] ?? "" }
+            if options.disk.isEmpty { options.disk = rule[.disk] ?? "" }
+        }
         let ttl = try TimeToLive(parsing: options.ttl)
         let hasVolume = try await volumes(collection: options.collection).contains { volume in
             let info = volume.info

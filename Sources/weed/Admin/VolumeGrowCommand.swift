@@ -32,7 +32,8 @@ extension VolumeAdmin {
             collection = flags.value("collection", default: "", "Collection of the new volumes.")
             replication = flags.value(
                 "replication", default: "",
-                "Replication setting, such as 001. Default: the master's -defaultReplication.")
+                "Replication setting, such as 001. Default: the collection's rule, else -defaultReplication."
+            )
             ttl = flags.value("ttl", default: "", "Time to live (TTL) of their files, such as 3d.")
             disk = flags.value("disk", default: "", "Disk type: hdd, ssd or a custom tag.")
             dataCenter = flags.value("dataCenter", default: "", "Target data center.")

@@ -2,6 +2,7 @@ internal import Backup
 internal import ClusterClient
 internal import Flags
 internal import Model
+internal import ReplicaControl
 
 /// `weed restore`: lists or verifies backups, or restores them into a cluster.
 struct RestoreCommand: Previewable {
@@ -118,15 +119,29 @@ struct RestoreCommand: Previewable {
     private func restore(_ options: RestoreOptions, report: @escaping VolumeReport) throws {
         InterruptCleanup.install()
         let (scope, files) = (try scope.scope(), try fileIDs())
-        let reader = try GenerationReader(
-            BackupDirectory(directory, console: .terminal), generation)
+        let backup = BackupDirectory(directory, console: .terminal)
+        let reader = try GenerationReader(backup, generation)
         SettingFlags.warnOfVariables(for: ["replication", "ttl", "disk"])
         try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
             try await CommandFailure.catching {
                 let run = RestoreRun(from: reader, to: try await RemoteTarget(cluster), options)
                 guard files.isEmpty else { return try await run.restore(files, report: report) }
+                await RestoreCommand.noteMissingRules(SavedRules(in: backup), cluster)
                 try await run.restore(scope, report: report)
             }
         }
+    }
+
+    /// Points to the saved rules, which only an operator applies because they may start jobs.
+    private static func noteMissingRules(_ saved: SavedRules, _ cluster: AdminSession) async {
+        guard let rules = try? saved.read(), !rules.isEmpty else { return }
+        let present = Set((try? await cluster.rules())?.map(\.rule.name) ?? [])
+        let missing = rules.count { !present.contains($0.name) }
+        guard missing > 0 else { return }
+        Terminal.error(
+            Terminal.line(
+                "weed: the cluster lacks \(Quantity.count(missing, "rule")) of the backup: after the restore, run "
+                    + "`weed collection set -from=\(saved.path.shellWord) -master=\(cluster.leader.http.shellWord)`"
+            ))
     }
 }

@@ -47,7 +47,8 @@ struct BenchmarkCommand: Previewable {
         collection = flags.value("collection", default: "benchmark", "The collection to write to.")
         replication = flags.value(
             "replication", default: "",
-            "Replication setting, such as 001. Default: the master's -defaultReplication.")
+            "Replication setting, such as 001. Default: the collection's rule, else -defaultReplication."
+        )
         forcesSync = flags.isOn("fsync", "Request an fsync before each write is acknowledged.")
         list = flags.path(
             "list", default: "",

@@ -44,7 +44,8 @@ struct UploadCommand: Previewable {
             collection: flags.value("collection", default: "", "The collection to store in."),
             replication: flags.value(
                 "replication", default: "",
-                "Replication setting, such as 001. Default: the master's -defaultReplication."),
+                "Replication setting, such as 001. Default: the collection's rule, else -defaultReplication."
+            ),
             ttl: flags.value(
                 "ttl", default: "", "Time to live (TTL), such as 3m, 4h, 5d, 6w, 7M or 8y."),
             dataCenter: flags.value("dataCenter", default: "", "The data center to store in."),

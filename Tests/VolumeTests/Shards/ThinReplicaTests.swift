@@ -110,7 +110,9 @@ import WireMessages
             let encoding = try await fixture.encode(to: [1, 1, 1])
             #expect(try await cluster[0].send("DELETE", "/\(large)").status == 202)
             let source = fixture.peer(0).address
-            try await fixture.peer(1).copyVolume(3, from: source, isJoining: true) { _ in }
+            try await fixture.peer(1).copyVolume(3, from: source, diskType: "", isJoining: true) {
+                _ in
+            }
             #expect(try cluster.status(1).base == encoding)
             try await fixture.channels.stream(fixture.peer(2).address) { client in
                 let request = VolumeServerPb_VolumeCopyRequest.with {

@@ -1,0 +1,49 @@
+package import Model
+
+/// The catalog's rules, of which at most one applies to a collection.
+package struct RuleTable: Sendable, Hashable {
+    /// The maximum number of rules, and of patterns among them.
+    package static let limit = 10_000, patternLimit = 100
+
+    private var named: [ExactName: CollectionRule] = [:]
+    /// The rules with a pattern, the longest first.
+    private var patterns: [CollectionRule] = []
+
+    package var isEmpty: Bool { named.isEmpty && patterns.isEmpty }
+    package var count: Int { named.count + patterns.count }
+
+    /// Every rule, sorted by name.
+    package var all: [CollectionRule] {
+        (Array(named.values) + patterns).sorted { $0.name < $1.name }
+    }
+
+    /// The rule with this name or pattern, which is empty if there is none.
+    package subscript(name: String) -> CollectionRule {
+        let empty = CollectionRule(name: name)
+        return named[empty.name] ?? patterns.first { $0.name == empty.name } ?? empty
+    }
+
+    /// Returns the rule of a collection: that with its name, or else with the longest pattern.
+    package func rule(for collection: String) -> CollectionRule? {
+        guard !isEmpty else { return nil }
+        return named[ExactName(collection)] ?? patterns.first { $0.matches(collection) }
+    }
+
+    /// Stores `new`, or removes the rule if that is empty, provided that `old` is the stored one.
+    package mutating func replace(_ old: CollectionRule, with new: CollectionRule) -> CatalogOutcome
+    {
+        guard old.name == new.name, self[old.name.text] == old else { return .conflict }
+        if old.isEmpty, !new.isEmpty {
+            guard count < RuleTable.limit, !new.isPattern || patterns.count < RuleTable.patternLimit
+            else { return .full }
+        }
+        guard new.isPattern else {
+            named[new.name] = new.isEmpty ? nil : new
+            return .applied
+        }
+        patterns = (patterns.filter { $0.name != new.name } + (new.isEmpty ? [] : [new])).sorted {
+            ($1.name.text.utf8.count, $0.name) < ($0.name.text.utf8.count, $1.name)
+        }
+        return .applied
+    }
+}

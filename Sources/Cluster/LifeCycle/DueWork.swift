@@ -1,0 +1,25 @@
+internal import Allocation
+package import Model
+package import ReplicaControl
+
+extension RuleReport.Collection {
+    /// The number of due volumes for which a job is planned, in search of an obstacle.
+    private static let plannedLimit = 8
+
+    /// Counts the volumes that are due for a step of `rule`, which need not be stored yet.
+    package mutating func addDueWork(
+        of volumes: [VolumeID], under rule: CollectionRule, _ map: some ClusterMap,
+        _ scheduler: Scheduler, _ conditions: Conditions
+    ) {
+        let planner = scheduler.planner(map, conditions)
+        for id in volumes {
+            guard let set = ReplicaSet(id, in: map), set.isLive else { continue }
+            let lifeCycle = LifeCycle(planner: planner, set: set, rule: rule)
+            guard let step = lifeCycle.dueStep, step != .encodeFullVolume else { continue }
+            dueVolumes += 1
+            dueBytes &+= set.replicaSize
+            guard obstacle == nil, dueVolumes <= Self.plannedLimit else { continue }
+            obstacle = lifeCycle.obstacle(to: step).map { "volume \(id): \($0)" }
+        }
+    }
+}

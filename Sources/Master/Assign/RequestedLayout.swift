@@ -1,0 +1,59 @@
+import Allocation
+import Model
+
+/// The settings that a request names for its volume, and the one place where defaults are applied.
+struct RequestedLayout: Sendable {
+    /// The settings that apply without a rule.
+    let key: LayoutKey
+    /// Which settings the request has left open.
+    private var lacks = (replication: false, ttl: false, diskType: false)
+
+    /// Creates a request that names every setting.
+    init(_ key: LayoutKey) { self.key = key }
+
+    /// Creates a request that names nothing.
+    init(defaultReplication: ReplicaPlacement) {
+        (key, lacks) = (LayoutKey(replication: defaultReplication), (true, true, true))
+    }
+
+    /// Parses request parameters, of which the empty ones are left open.
+    init(
+        collection: String, replication: String, ttl: String, diskType: String,
+        defaultReplication: ReplicaPlacement
+    ) throws(ParameterError) {
+        guard VolumeName.isCreatable(collection: collection) else {
+            throw ParameterError(
+                description: "collection \"\(collection.prefix(255))\" cannot be part of a file "
+                    + "name: use at most 200 bytes without / \\ and control characters, not "
+                    + "starting with a dot")
+        }
+        do {
+            key = LayoutKey(
+                collection: collection,
+                replication: replication.isEmpty
+                    ? defaultReplication : try ReplicaPlacement(parsing: replication),
+                ttl: try TimeToLive(parsing: ttl), diskType: diskType)
+        } catch {
+            throw ParameterError(description: "\(error)")
+        }
+        lacks = (replication.isEmpty, ttl.isEmpty, diskType.isEmpty)
+    }
+
+    /// Returns the settings under the collection's rule.
+    func key(under rule: CollectionRule?) -> LayoutKey {
+        guard let rule else { return key }
+        var key = key
+        if lacks.replication, let replication = rule.replication { key.replication = replication }
+        if lacks.ttl, let ttl = rule.ttl { key.ttl = ttl }
+        if lacks.diskType, let diskType = rule.diskType { key.diskType = diskType }
+        return key
+    }
+}
+
+extension MasterCore {
+    /// Returns the settings that a request gets now.
+    func layout(for request: RequestedLayout) -> LayoutKey {
+        request.key(
+            under: shared.withLock { $0.topology.catalog.rules.rule(for: request.key.collection) })
+    }
+}
