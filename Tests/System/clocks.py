@@ -121,6 +121,19 @@ def master_ahead(lab):
     lab.await_status(0)
 
 
+def rules_wait(lab):
+    lab.begin()
+    is_served = lab.store("collection=pics")
+    lab.run("collection set -encodeAfter=7d -shards=1+1 pics")
+    lab.shift("master", JUMP)
+    lab.await_status(1, "Clocks differ")
+    lab.run("collection rules", says="no volume is due")
+    lab.shift("volume", JUMP)
+    time.sleep(ROUNDS)
+    lab.run("collection rules", says="no volume is due")
+    check(is_served(), "the file is gone")
+
+
 def lone_server(lab):
     lab.begin_alone()
     lab.store()
@@ -162,7 +175,8 @@ def backup_ahead(lab):
 
 
 SCENARIOS = {scenario.__name__: scenario for scenario in (
-    ahead_at_start, behind_during_uploads, behind_for_one_upload, master_ahead, lone_server, offline_compaction, backup_ahead)}
+    ahead_at_start, behind_during_uploads, behind_for_one_upload, master_ahead, rules_wait, lone_server, offline_compaction,
+    backup_ahead)}
 
 
 def main():

@@ -144,6 +144,23 @@ def outages(lab):
         lab.wait("the banner", lambda: not tab.evaluate("document.getElementById('lost').hidden"))
 
 
+def collections(lab):
+    """The table of collections shows files, bytes, the quota and the work that is due."""
+    with closing(Tab()) as tab:
+        _, (follower, _), _ = start_cluster(lab)
+        rule = ["-quota=200B", "-moveAfter=1s", "-moveTo=<b>tape", "-force", "<img*"]
+        assert run(lab, "collection", "set", MASTER_FLAG, *rule).returncode == 0
+        tab.open(f"http://{follower}/")
+        lab.wait("the due volume", lambda: tab.column("collections", "Due").get(COLLECTION, "").startswith("1 volume, "))
+        assert tab.column("collections", "Files") == {COLLECTION: "1"}
+        assert tab.column("collections", "Quota") == {COLLECTION: "200 bytes"}
+        assert int(tab.column("collections", "Size")[COLLECTION].removesuffix(" bytes")) > len(CONTENT)
+        text = tab.evaluate("document.body.innerText")
+        assert "1 collection has reached the quota" in text and "cannot move to <b>tape" in text and "from <img*" in text, text
+        assert tab.headline() == "Healthy: 2 volumes have 2 copies"
+        tab.inspect("collections")
+
+
 def access_rules(lab):
     """Only listed hosts look up files, on any master, and no page has a cookie or token, even for a damaged file."""
     _, _, fid = start_cluster(lab, f"-whiteList={NEAR}", security=KEYS)
@@ -200,6 +217,6 @@ def seaweedfs(lab):
 
 if __name__ == "__main__":
     if shutil.which("chromium"):
-        main(outages, access_rules, tls, seaweedfs)
+        main(outages, collections, access_rules, tls, seaweedfs)
     else:
         skip("pages", "chromium is not installed")

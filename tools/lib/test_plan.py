@@ -23,7 +23,7 @@ WAITING_TARGETS = {"HTTPClientTests", "RaftNodeTests", "RPCTests"}
 SERIAL_TARGETS = {"HTTPServerTests", "MasterTests", "RaftNodeTests", "RPCTests"}
 
 # The quick suite leaves these Swift tests to steps of their own, and runs all others.
-SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold)"
+SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|rulesHold)"
 SIMULATOR_TESTS = "/(plantedBugsAreCaught|unevenClustersCatchPlantedBugs|digestsHold|theSameSeedGivesTheSameRun)"
 SEAWEEDFS_TESTS = r"\.(GoMaster|GoPeers|GoVolumeServer)Tests/"
 PROCESS_TARGET = "ProcessTests"
@@ -112,6 +112,7 @@ def full() -> list[Step]:
             "cluster-check": "tools/cluster-check --only placement,loss,wipe --limit 300",
             "move-check": "tools/move-check --only move,crash --moves 4 --crashes 3",
             "erasure": "Tests/System/erasure.py --only three_servers,growth --megabytes 2 --repair-now",
+            "rules": "Tests/System/rules.py --only secure,backup",
             "cache-check": "tools/cache-check",
             "metrics-check": "tools/metrics-check",
             "docs": "Tests/System/docs.py",

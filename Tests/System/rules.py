@@ -1,0 +1,215 @@
+#!/usr/bin/env python3
+"""Checks the rules of collections against other features, with real processes.
+
+    drain      steps by age while a server is drained, and the leader is killed
+    full_disk  a move to a disk that is full, and later has room
+    secure     rules, quotas and steps with TLS and tokens
+    backup     rules.json after rules, or all masters, were lost
+    seaweedfs  SeaweedFS's S3 gateway and shell
+
+The binary is WEED_BINARY. The servers use free ports on loopback. Only `full_disk` needs root.
+"""
+
+import contextlib
+import json
+import os
+import random
+import shutil
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
+from cells import Fault, check
+from checked_files import Files
+from cluster import find_original
+from erasure_cluster import Cluster
+from harness import LOOPBACK, Scratch, base_parser, fail, find_weed, say, seeded
+from shell import Tools
+from skips import skip
+
+MOVE = ("-moveAfter=1s", "-moveTo=hdd")
+
+
+class Lab(Cluster):
+    """A cluster whose servers have a directory for each of their disk types."""
+
+    def server_with(self, types):
+        server = self.new_server(f"-disk={types}")
+        paths = [server.directory / name for name in types.split(",")]
+        for path in paths:
+            path.mkdir()
+        server.words.append("-dir=" + ",".join(map(str, paths)))
+        return server
+
+    def begin(self, *disks, masters=1, flags=()):
+        self.start(0, masters, flags)
+        self.join(*map(self.server_with, disks))
+
+    def set(self, name, *flags, **expected):
+        return self.run("collection set", *flags, name, **expected)
+
+    def rules(self):
+        return {rule["collection"]: rule for rule in json.loads(self.run("collection rules -o=json"))}
+
+    def obstacle(self, name):
+        return self.rules()[name]["collections"][0].get("obstacle", "")
+
+    def disks(self, pattern):
+        """Returns the disk type of each matching file."""
+        return sorted(path.parent.name for server in self.servers for path in server.directory.glob(f"*/{pattern}"))
+
+    def shards(self, volume="*"):
+        return [path for server in self.servers for path in server.directory.glob(f"*/*_{volume}.*.s[0-9][0-9]")]
+
+
+def fill(lab, files, collection, volumes=1):
+    lab.grow(collection, f"-count={volumes}")
+    for _ in range(30 * volumes):
+        files.add(f"collection={collection}", files.random.randbytes(files.random.randint(16, 80_000)))
+    files.delete_some(0.1)
+
+
+def drain(lab, files):
+    lab.begin("ssd,hdd", "ssd,hdd", "ssd", "hdd", "hdd", masters=3)
+    lab.set("pics", "-replication=001", "-disk=ssd")
+    fill(lab, files, "pics", volumes=4)
+    leaving = lab.servers[0]
+    lab.set("pics", *MOVE, "-encodeAfter=2s", "-shards=2+1")
+    command = lab.spawn("drain", lab.master_flag, leaving.address)
+    lab.wait("a move", lambda: lab.disks("pics_*.dat").count("hdd"))
+    lab.leader().kill()
+    lab.finish(command)
+    lab.destroy(leaving)
+    next(master for master in lab.masters if not master.is_running()).start()
+    lab.wait("the last step", lambda: not lab.rules()["pics"]["collections"][0]["dueVolumes"])
+    filled = sum(row["files"] > 0 for row in lab.listed())
+    lab.settle(3 * filled)
+    check(set(lab.disks("pics_*.s0?")) == {"hdd"}, "shards are on an SSD")
+    files.read_all()
+
+
+def full_disk(lab, files):
+    if subprocess.run(["unshare", "--mount", "true"], capture_output=True).returncode:
+        return skip("a move onto a full disk", "it needs a mount namespace")
+    lab.begin(flags=["-volumeSizeLimitMB=8"])
+    server = lab.server_with("ssd,hdd")
+    mount = 'mount -t tmpfs -o size=128m none "$0" && exec "$@"'
+    server.words = ["unshare", "--mount", "sh", "-c", mount, str(server.directory / "hdd"), *server.words]
+    lab.join(server)
+    server.directory = Path(f"/proc/{server.pid}/root{server.directory}")
+    lab.set("pics", "-disk=ssd")
+    fill(lab, files, "pics")
+    with open(ballast := server.directory / "hdd/ballast", "wb") as file:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(ballast).free - 1_500_000)
+    lab.set("pics", *MOVE)
+    lab.wait("the obstacle", lambda: "too little free space" in lab.obstacle("pics"))
+    check(lab.disks("pics_*.dat") == ["ssd"], "the volume has left its SSD")
+    files.read_all()
+    ballast.unlink()
+    lab.wait("the move", lambda: lab.disks("pics_*.dat") == ["hdd"])
+    lab.settle(0)
+    files.read_all()
+
+
+def secure(lab, files):
+    lab.secure()
+    lab.begin("ssd,hdd", "ssd", "hdd", "hdd")
+    lab.set("pics", "-replication=001", "-disk=ssd")
+    fill(lab, files, "pics")
+    lab.set("pics", *MOVE, "-encodeAfter=2s", "-shards=2+1", "-quota=100kB")
+    lab.wait("the encoding", lambda: lab.disks("pics_*.s0?") == ["hdd"] * 3)
+    lab.settle(3)
+    files.read_all()
+    answer = lab.request(lab.leader().port, "/dir/assign?collection=pics")
+    check((answer.status, answer.json().get("cause")) == (406, "quota"), f"assign: {answer.status} {answer.body}")
+    lab.run("status", says="1 collection has reached the quota")
+
+
+def backup(lab, files):
+    lab.begin("hdd")
+    saved = lab.base / "backup/rules.json"
+    files.add("collection=pics", b"first")
+    lab.run("backup -dir=backup")
+    check(not saved.exists(), "a cluster without rules has a file for them")
+    lab.set("pics", "-yes", "-ttl=30d", "-quota=1.5GiB", "-encodeAfter=never")
+    lab.set("logs-*", "-disk=ssd", "-force")
+    rules, _ = lab.run("collection rules"), lab.run("backup -dir=backup")
+    for name in ("pics", "logs-*"):
+        lab.set(name, "-clear")
+    lab.run("backup -dir=backup", says="stays as it is")
+    lab.run("restore -dir=backup", says=f"lacks 2 rules of the backup: after the restore, run `weed collection set -from={saved.relative_to(lab.base)}")
+    lab.run("collection set -yes", f"-from={saved}", code=1, says="nothing was changed")
+    lab.run("collection set -force", f"-from={saved}", code=1, says="pass -yes")
+    check(not lab.rules(), "a refused file has set a rule")
+    lab.set("other", "-quota=1GB")
+    lab.run("backup -dir=backup", says="rules-before-4.json")
+    lab.set("other", "-clear")
+    lab.run("collection set -yes -force -from=backup/rules-before-4.json")
+    check(lab.run("collection rules") == rules, "the restored rules differ")
+    (lab.base / "typo.json").write_text('[{"collection": "a", "quotaBytes": 1}, {"collection": "b", "quota": 5}]')
+    lab.run("collection set -from=typo.json", code=1, says='typo.json, rule 2: "quota" is no field')
+
+
+def seaweedfs(lab, files):
+    original, reason = find_original(None)
+    if not original:
+        return skip("rules with SeaweedFS's gateway and shell", reason)
+    # The gateway must not pass the master's default on as if a client had chosen it.
+    lab.begin("ssd,hdd", "ssd,hdd", flags=["-defaultReplication=010"])
+    lab.set("*", "-replication=000")
+    tools = Tools(lab, original, files.random)
+    tools.start_filer()
+    gateway = tools.start("s3", f"-filer={LOOPBACK}:{tools.filer.port}", f"-ip.bind={LOOPBACK}", "-port={port}", "-port.iceberg=0",
+                          "-port.lance=0", "-localSocket={dir}/socket")
+    # A filer group is a prefix of its buckets' collections.
+    lab.set("group_bucket-*", "-replication=001", "-disk=ssd", "-quota=1MB")
+    lab.wait("the bucket", lambda: lab.request(gateway.port, "/bucket-a", "PUT").status == 200)
+    data = files.random.randbytes(1_200_000)
+    check(lab.request(gateway.port, "/bucket-a/first", "PUT", data).status == 200, "the first object was refused")
+    check(lab.disks("*bucket-a_*.dat") == ["ssd"] * 2, f"the bucket is on {lab.disks('*bucket-a_*.dat')}")
+    lab.wait("the full quota", lambda: lab.run("status", says="reached the quota"))
+    began = time.monotonic()
+    check(lab.request(gateway.port, "/bucket-a/second", "PUT", data).status >= 400, "an object passed the quota")
+    say(f"  the gateway refused an object after {time.monotonic() - began:.1f} s")
+
+    with tools.open_shell() as shell:
+        shell.stdin.write("lock\n")
+        shell.stdin.flush()
+        lab.wait("the lock", lambda: lab.run("status", says="admin lock"))
+        lab.set("group_bucket-*", *MOVE)
+        lab.wait("the obstacle", lambda: "holds the admin lock" in lab.obstacle("group_bucket-*"))
+        check(lab.disks("*bucket-a_*.dat") == ["ssd"] * 2, "a volume has moved under the shell's lock")
+        shell.communicate("unlock\n", timeout=60)
+    lab.wait("the moves", lambda: lab.disks("*bucket-a_*.dat") == ["hdd"] * 2)
+    lab.settle(0)
+    tools.shell("volume.list", says="Disk hdd")
+    check(lab.request(gateway.port, "/bucket-a/first").body == data, "the object has changed")
+    check(lab.request(gateway.port, "/bucket-a/first", "DELETE").status == 204, "the delete failed")
+    lab.wait("room in the quota", lambda: lab.request(gateway.port, "/bucket-a/second", "PUT", data).status == 200)
+
+
+def main():
+    scenarios = {scenario.__name__: scenario for scenario in (drain, full_disk, secure, backup, seaweedfs)}
+    parser = base_parser(__doc__.splitlines()[0])
+    parser.add_argument("--only", default=",".join(scenarios), help="scenarios, with commas")
+    options = parser.parse_args()
+    weed, seed, base = find_weed(options.weed), seeded(options.seed, "rules"), Path(Scratch(options, "rules").path).resolve()
+    failed = []
+    for name in options.only.split(","):
+        began = time.monotonic()
+        with contextlib.closing(Lab(weed, base / name, timeout=120)) as lab:
+            try:
+                scenarios[name](lab, Files(lab, random.Random(f"{seed} {name}")))
+                say(f"{name}: passed in {time.monotonic() - began:.0f} s")
+            except (Fault, OSError) as fault:
+                failed.append(name)
+                say(f"{name}: FAILED: {fault}\n" + "\n".join(f"--- {node.name}\n{node.log(4)}" for node in lab.nodes))
+    if failed:
+        fail(", ".join(failed))
+
+
+if __name__ == "__main__":
+    main()
