@@ -1,4 +1,7 @@
 # Prometheus alert rules. See docs/operations/monitoring.md.
+#
+# Only the leader exports the state of the cluster. Alerts on that state drop the labels that name the master, and bridge two minutes
+# without a value, so that an election neither resolves them nor restarts their delay.
 groups:
   - name: weed
     rules:
@@ -13,7 +16,7 @@ groups:
         for: 1m
         annotations:
           summary: There is no leader, so uploads fail
-          action: "Start the missing masters. `weed cluster status` names them."
+          action: "Start the missing masters. `weed status` names them."
       # A Pushgateway keeps a dead server's last values, so no other rule notices it.
       - alert: WeedPushesStopped
         expr: time() - push_time_seconds{job=~"master|volumeServer"} > 300
@@ -21,35 +24,39 @@ groups:
           summary: "{{ $labels.instance }} has pushed no metrics for 5 minutes"
           action: Restart it. If it was removed, delete its group from the Pushgateway.
       - alert: WeedVolumesUnavailable
-        expr: weed_volumes_unavailable > 0
+        expr: >-
+          (max without (instance, pod, node) (weed_volumes_unavailable)
+          or max without (instance, pod, node) (last_over_time(weed_volumes_unavailable[2m]))) > 0
         for: 2m
         annotations:
           summary: "{{ $value }} volumes have no current replica, so their files cannot be read"
-          action: "Start their servers. `weed cluster status` names them."
+          action: "Start their servers. `weed status` names them."
       - alert: WeedShardsLost
-        expr: weed_volumes_with_issue{issue="shardsLost"} > 0
+        expr: >-
+          (max without (instance, pod, node) (weed_volumes_with_issue{issue="shardsLost"})
+          or max without (instance, pod, node) (last_over_time(weed_volumes_with_issue{issue="shardsLost"}[2m]))) > 0
         for: 2m
         annotations:
           summary: "{{ $value }} erasure-coded volumes have too few shards, so some files cannot be read"
-          action: "Start the missing servers. `weed cluster status` names them."
+          action: "Start the missing servers. `weed status` names them."
       - alert: WeedShardsDamaged
-        expr: weed_volumes_with_issue{issue="shardDamaged"} > 0
+        expr: max without (instance, pod, node) (max_over_time(weed_volumes_with_issue{issue="shardDamaged"}[2m])) > 0
         for: 30m
         annotations:
           summary: "{{ $value }} volumes have damaged shards that were not rebuilt"
-          action: "`weed cluster status` names the disks, and says why the rebuild fails."
+          action: "`weed status` names the disks, and says why the rebuild fails."
       - alert: WeedUnhealthy
-        expr: weed_cluster_healthy == 0
+        expr: min without (instance, pod, node) (min_over_time(weed_cluster_healthy[2m])) == 0
         for: 30m
         annotations:
           summary: The cluster has had a problem for 30 minutes
-          action: "`weed cluster status` gives the problem and its remedy."
+          action: "`weed status` gives the problem and its remedy."
       - alert: WeedCopiesMissing
-        expr: weed_files_have_all_copies == 0
+        expr: min without (instance, pod, node) (min_over_time(weed_files_have_all_copies[2m])) == 0
         for: 20m
         annotations:
           summary: Volumes have been under-replicated or short of shards for 20 minutes
-          action: "`weed cluster status` lists them and says why repair is blocked."
+          action: "`weed status` lists them and says why repair is blocked."
       - alert: WeedDirectoryRefusesWrites
         expr: SeaweedFS_volumeServer_disk_error_status > 0
         annotations:
@@ -62,11 +69,21 @@ groups:
           summary: "{{ $labels.name }} on {{ $labels.instance }} will be full in three days"
           action: Add a server or a disk, or delete data.
       - alert: WeedNothingWritable
-        expr: sum by (collection, rp, disk, ttl) (SeaweedFS_master_volume_layout_writable) == 0
+        # Volumes that were moved or encoded by age are in settings that nobody uploads to.
+        expr: >-
+          min by (collection, rp, disk, ttl) (min_over_time(SeaweedFS_master_volume_layout_writable[2m])) == 0
+          and on () sum(increase(SeaweedFS_master_pick_for_write_error[10m])) > 0
         for: 15m
         annotations:
           summary: "Collection \"{{ $labels.collection }}\" has no writable volume"
-          action: "`weed cluster status` gives the reason for each volume."
+          action: "`weed status` gives the reason for each volume."
+      - alert: WeedQuotaNearlyFull
+        expr: >-
+          max without (instance, pod, node) (max_over_time(weed_collection_bytes[2m]) / max_over_time(weed_collection_quota_bytes[2m])) >= 0.9
+        for: 10m
+        annotations:
+          summary: "Collection \"{{ $labels.collection }}\" has used {{ $value | humanizePercentage }} of its quota"
+          action: "Delete files, or raise the quota with `weed collection set`."
       - alert: WeedRequestsFail
         expr: sum by (instance) (rate(SeaweedFS_volumeServer_request_total{code=~"5.."}[5m])) > 0.1
         for: 5m
@@ -84,7 +101,7 @@ groups:
         for: 15m
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} damaged files that were not repaired"
-          action: "`weed cluster status` names them. Restore them from a backup, and check the disk."
+          action: "`weed status` names them. Restore them from a backup, and check the disk."
       - alert: WeedScrubOverdue
         expr: weed_scrub_overdue_volumes > 0 or weed_scrub_overdue_shards > 0
         for: 6h
@@ -97,11 +114,13 @@ groups:
           summary: "{{ $labels.instance }} has had unreplicated writes for 10 minutes"
           action: Its log names the replica that rejects them.
       - alert: WeedClocksDiffer
-        expr: weed_clock_difference_seconds > 0
+        expr: >-
+          (max without (instance, pod, node) (weed_clock_difference_seconds)
+          or max without (instance, pod, node) (last_over_time(weed_clock_difference_seconds[2m]))) > 0
         for: 2m
         annotations:
-          summary: "A clock differs from that of the leader {{ $labels.instance }} by {{ $value }} s"
-          action: Run weed cluster status, which names the machine, and check its time service.
+          summary: "A clock differs from that of the leader by {{ $value }} s"
+          action: "`weed status` names the machine. Check its time service."
       - alert: WeedCertificateExpires
         expr: min by (instance) (weed_tls_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 10m
@@ -113,7 +132,7 @@ groups:
         for: 1d
         annotations:
           summary: "{{ $labels.instance }} still accepts plaintext"
-          action: "Finish the rollout: `weed cluster status` lists the plaintext peers."
+          action: "Finish the rollout: `weed status` lists the plaintext peers."
       - alert: WeedSecurityReloadFailed
         expr: weed_security_reload_failed == 1
         for: 5m

@@ -1,16 +1,17 @@
-# Scrapes masters and volume servers that were started with -metricsPort=9327.
-# Replace the hosts with yours. List a `weed server` in one job only, or sums count it twice.
+# Scrapes the three machines of docs/operations/install.md. Set `metricsPort = 9327` in /etc/weed/weed.toml on each.
 global:
   scrape_interval: 15s
 rule_files: [alerts.yml]
 scrape_configs:
-  - job_name: seaweedfs-master
+  # The alerts and the dashboard expect job names that start with "seaweedfs-". List each process once, or sums count it twice.
+  - job_name: seaweedfs-server
     static_configs:
-      - targets: [master1:9327, master2:9327, master3:9327]
-  - job_name: seaweedfs-volume
-    static_configs:
-      - targets: [volume1:9327, volume2:9327]
-  # Instead of the two jobs above, if the masters have -metrics.address. With both, sums count twice.
+      - targets: [10.0.0.1:9327, 10.0.0.2:9327, 10.0.0.3:9327]
+  # The backup's metrics come from the node exporter of its machine; see docs/operations/backup.md.
+  # - job_name: node
+  #   static_configs:
+  #     - targets: [10.0.0.1:9100]
+  # Instead of the first job, if the masters have -metrics.address.
   # - job_name: seaweedfs-push
   #   honor_labels: true
   #   static_configs:
