@@ -82,6 +82,7 @@ paths:
         "406":
           description: >-
             A parameter is invalid, no volume server is connected, or all are full. The message has the reason for each server.
+            If the collection has reached its quota, `cause` is `quota`.
           content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
         "500":
           description: The master cannot write its log.
@@ -125,6 +126,9 @@ paths:
           description: A parameter or the body is invalid, or the file is too large.
           content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
         "401": {$ref: "#/components/responses/NeedsAdmin"}
+        "406":
+          description: The collection has reached its quota, and `cause` is `quota`.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
         "500":
           description: No volume can take the file, or the volume server failed.
           content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
@@ -1018,6 +1022,64 @@ paths:
           content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
         "503": {$ref: "#/components/responses/Unavailable"}
 
+  /col/rules:
+    get:
+      operationId: listRules
+      tags: [volumes]
+      summary: List the rules of collections, with their use of quotas and the steps that are due
+      x-permission: {master: admin}
+      parameters:
+        - name: collection
+          in: query
+          description: Only the rule with this name or pattern, or else the one that applies to this collection.
+          schema: {type: string}
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The rules, sorted by name.
+          content:
+            application/json:
+              schema: {type: object, required: [rules], properties: {rules: {type: array, items: {$ref: "#/components/schemas/Rule"}}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/NeedsAdmin"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+
+  /col/rule:
+    post:
+      operationId: changeRule
+      tags: [volumes]
+      summary: Change the rule of a collection
+      description: Only the named fields change, and the value `none` removes one. Unknown parameters are refused.
+      x-permission: {master: admin}
+      parameters:
+        - name: collection
+          in: query
+          required: true
+          description: The collection, which is empty for the default one, or a prefix followed by `*`.
+          schema: {type: string}
+        - {name: replication, in: query, description: "The default replication, such as `001`.", schema: {type: string}}
+        - {name: ttl, in: query, description: "The default TTL, such as `30d`. Refused for patterns and the default collection.", schema: {type: string}}
+        - {name: disk, in: query, description: The default disk type., schema: {type: string}}
+        - {name: quota, in: query, description: "The size at which assigns are refused, such as `2TB` or `500GiB`.", schema: {type: string}}
+        - {name: moveAfter, in: query, description: "The age at which volumes move, such as `7d`.", schema: {type: string}}
+        - {name: moveTo, in: query, description: The disk type to which they move., schema: {type: string}}
+        - {name: encodeAfter, in: query, description: "The age at which volumes are erasure-coded, or `never`.", schema: {type: string}}
+        - {name: shards, in: query, description: "The data and parity shards, such as `4+2`.", schema: {type: string}}
+        - {name: clear, in: query, description: Whether to remove all fields that are not named., schema: {type: boolean}}
+        - {name: force, in: query, description: Whether to accept a replication or disk type that lacks servers., schema: {type: boolean}}
+        - {name: dryRun, in: query, description: Whether only to report the result., schema: {type: boolean}}
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The rule afterwards, which has no fields if it was removed.
+          content:
+            application/json:
+              schema: {type: object, required: [rule], properties: {rule: {$ref: "#/components/schemas/Rule"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/NeedsAdmin"}
+        "406": {$ref: "#/components/responses/Refused"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+
   /vol/job:
     post:
       operationId: startJob
@@ -1454,14 +1516,14 @@ components:
     replication:
       name: replication
       in: query
-      description: The replication setting. The default is the master's `-defaultReplication`.
+      description: The replication setting. The default comes from the collection's rule, or else from the master's `-defaultReplication`.
       schema: {$ref: "#/components/schemas/Replication"}
     ttl:
       name: ttl
       in: query
-      description: The time to live. A file's must not exceed that of its volume, which the assign selects.
+      description: The time to live. A file's must not exceed that of its volume, which the assign selects. There, `0` overrides the collection's rule.
       schema: {$ref: "#/components/schemas/TimeToLive"}
-    disk: {name: disk, in: query, description: "The disk type, in any case. The default is `hdd`.", schema: {type: string}}
+    disk: {name: disk, in: query, description: "The disk type, in any case. The default comes from the collection's rule, or else is `hdd`.", schema: {type: string}}
     dataCenter: {name: dataCenter, in: query, description: The data center of one replica., schema: {type: string}}
     rack: {name: rack, in: query, description: The rack of one replica., schema: {type: string}}
     dataNode: {name: dataNode, in: query, description: "The volume server of one replica, as host:port.", schema: {type: string}}
@@ -1859,7 +1921,7 @@ components:
 
     Cause:
       type: string
-      enum: [busy, refused, notFound, invalid, overloaded, failed, unreachable, stale, cancelled]
+      enum: [busy, refused, notFound, invalid, overloaded, failed, unreachable, stale, cancelled, quota]
       description: Why a request was refused or a job has failed. After `refused`, another attempt does not help.
 
     Error:
@@ -2668,6 +2730,34 @@ components:
         maxVolumeId: {$ref: "#/components/schemas/VolumeId"}
         maxFileKey: {type: integer, format: int64}
 
+    Rule:
+      type: object
+      required: [collection]
+      properties:
+        collection: {type: string, description: "The collection, or a prefix followed by `*`."}
+        replication: {$ref: "#/components/schemas/Replication"}
+        ttl: {type: string}
+        disk: {type: string}
+        quotaBytes: {type: integer, format: int64}
+        moveAfterSeconds: {type: integer, format: int64}
+        moveTo: {type: string}
+        encodeAfterSeconds: {type: integer, format: int64}
+        neverEncode: {type: boolean, description: Present if the collection is exempt from automatic encoding.}
+        shards: {type: string}
+        collections:
+          type: array
+          description: The collections with volumes to which the rule applies. Absent from the file of a backup.
+          items:
+            type: object
+            required: [name, bytes, overQuota, dueVolumes, dueBytes]
+            properties:
+              name: {type: string}
+              bytes: {type: integer, format: int64, description: The live bytes that count towards the quota.}
+              overQuota: {type: boolean}
+              dueVolumes: {type: integer, description: The volumes that are old enough for a step.}
+              dueBytes: {type: integer, format: int64, description: The size of one replica of each.}
+              obstacle: {type: string, description: Why one of those volumes cannot take its step.}
+
     ForgottenServer:
       type: object
       required: [node]
@@ -2735,7 +2825,7 @@ components:
         kind:
           type: string
           enum:
-            [record, reconfigure, notify, create, repair, rejoin, join, move, drain, balance, placement, replication, prepare,
+            [record, reconfigure, notify, create, repair, rejoin, join, move, drain, balance, placement, migrate, replication, prepare,
              heal, audit, compare, merge, accept, forget, cleanup, remove, delete, expire, vacuum, encode, decode, convert, rebuild,
              rebase, retire, verify]
         volume: {$ref: "#/components/schemas/VolumeId"}
