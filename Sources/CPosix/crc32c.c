@@ -73,13 +73,19 @@ static inline uint32_t advance(uint32_t c) {
 #define STEP4(c, word) _mm_crc32_u32(c, word)
 #define STEP1(c, byte) _mm_crc32_u8(c, byte)
 static int has_hardware(void) { return __builtin_cpu_supports("sse4.2"); }
-#elif defined(__aarch64__) && defined(__ARM_FEATURE_CRC32)
+#elif defined(__aarch64__)
+// The instructions are optional in ARMv8.0, so compilers do not assume them, and the kernel tells whether they exist.
 #include <arm_acle.h>
-#define HARDWARE
+#include <sys/auxv.h>
+#if defined(__clang__)
+#define HARDWARE __attribute__((target("crc")))
+#else
+#define HARDWARE __attribute__((target("+crc")))
+#endif
 #define STEP8(c, word) __crc32cd(c, word)
 #define STEP4(c, word) __crc32cw(c, word)
 #define STEP1(c, byte) __crc32cb(c, byte)
-static int has_hardware(void) { return 1; }
+static int has_hardware(void) { return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0; }
 #else
 #define HARDWARE
 #define STEP8(c, word) 0
