@@ -266,7 +266,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
             let shards = connection.shards.values.joined().filter { $0.diskID == room.fileSystem }
                 .map(\.size)
             return DiskRoom(
-                directory.id, room, freeSlots: 24 - replicas.count,
+                directory.id, room,
+                freeSlots: (connection.machine.slotLimits[diskType] ?? 24) - replicas.count,
                 usedBytes: (replicas + shards).reduce(0, +))
         }
     }

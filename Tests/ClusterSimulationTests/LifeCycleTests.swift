@@ -77,6 +77,32 @@ import Testing
         }
     }
 
+    @Test func volumesThatCompeteForOneSlotAreNotLeftHalfMoved() {
+        World.play(disks: [[Self.both, Self.both]]) { world in
+            let ids = try (0..<3).map { _ in try world.makeVolume(1, on: [0, 1]) }
+            world.machines[1].slotLimits[""] = 1
+            try world.run(for: 3 * second)
+            try world.setRule([.moveAfter: "1s", .moveTo: "hdd"])
+            try world.run(for: 40 * second)
+            let types = ids.map { world.diskTypes(of: $0).joined(separator: "+") }.sorted()
+            try world.expect(types == ["+", "ssd+ssd", "ssd+ssd"], "one whole move, not \(types)")
+            let obstacles = ids.compactMap { world.rules?.report(of: $0).obstacle }
+            try world.expect(
+                obstacles.count { $0.contains("no free slot") } == 2, "slots, not \(obstacles)")
+        }
+    }
+
+    @Test func aDrainDoesNotBeginAMoveThatCannotEnd() {
+        World.play(disks: [[Self.ssd, Self.ssd, Self.both]], seeds: 1...1) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.setRule([.moveAfter: "1s", .moveTo: "hdd"])
+            try world.run(for: 3 * second)
+            world.drain([world.machines[0]])
+            try world.waitForOrder(id, on: [1, 2])
+            try world.expect(world.diskTypes(of: id) == ["ssd", "ssd"], "both members on an SSD")
+        }
+    }
+
     @Test func anOverwriteDoesNotStopAMoveThatHasBegun() {
         World.play(disks: [[Self.both, Self.both]], seeds: 1...1) { world in
             let id = try world.makeVolume(1, on: [0, 1])

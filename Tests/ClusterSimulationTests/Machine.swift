@@ -61,6 +61,8 @@ final class Machine: @unchecked Sendable {
     private(set) var directories: [Directory]
     /// Which of them each volume was last put into.
     private var slots: [VolumeID: Int] = [:]
+    /// The number of volumes that the leader may put into a directory, by disk type.
+    var slotLimits: [String: Int] = [:]
     private(set) var server: Server?
     private(set) var hasPower = true
     var endedAt: Ticks = 0

@@ -101,6 +101,23 @@ import Testing
         #expect(try key("", "0", "hdd") == "{collection:a replication:001 ttl: disk:hdd}")
     }
 
+    @Test func aReplicationMustFitTheDiskTypeThatUploadsGet() async throws {
+        try await withMasters { masters in
+            let servers = ["a:1": "", "b:1": "ssd", "c:1": "ssd"].map {
+                FakeServer($0, slots: [$1: 8])
+            }
+            for server in servers { try await masters.cores[0].report(server.report, from: server) }
+            for (fields, status) in [
+                ("replication=001", 406), ("replication=001&disk=ssd", 200), ("disk=none", 406),
+                ("clear=true", 200),
+            ] {
+                let reply = try await http(
+                    masters.ports[0], "POST", "/col/rule?collection=c&\(fields)")
+                #expect(reply.status == status, "\(fields): \(reply.body)")
+            }
+        }
+    }
+
     @Test func theQuotaCountsLiveBytesOnceAndFollowsDeletesAndOutages() async throws {
         try await withMasters { masters in
             let (core, port) = (masters.cores[0], masters.ports[1])

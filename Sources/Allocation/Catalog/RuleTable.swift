@@ -4,10 +4,15 @@ package import Model
 package struct RuleTable: Sendable, Hashable {
     /// The maximum number of rules, and of patterns among them.
     package static let limit = 10_000, patternLimit = 100
+    /// The limits, for messages.
+    package static let limits =
+        "there can be \(limit) rules, \(patternLimit) of them with a pattern"
 
     private var named: [ExactName: CollectionRule] = [:]
     /// The rules with a pattern, the longest first.
     private var patterns: [CollectionRule] = []
+
+    package init() {}
 
     package var isEmpty: Bool { named.isEmpty && patterns.isEmpty }
     package var count: Int { named.count + patterns.count }

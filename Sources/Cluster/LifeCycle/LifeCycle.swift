@@ -67,7 +67,8 @@ struct LifeCycle<Map: ClusterMap> {
         else { return nil }
         guard step == .encodeFullVolume else {
             var job = try? plan(step)
-            job?.followsRule = true
+            // A move that has begun does not yield, because its reservations end soon after a job.
+            job?.followsRule = !isHalfMoved
             return job
         }
         do throws(Obstacle) {
@@ -79,6 +80,9 @@ struct LifeCycle<Map: ClusterMap> {
             return Job(.encode, set, [.plan(.encoding(planner.usualRatio(of: set)))])
         }
     }
+
+    /// Returns whether every member has a place on the disk type.
+    func canMove(to type: String) -> Bool { (try? plan(.move(to: type))) != nil }
 
     /// Returns why a due step does not happen, or `nil` if it is under way or only queued.
     func obstacle(to step: DueStep) -> String? {

@@ -5,6 +5,7 @@ internal import ReplicaControl
 /// Plans to move a volume's members to another disk type, one at a time.
 ///
 /// No member moves unless there is a place for each, and none leaves the volume's data centers.
+/// Each job reserves the places of the later ones, so that other volumes cannot take them meanwhile.
 struct MigrationPlanner<Map: ClusterMap> {
     let planner: Planner<Map>
     /// The volume, with the new disk type as its ``ReplicaSet/diskType``.
@@ -20,7 +21,7 @@ struct MigrationPlanner<Map: ClusterMap> {
     /// Prefers the other disks of a member's own server, which take no network and keep its place.
     private func nextMove(avoidingDisksOf avoided: ServerKey?) throws(Obstacle) -> Job {
         var (staying, leaving) = ([ObservedReplica](), [ObservedReplica]())
-        var local: Job?
+        var local: [Job] = []
         for member in set.members {
             if member.diskType == set.diskType {
                 staying.append(member)
@@ -28,32 +29,49 @@ struct MigrationPlanner<Map: ClusterMap> {
                 let job = planner.moveWithinServer(.migrate, member, of: set)
             {
                 staying.append(member)
-                local = local ?? job
+                local.append(job)
             } else {
                 leaving.append(member)
             }
         }
-        if let local, leaving.isEmpty { return local }
-        let target = try target(for: leaving, beside: staying)
-        return planner.move(.migrate, set.replaced(by: target, among: leaving), of: set, to: target)
+        var targets: [ConnectedServer] = []
+        for _ in leaving {
+            targets.append(try target(for: leaving, beside: staying, planned: targets))
+        }
+        let remote = targets.map {
+            planner.move(.migrate, set.replaced(by: $0, among: leaving), of: set, to: $0)
+        }
+        var job = (remote + local)[0]
+        job.claims = (remote + local).flatMap(\.claims).map { $0.reserving(for: set.id) }
+        return job
     }
 
-    private func target(for leaving: [ObservedReplica], beside staying: [ObservedReplica])
-        throws(Obstacle) -> ConnectedServer
-    {
+    private func target(
+        for leaving: [ObservedReplica], beside staying: [ObservedReplica],
+        planned: [ConnectedServer]
+    ) throws(Obstacle) -> ConnectedServer {
         do {
             return try planner.target(
                 for: set, staying: staying, near: leaving[0].server.location.dataCenter,
                 mustComplete: true, level: .directives,
-                within: set.members.map(\.server.location.dataCenter))
+                within: set.members.map(\.server.location.dataCenter), planned: planned)
         } catch {
-            let own = leaving.filter { $0.server.diskTypes.contains(set.diskType) }.compactMap {
-                planner.room(on: $0.server, for: set).shortage(of: $0.movedSize, needsSlot: true)
-            }
+            let reasons = [error.description] + leaving.compactMap(whyNotWithinServer)
             throw Obstacle(
                 error.kind,
-                (["it cannot move to \(DiskTypeName.shown(set.diskType)): \(error)"] + own).joined(
-                    separator: "; "))
+                "it cannot move to \(DiskTypeName.shown(set.diskType)): "
+                    + reasons.joined(separator: "; "))
         }
+    }
+
+    /// Returns why a member cannot use the disks of the new type that its own server has.
+    private func whyNotWithinServer(_ member: ObservedReplica) -> String? {
+        let server = member.server
+        guard server.diskTypes.contains(set.diskType) else { return nil }
+        guard member.supports(.directories) else {
+            return "\(server.url) runs a release that cannot move between its disks: upgrade it"
+        }
+        guard !planner.map.isDrained(server) else { return "\(server.url) is being drained" }
+        return planner.room(on: server, for: set).shortage(of: member.movedSize, needsSlot: true)
     }
 }

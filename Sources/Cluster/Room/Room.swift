@@ -7,7 +7,7 @@ package struct DiskRoom: Sendable, Hashable {
     /// The directory, or `nil` for all directories of a server that reports only their sum.
     package let directory: DirectoryID?
     package var space: DirectoryRoom
-    package let freeSlots: Int
+    package fileprivate(set) var freeSlots: Int
     /// The total size of the directory's replicas and shards.
     package let usedBytes: UInt64
 
@@ -24,7 +24,8 @@ struct Room {
     let server: ConnectedServer
     private(set) var disks: [DiskRoom]
 
-    init(of server: ConnectedServer, diskType: String, _ planner: Planner<some ClusterMap>) {
+    init(of server: ConnectedServer, for set: ReplicaSet, _ planner: Planner<some ClusterMap>) {
+        let diskType = set.diskType
         (self.server, disks) = (server, planner.map.disks(of: server.key, diskType: diskType))
         for (index, disk) in disks.enumerated() {
             // The server learns of a drain only with the next response to a heartbeat.
@@ -32,7 +33,7 @@ struct Room {
             disks[index].space.isOpen = false
         }
         for claim in planner.scheduler.claims.on(server.key, now: planner.conditions.now)
-        where claim.diskType == diskType {
+        where claim.diskType == diskType && claim.reservedFor != set.id {
             // A measurement may or may not include a claim, and the job may free as much again.
             if planner.awaitsOtherJobs { giveBack(claim) } else { take(claim) }
         }
@@ -40,8 +41,13 @@ struct Room {
 
     /// Deducts a claim; one without a directory goes where there is most room.
     mutating func take(_ claim: RoomClaim) {
-        let system = (claim.directory.flatMap(disk) ?? roomiest(needsSlot: false))?.space.fileSystem
-        for index in disks.indices where disks[index].space.fileSystem == system {
+        let takesSlot = claim.reservedFor != nil
+        let target = claim.directory.flatMap(disk) ?? roomiest(needsSlot: takesSlot)
+        for index in disks.indices
+        where disks[index].space.fileSystem == target?.space.fileSystem {
+            if takesSlot, disks[index].directory == target?.directory {
+                disks[index].freeSlots -= 1
+            }
             disks[index].space.usableBytes -= min(claim.bytes, disks[index].space.usableBytes)
             disks[index].space.freeBytes -= min(claim.bytes, disks[index].space.freeBytes)
         }
@@ -79,6 +85,9 @@ struct Room {
     func shortage(of bytes: UInt64, needsSlot: Bool) -> String? {
         let found = roomiest(needsSlot: needsSlot)?.space.usableBytes ?? 0
         guard found < max(1, bytes) else { return nil }
+        if needsSlot, shortage(of: bytes, needsSlot: false) == nil {
+            return "\(server.url) has no free slot on a disk with enough space: raise its -max"
+        }
         return "\(server.url) has too little free space: \(Quantity.size(bytes)) needed, "
             + "\(Quantity.size(found)) found above its -minFreeSpace"
     }
@@ -86,7 +95,7 @@ struct Room {
 
 extension Planner {
     func room(on server: ConnectedServer, for set: ReplicaSet) -> Room {
-        Room(of: server, diskType: set.diskType, self)
+        Room(of: server, for: set, self)
     }
 
     /// A planner that counts on the room which other jobs may leave when they have ended.

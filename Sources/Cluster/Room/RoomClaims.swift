@@ -8,6 +8,8 @@ struct RoomClaim: Sendable {
     /// The directory, or `nil` if the server chooses it.
     let directory: DirectoryID?
     let bytes: UInt64
+    /// The volume for whose next jobs the space and a slot are kept, and which may therefore use them.
+    private(set) var reservedFor: VolumeID?
 
     init(
         _ bytes: UInt64, on server: ServerKey, in directory: DirectoryID? = nil, for set: ReplicaSet
@@ -15,6 +17,13 @@ struct RoomClaim: Sendable {
         (self.server, diskType, self.directory, self.bytes) = (
             server, set.diskType, directory, bytes
         )
+    }
+
+    /// Returns the claim as a reservation for a volume that moves in several jobs.
+    func reserving(for volume: VolumeID) -> RoomClaim {
+        var claim = self
+        claim.reservedFor = volume
+        return claim
     }
 }
 

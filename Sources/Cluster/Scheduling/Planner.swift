@@ -94,21 +94,26 @@ final class Planner<Map: ClusterMap> {
         try onAnyDiskType(of: set, usually: set.row.diskType, repairOnOneDiskType)
     }
 
-    /// Plans for the disk type to which the volume is due to move, or else for any that it is on.
+    /// Plans for the disk type to which the volume can move now, or else for any that it may be on.
     ///
     /// Neither a move that cannot happen nor one that is half done may block a repair or a drain.
     private func onAnyDiskType(
         of set: ReplicaSet, usually usual: String, _ plan: (ReplicaSet) throws(Obstacle) -> Job
     ) throws(Obstacle) -> Job {
-        if case .move(let due) = LifeCycle(planner: self, set: set).dueStep, due != usual,
-            let job = try? plan(set.targeting(due))
-        {
-            return job
+        let lifeCycle = LifeCycle(planner: self, set: set)
+        var others = Set(set.members.map(\.diskType))
+        if case .move(let due) = lifeCycle.dueStep, due != usual {
+            if lifeCycle.isHalfMoved || lifeCycle.canMove(to: due),
+                let job = try? plan(set.targeting(due))
+            {
+                return job
+            }
+            others.insert(due)
         }
         do {
             return try plan(set.targeting(usual))
         } catch {
-            for type in Set(set.members.map(\.diskType)).subtracting([usual]).sorted() {
+            for type in others.subtracting([usual]).sorted() {
                 if let job = try? plan(set.targeting(type)) { return job }
             }
             throw error
@@ -438,16 +443,19 @@ final class Planner<Map: ClusterMap> {
     ///
     /// With `mustComplete`, this throws unless all other missing replicas could be placed too. Only
     /// servers that support `level` are eligible, and only those in `centers` if that is given.
+    /// The servers in `planned` are going to get a replica too.
     func target(
         for set: ReplicaSet, staying: [ObservedReplica], near center: String, mustComplete: Bool,
-        level: ProtocolLevel, toward relocation: Relocation? = nil, within centers: [String]? = nil
+        level: ProtocolLevel, toward relocation: Relocation? = nil, within centers: [String]? = nil,
+        planned: [ConnectedServer] = []
     ) throws(Obstacle) -> ConnectedServer {
         let replication = set.row.replication
-        let places = staying.map(\.server.location)
+        let places = staying.map(\.server.location) + planned.map(\.location)
         let fit = replication.fit(places)
-        let pool = map.connectedServers.filter {
-            whyIneligible($0, for: set) == nil && $0.supports(level)
-                && centers?.contains($0.location.dataCenter) != false
+        let pool = map.connectedServers.filter { server in
+            whyIneligible(server, for: set) == nil && server.supports(level)
+                && centers?.contains(server.location.dataCenter) != false
+                && !planned.contains { $0.key == server.key }
         }
         let wanted = pool.filter {
             relocation?.wants($0.location, beside: places)
@@ -473,10 +481,12 @@ final class Planner<Map: ClusterMap> {
         else {
             let reasons = map.connectedServers.filter { server in
                 !set.members.contains { $0.server.key == server.key }
-            }.map { server in
-                whyIneligible(server, for: set)
-                    ?? (server.supports(level)
-                        ? Planner.misplaced(server) : Planner.cannotMove(server))
+            }.map { server -> String in
+                if let reason = whyIneligible(server, for: set) { return reason }
+                guard server.supports(level) else { return Planner.cannotMove(server) }
+                return wanted.contains { $0.key == server.key }
+                    ? "\(server.url) could take one replica, but the others would have no place"
+                    : Planner.misplaced(server)
             }
             throw Obstacle(
                 conditions.isWarmingUp ? .busy : .refused,

@@ -1,3 +1,4 @@
+internal import Allocation
 internal import FoundationEssentials
 package import Model
 package import Platform
@@ -26,6 +27,15 @@ extension AdminSession {
                 ? try await lackOfRules() : ClientFailure("\(leader.http): \(response.failure)")
         }
         throw ClientFailure(response.errorMessage)
+    }
+
+    /// Throws if the stored rules and `added` would together exceed the limits.
+    package func requireRoom(for added: [CollectionRule]) async throws(ClientFailure) {
+        var table = RuleTable()
+        for rule in (try await rules() ?? []).map(\.rule) + added
+        where table.replace(table[rule.name.text], with: rule) != .applied {
+            throw ClientFailure("\(RuleTable.limits), so nothing was changed")
+        }
     }
 
     /// Returns the reason why the leader does not serve the routes of rules.

@@ -36,10 +36,7 @@ struct RuleRoutes {
             if !isForced { try requireServers(for: new, changing: old, view.topology) }
             if old != new { try requireFormat(view.topology) }
             guard rules.replace(old, with: new) == .applied else {
-                throw Refusal(
-                    406,
-                    "there can be \(RuleTable.limit) rules, \(RuleTable.patternLimit) of them with a "
-                        + "pattern: remove one first", cause: .refused)
+                throw Refusal(406, "\(RuleTable.limits): remove one first", cause: .refused)
             }
             if old != new, !isDryRun, try await !commit(new, replacing: old) { continue }
             return RuleSurvey(view, rules, where: new.matches).reports(of: [new])[0]
@@ -84,12 +81,14 @@ struct RuleRoutes {
     )
         throws(Refusal)
     {
+        let replication = rule.replication ?? core.configuration.defaultReplication
+        func servers(with diskType: String) -> [ConnectedServer] {
+            topology.connectedServers.filter { $0.diskTypes.contains(diskType) }
+        }
         func require(_ diskType: String?, for field: CollectionRule.Field) throws(Refusal) {
-            guard rule[field] != old[field], let value = rule[field] else { return }
-            let servers = topology.connectedServers.filter {
-                diskType.map($0.diskTypes.contains) ?? true
-            }
-            let replication = rule.replication ?? core.configuration.defaultReplication
+            guard rule[field] != old[field] else { return }
+            let value = rule[field] ?? "none"
+            let servers = diskType.map(servers) ?? topology.connectedServers
             guard replication.fit(servers.map(\.location)) < replication.copies else { return }
             let disks = diskType.map { " with a disk of type \(DiskTypeName.shown($0))" } ?? ""
             let reason =
@@ -101,9 +100,11 @@ struct RuleRoutes {
                 406, "\(field.rawValue)=\(value): \(reason); add servers, or use force",
                 cause: .refused)
         }
-        try require(rule.diskType, for: .disk)
-        try require(rule.diskType, for: .replication)
-        try require(rule.moveTo, for: .moveTo)
+        // Uploads that name no disk type go to hdd. In a cluster without one, they all name theirs.
+        let usual = rule.diskType ?? (servers(with: "").isEmpty ? nil : "")
+        if rule.diskType != nil || rule.replication != nil { try require(usual, for: .disk) }
+        if rule.replication != nil { try require(usual, for: .replication) }
+        if rule.moveTo != nil { try require(rule.moveTo, for: .moveTo) }
     }
 
     /// Throws unless every master can read a rule; a dry run has to notice that too.

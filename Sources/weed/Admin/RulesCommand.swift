@@ -36,7 +36,9 @@ struct RulesCommand: Runnable {
     static func text(_ reports: [RuleReport]) -> String {
         let lines = reports.flatMap { report in
             let rule = report.rule
-            return ["\(rule.name.text.shellWord): \(rule.isEmpty ? "no rule" : rule.flags)"]
+            return [
+                "\(rule.name.text.shellWord): \(rule.isEmpty ? "no rule of its own" : rule.flags)"
+            ]
                 + (report.collections ?? []).flatMap { self.lines(of: $0, rule) }
         }
         return lines.isEmpty ? "no rules" : lines.map(Terminal.line).joined(separator: "\n")

@@ -79,7 +79,11 @@ struct SetRuleCommand: Previewable {
         guard let file else {
             return [Change(name: name ?? "", fields: fields, isCleared: isCleared)]
         }
-        return try RuleFile.read(file, on: PosixDisk()).map { rule in
+        let rules = try RuleFile.read(file, on: PosixDisk())
+        try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+            try await cluster.requireRoom(for: rules)
+        }
+        return rules.map { rule in
             let fields = CollectionRule.Field.allCases.compactMap { field in
                 rule[field].map { (field, $0) }
             }
