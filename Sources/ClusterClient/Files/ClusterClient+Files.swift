@@ -161,7 +161,9 @@ extension ClusterClient {
         guard let reply = response.decoded(Reply.self) else {
             throw response.undecodable(what, from: master)
         }
-        let urls = (reply.locations ?? []).compactMap(\.url)
+        let urls = (reply.locations ?? []).compactMap {
+            usesPublicURL ? $0.publicUrl ?? $0.url : $0.url
+        }
         guard response.status == 200, !urls.isEmpty else {
             throw .refused(
                 what: what, address: master, status: response.status, text: response.errorMessage)

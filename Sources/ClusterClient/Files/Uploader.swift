@@ -9,8 +9,6 @@ package struct Uploader: Sendable {
     package let uploadOptions: UploadOptions
     /// The chunk size in bytes, above which a file is split; `nil` disables splitting.
     let chunkBytes: UInt64?
-    /// Whether to upload to the volume servers' public URLs.
-    package let usesPublicURL: Bool
     /// Counts the bytes that are stored.
     package let progress: any ProgressMeter
 
@@ -21,11 +19,10 @@ package struct Uploader: Sendable {
 
     package init(
         cluster: ClusterClient, uploadOptions: UploadOptions, chunkBytes: UInt64?,
-        usesPublicURL: Bool,
         progress: any ProgressMeter
     ) {
         (self.cluster, self.uploadOptions, self.chunkBytes) = (cluster, uploadOptions, chunkBytes)
-        (self.usesPublicURL, self.progress) = (usesPublicURL, progress)
+        self.progress = progress
     }
 
     /// Stores a file or pipe from the command line, under the assigned id if possible.
@@ -70,7 +67,7 @@ package struct Uploader: Sendable {
     }
 
     private func address(_ assignment: Assignment) -> String {
-        usesPublicURL ? assignment.publicURL : assignment.url
+        cluster.usesPublicURL ? assignment.publicURL : assignment.url
     }
 
     // MARK: Single uploads

@@ -12,6 +12,8 @@ package struct ClusterClient: Sendable {
     let isVerbose: Bool
     /// Receives notices, for example about long waits; `nil` discards them.
     let console: (any Console)?
+    /// Whether files are sent to and fetched from the volume servers' public URLs.
+    var usesPublicURL = false
     private let http: HTTPClient
     private let loops: Loops
 
@@ -31,7 +33,7 @@ package struct ClusterClient: Sendable {
     /// `responseLimit` limits the size of buffered responses, but not of downloads.
     package static func with<Value: Sendable>(
         masters: MasterList, console: (any Console)? = nil, isVerbose: Bool = false,
-        responseLimit: Int = responseLimit,
+        usesPublicURL: Bool = false, responseLimit: Int = responseLimit,
         _ body: @escaping @Sendable (ClusterClient) async throws(ClientFailure) -> Value
     ) throws(ClientFailure) -> Value {
         var limits = HTTPClient.Limits()
@@ -41,8 +43,8 @@ package struct ClusterClient: Sendable {
         let http = HTTPClient(loops: loops, limits: limits)
         defer { http.shutdown() }
         let client = ClusterClient(
-            list: masters, isVerbose: isVerbose, console: console, http: http,
-            loops: loops)
+            list: masters, isVerbose: isVerbose, console: console,
+            usesPublicURL: usesPublicURL, http: http, loops: loops)
         return try Work.run { () async throws(ClientFailure) in try await body(client) }
     }
 

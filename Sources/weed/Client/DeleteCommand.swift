@@ -16,13 +16,14 @@ struct DeleteCommand: Previewable {
             """, DryRun.option(DeleteCommand.init))
 
     let master: MasterList
-    let isVerbose: Bool
+    let isVerbose, usesPublicURL: Bool
     let format: OutputFormat
     let fids: [String]
 
     init(_ flags: FlagReader) {
         master = MasterList(flags, isDestructive: true)
         isVerbose = flags.isOn("debug", "Log every request to standard error.")
+        usesPublicURL = flags.usesPublicURL
         format = OutputFormat(flags, default: .json)
         fids = flags.arguments("fids", isRequired: true, "File ids.")
     }
@@ -64,7 +65,9 @@ struct DeleteCommand: Previewable {
 
     func preview(_ preview: Preview) throws {
         let obstacles = obstacles()
-        try ClusterClient.with(masters: master, console: .terminal, isVerbose: isVerbose) {
+        try ClusterClient.with(
+            masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
+        ) {
             client async throws(CommandFailure) in
             for fid in fids {
                 await preview.ask(fid) {
@@ -83,7 +86,7 @@ struct DeleteCommand: Previewable {
         let bar = ProgressBar("delete", total: UInt64(fids.count), unit: .items("files"))
         defer { bar.finish() }
         let outcomes = try ClusterClient.with(
-            masters: master, console: .terminal, isVerbose: isVerbose
+            masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
         ) {
             client async throws(CommandFailure) in
             var outcomes: [Outcome] = []

@@ -16,7 +16,7 @@ struct DownloadCommand: Previewable {
 
     let master: MasterList
     let dir: String
-    let isVerbose: Bool
+    let isVerbose, usesPublicURL: Bool
     let format: OutputFormat
     let fids: [String]
 
@@ -26,6 +26,7 @@ struct DownloadCommand: Previewable {
             $0.path("dir", default: ".", "Destination directory; created if it is missing.")
         }
         isVerbose = flags.isOn("debug", "Log every request to standard error.")
+        usesPublicURL = flags.usesPublicURL
         format = OutputFormat(flags)
         fids = flags.arguments("fids", isRequired: true, "File ids.")
     }
@@ -39,7 +40,9 @@ struct DownloadCommand: Previewable {
 
     func preview(_ preview: Preview) throws {
         try OutputPath.checkWritable(directory: dir)
-        try ClusterClient.with(masters: master, console: .terminal, isVerbose: isVerbose) {
+        try ClusterClient.with(
+            masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
+        ) {
             client async throws(CommandFailure) in
             let downloader = Downloader(
                 cluster: client, directory: dir.isEmpty ? "." : dir, progress: nil)
@@ -69,7 +72,7 @@ struct DownloadCommand: Previewable {
             : ProgressBar("download", total: UInt64(fids.count), unit: .items("files"))
         defer { bar.finish() }
         let outcomes = try ClusterClient.with(
-            masters: master, console: .terminal, isVerbose: isVerbose
+            masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
         ) {
             client async throws(CommandFailure) in
             let downloader = Downloader(

@@ -18,7 +18,7 @@ struct UndeleteCommand: Runnable {
 
     let master: MasterList
     let isDryRun: Bool
-    let isVerbose: Bool
+    let isVerbose, usesPublicURL: Bool
     let format: OutputFormat
     let fids: [String]
 
@@ -26,6 +26,7 @@ struct UndeleteCommand: Runnable {
         master = MasterList(flags)
         isDryRun = DryRun.isRequested(flags)
         isVerbose = flags.isOn("debug", "Log every request to standard error.")
+        usesPublicURL = flags.usesPublicURL
         format = OutputFormat(flags, default: .json)
         fids = flags.arguments("fids", isRequired: true, "File ids.")
     }
@@ -39,7 +40,7 @@ struct UndeleteCommand: Runnable {
     func run() throws {
         let (fids, isDryRun) = (fids, isDryRun)
         let results = try ClusterClient.with(
-            masters: master, console: .terminal, isVerbose: isVerbose
+            masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
         ) {
             client async throws(CommandFailure) in
             var results: [Result<Reply, ClusterError>] = []

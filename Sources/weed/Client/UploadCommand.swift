@@ -51,8 +51,7 @@ struct UploadCommand: Previewable {
             dataCenter: flags.value("dataCenter", default: "", "The data center to store in."),
             disk: flags.value(
                 "disk", default: "", "The disk type to store on: hdd, ssd or a tag."))
-        usesPublicURL = flags.isOn(
-            "usePublicUrl", "Upload to the volume servers' public URLs.")
+        usesPublicURL = flags.usesPublicURL
         isVerbose = flags.isOn("debug", "Log every request to standard error.")
         name = flags.local {
             $0.optional("name", "The name to store a single file or pipe under. Default: its own.")
@@ -110,13 +109,13 @@ struct UploadCommand: Previewable {
         let (command, progress) = (self, ProgressBar("upload"))
         defer { progress.finish() }
         let failed = try ClusterClient.with(
-            masters: master, console: .terminal, isVerbose: isVerbose
+            masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
         ) {
             client async throws(CommandFailure) in
             let uploader = Uploader(
                 cluster: client, uploadOptions: command.uploadOptions,
                 chunkBytes: command.maxMB > 0 ? UInt64(command.maxMB) << 20 : nil,
-                usesPublicURL: command.usesPublicURL, progress: progress)
+                progress: progress)
             if let dir = command.dir { return try await command.uploadTree(dir, uploader) }
             return try await command.uploadFiles(uploader)
         }
@@ -211,5 +210,12 @@ extension UploadResult {
                 Terminal.out("\(result.fid)\t\(name)")
             }
         }
+    }
+}
+
+extension FlagReader {
+    /// Reads the flag that all commands for files share.
+    var usesPublicURL: Bool {
+        isOn("usePublicUrl", "Reach the volume servers at their public URLs.")
     }
 }
