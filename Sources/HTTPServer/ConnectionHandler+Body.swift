@@ -49,7 +49,7 @@ extension ConnectionHandler {
         guard isCurrent(id), case .waiting = reader, case .length(let length) = framing,
             length <= BufferPool.smallBytes, let body = pending.readSlice(length: Int(length))
         else { return nil }
-        framing = .complete
+        (framing, bodyReceived) = (.complete, length)
         reader = .discard
         return shared.copyBody(body)
     }

@@ -53,6 +53,7 @@ extension ConnectionHandler {
 
     private func begin(_ request: HTTPRequest) {
         startExchange()
+        if shared.recorder != nil { startLogging(request) }
         let layout = request.layout
         isHead = layout.method == .head
         method = layout.method
@@ -109,6 +110,11 @@ extension ConnectionHandler {
         return true
     }
 
+    @inline(never)
+    private func startLogging(_ request: HTTPRequest?) {
+        (unlogged, responseBytes, bodyReceived) = (AccessRecorder.Entry(request: request), 0, 0)
+    }
+
     private func startExchange() {
         requestID &+= 1
         phase = .serving
@@ -132,6 +138,7 @@ extension ConnectionHandler {
     /// Rejects an invalid head and closes the connection, because the request boundary is unknown.
     func refuse(_ error: HeadError) {
         startExchange()
+        if shared.recorder != nil { startLogging(nil) }
         mustLinger = true
         respond(requestID, error.status, .bytes(ByteBuffer(bytes: jsonError(error.description)))) {
             $0.addJSONType()

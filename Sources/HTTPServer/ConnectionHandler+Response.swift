@@ -28,6 +28,7 @@ extension ConnectionHandler {
                 writeHead(status, .length(UInt64(slice.length)), 0, headers)
                 writeOutput()
                 connection.write(file: slice)
+                responseBytes = UInt64(slice.length)
                 finishWriting()
             case .slices(let length, let source):
                 writeHead(status, .length(length), 0, headers)
@@ -47,8 +48,9 @@ extension ConnectionHandler {
     ) {
         guard beginResponse(id, status) else { return shared.keepRecord(record) }
         let framing = ResponseFraming.length(UInt64(body.count))
-        if isHead || status.isBodyless || body.count <= Limits.copiedBytes {
-            let hasBody = !isHead && !status.isBodyless
+        let hasBody = !isHead && !status.isBodyless
+        if hasBody { responseBytes = UInt64(truncatingIfNeeded: body.count) }
+        if !hasBody || body.count <= Limits.copiedBytes {
             writeHead(status, status.isBodyless ? .none : framing, hasBody ? body.count : 0) {
                 headers(&$0, record)
             }
@@ -79,6 +81,7 @@ extension ConnectionHandler {
     private func beginResponse(_ id: UInt64, _ status: HTTPStatus) -> Bool {
         guard isCurrent(id), !hasResponded else { return false }
         hasResponded = true
+        self.status = status.code
         if let began { shared.counter?.count(method, status.code, since: began) }
         lastProgress = shared.clock
         settleBody()
@@ -112,6 +115,7 @@ extension ConnectionHandler {
         } else {
             return start(.bytes(bytes))
         }
+        responseBytes = UInt64(truncatingIfNeeded: count)
         finishOutput()
     }
 
@@ -145,6 +149,7 @@ extension ConnectionHandler {
     /// next request. Any other connection is closed.
     func responseWritten() {
         guard phase == .serving else { return }
+        if unlogged != nil { logAccess(isComplete: true) }
         pump = nil
         isWriting = false
         lastProgress = shared.clock

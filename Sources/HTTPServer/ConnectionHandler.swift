@@ -79,6 +79,11 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
 
     // The response being written.
     var hasResponded = false
+    var status = 0
+    /// The bytes of the response's body that were passed to the socket.
+    var responseBytes: UInt64 = 0
+    /// The request that the access log has yet to get; always `nil` without one.
+    var unlogged: AccessRecorder.Entry?
     /// Whether the response is waiting for the socket, in which case the stall timeout applies.
     var isWriting = false
     var mustLinger = false
@@ -90,6 +95,8 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     /// Whether the next request must wait until the client has read earlier responses.
     var awaitsWritability = false
     private var address: String?
+    /// The client as the access log names it.
+    private(set) var loggedClient = ByteBuffer()
 
     /// Starts serving `connection`.
     ///
@@ -100,6 +107,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
         self.shared = shared
         self.released = released
         lastProgress = shared.clock
+        if shared.recorder != nil { loggedClient = AccessRecorder.client(connection.remoteAddress) }
         connection.events = self
         shared.add(self)
         if shared.closesIdle { close() }
@@ -144,11 +152,19 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     func detach() {
         phase = .closed
         inputEnd.note()
+        if unlogged != nil { logAccess(isComplete: false) }
         shared.remove(self)
         pump?.cancel()
         pump = nil
         failBody(.disconnected)
         released()
+    }
+
+    @inline(never)
+    func logAccess(isComplete: Bool) {
+        guard let entry = unlogged.take() else { return }
+        if !hasResponded { status = AccessRecorder.unanswered }
+        shared.recorder?.add(entry, of: self, isComplete: isComplete)
     }
 
     // MARK: - Steps

@@ -32,17 +32,18 @@ public final class HTTPServer: Sendable {
     /// first bytes of a connection. `addsRequestIDs` adds an `X-Amz-Request-Id` to each response,
     /// echoed from the request or generated. `isMeasured` enables ``traffic()``, and `tls` secures
     /// the port. With an `identity`, requests that were meant for another server get 421 and never
-    /// reach `handler`. Throws if the port cannot be bound.
+    /// reach `handler`. `accessLog` gets a line for each request. Throws if the port cannot be bound.
     public static func start(
         host: String, port: Int, loops: Loops, limits: Limits = Limits(),
         logger: Logger, takeover: Takeover? = nil, addsRequestIDs: Bool = false,
         isMeasured: Bool = false, tls: TLSEndpoint? = nil, identity: LocalIdentity? = nil,
-        handler: any RequestHandler
+        accessLog: AccessLog? = nil, handler: any RequestHandler
     ) async throws(SocketError) -> HTTPServer {
         let contexts = PerLoop(loops) { loop in
             LoopContext(
                 loop: loop, limits: limits, handler: handler, logger: logger, takeover: takeover,
-                addsRequestIDs: addsRequestIDs, isMeasured: isMeasured, identity: identity)
+                addsRequestIDs: addsRequestIDs, isMeasured: isMeasured, identity: identity,
+                accessLog: accessLog)
         }
         let entrance = ConnectionGate(contexts: contexts, limit: limits.connections, logger: logger)
         let listener = try await Listener.start(

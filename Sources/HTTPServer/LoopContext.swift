@@ -13,6 +13,8 @@ final class LoopContext {
     let identity: LocalIdentity?
     /// The request statistics, or `nil` if they are disabled.
     private(set) var counter: TrafficCounter?
+    /// The access log, or `nil` if it is disabled.
+    let recorder: AccessRecorder?
     private let handler: any RequestHandler
     private let wallClock: () -> Int64
     /// The generator of request ids, or `nil` if they are disabled.
@@ -46,7 +48,8 @@ final class LoopContext {
     init(
         loop: Loop, limits: Limits, handler: any RequestHandler, logger: Logger,
         takeover: Takeover? = nil, addsRequestIDs: Bool = false, isMeasured: Bool = false,
-        identity: LocalIdentity? = nil, wallClock: @escaping () -> Int64 = currentUnixSeconds
+        identity: LocalIdentity? = nil, accessLog: AccessLog? = nil,
+        wallClock: @escaping () -> Int64 = currentUnixSeconds
     ) {
         requestIDGenerator = addsRequestIDs ? RequestIDGenerator() : nil
         self.loop = loop
@@ -56,6 +59,7 @@ final class LoopContext {
         self.takeover = takeover
         self.identity = identity
         counter = isMeasured ? TrafficCounter() : nil
+        recorder = accessLog.map(AccessRecorder.init)
         self.wallClock = wallClock
     }
 
@@ -189,6 +193,7 @@ final class LoopContext {
             if index < connections.count { connections[index].sweep() }
             index -= 1
         }
+        recorder?.flush()
     }
 
     /// Closes all connections gracefully and calls `then` when none is left.
@@ -215,6 +220,7 @@ final class LoopContext {
     func stop() {
         sweeper?.cancel()
         sweeper = nil
+        recorder?.flush()
         exchange = nil
     }
 }

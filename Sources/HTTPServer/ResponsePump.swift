@@ -57,6 +57,7 @@ final class ResponsePump {
             let count = min(rest.readableBytes, Limits.segmentBytes)
             guard count > 0, let segment = rest.readSlice(length: count) else { return finish() }
             content = .bytes(rest)
+            handler.responseBytes &+= UInt64(count)
             write(segment)
         case .stream(let source, _, _): ask(source.next, received)
         case .slices(let source, _): ask(source.next, received)
@@ -94,6 +95,7 @@ final class ResponsePump {
                 guard count <= remaining else { return fail("body longer than announced") }
                 content = .stream(source, remaining: remaining - count, isChunked: isChunked)
             }
+            handler.responseBytes &+= count
             if isChunked { writeChunk(piece) } else { write(piece) }
         }
     }
@@ -109,6 +111,7 @@ final class ResponsePump {
             let count = UInt64(slice.length)
             guard count <= remaining else { return fail("body longer than announced") }
             content = .slices(source, remaining: remaining - count)
+            handler.responseBytes &+= count
             handler.writeOutput()
             connection.write(file: slice)
             writeThen { self.again() }

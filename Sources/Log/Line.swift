@@ -87,23 +87,30 @@ extension Logger {
     /// Formats the current UTC time as RFC 3339, with milliseconds.
     static func universalTime() -> String { time(secondsAgo: 0, isUniversal: true) }
 
+    /// Formats a Unix time as RFC 3339 in UTC, without the fraction and the zone.
+    package static func universalSecond(_ second: Int) -> String { text(second, isUniversal: true) }
+
     private static func time(secondsAgo: Int64, isUniversal: Bool) -> String {
         var time = timespec()
-        var parts = unsafe tm()
         unsafe clock_gettime(CLOCK_REALTIME, &time)
-        time.tv_sec -= Int(secondsAgo)
+        let milliseconds = String(1000 + time.tv_nsec / 1_000_000).dropFirst()
+        let second = text(time.tv_sec - Int(secondsAgo), isUniversal: isUniversal)
+        return "\(second).\(milliseconds)\(isUniversal ? "Z" : "")"
+    }
+
+    private static func text(_ second: Int, isUniversal: Bool) -> String {
+        var second = second
+        var parts = unsafe tm()
         if isUniversal {
-            unsafe gmtime_r(&time.tv_sec, &parts)
+            unsafe gmtime_r(&second, &parts)
         } else {
-            unsafe localtime_r(&time.tv_sec, &parts)
+            unsafe localtime_r(&second, &parts)
         }
         func two(_ value: CInt) -> String { value < 10 ? "0\(value)" : "\(value)" }
-        let milliseconds = String(1000 + time.tv_nsec / 1_000_000).dropFirst()
         let date = "\(1900 + Int(unsafe parts.tm_year))-\(two(unsafe parts.tm_mon + 1))"
         let clock = "\(two(unsafe parts.tm_hour)):\(two(unsafe parts.tm_min))"
         let day = two(unsafe parts.tm_mday)
-        let (middle, end) = isUniversal ? ("T", "Z") : (" ", "")
-        return "\(date)-\(day)\(middle)\(clock):\(two(unsafe parts.tm_sec)).\(milliseconds)\(end)"
+        return "\(date)-\(day)\(isUniversal ? "T" : " ")\(clock):\(two(unsafe parts.tm_sec))"
     }
 }
 
@@ -111,7 +118,10 @@ enum StandardError {
     /// Writes a line in one system call if possible, so that concurrent lines do not interleave.
     static func write(_ line: String) {
         let bytes = Array(PathText.shown(line + "\n").utf8)
-        if let queue = LogQueue.standardError { return queue.write(bytes) }
-        _ = Descriptor.writeAll(bytes, to: STDERR_FILENO)
+        if let queue = LogQueue.standardError {
+            queue.write(bytes)
+        } else {
+            _ = Descriptor.writeAll(bytes, to: STDERR_FILENO)
+        }
     }
 }

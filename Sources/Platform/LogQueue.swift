@@ -18,17 +18,20 @@ package final class LogQueue: Sendable {
 
     private let state = Mutex(State())
     private let writer = WorkerPool(name: "log", count: 1)
-    private let descriptor: CInt
+    private let output: @Sendable ([UInt8]) -> Void
     private let patience: Duration
     private let capacity: Int
     private let reportDrops: @Sendable (Int) -> Void
 
     /// Creates a queue that passes the number of lost lines to `reportDrops` once it has drained.
-    init(
-        descriptor: CInt, patience: Duration = .milliseconds(250), capacity: Int = 1 << 20,
+    ///
+    /// `output` runs on the queue's thread, and may block.
+    package init(
+        patience: Duration = .milliseconds(250), capacity: Int = 1 << 20,
+        output: @escaping @Sendable ([UInt8]) -> Void,
         reportDrops: @escaping @Sendable (Int) -> Void
     ) {
-        self.descriptor = descriptor
+        self.output = output
         self.patience = patience
         self.capacity = capacity
         self.reportDrops = reportDrops
@@ -39,29 +42,37 @@ package final class LogQueue: Sendable {
 
     /// Creates ``standardError``; at exit, its remaining lines get one second.
     package static func install(reportDrops: @escaping @Sendable (Int) -> Void) {
-        let queue = LogQueue(descriptor: STDERR_FILENO, reportDrops: reportDrops)
+        let queue = LogQueue(
+            output: { _ = Descriptor.writeAll($0, to: STDERR_FILENO) }, reportDrops: reportDrops)
         installed.withLock { $0 = queue }
         atexit { LogQueue.standardError?.flush(within: .seconds(1)) }
     }
 
-    /// Queues a line, or drops it if the queue is full.
-    package func write(_ line: [UInt8]) {
+    /// Queues one or `count` lines, or drops them and returns `false` if the queue is full.
+    @discardableResult
+    package func write(_ line: [UInt8], count: Int = 1) -> Bool {
         let end = state.withLock { state -> Int? in
             let backlog = state.queued - state.written
             guard backlog == 0 || backlog + line.count <= capacity else {
-                state.dropped += 1
+                state.dropped += count
                 return nil
             }
             state.queued += line.count
             writer.submit { self.put(line) }
-            return state.isBlocked ? nil : state.queued
+            return state.isBlocked ? 0 : state.queued
         }
-        guard let end else { return }
+        guard let end else { return false }
+        guard end > 0, patience > .zero else { return true }
         wait(within: patience) { $0.written >= end || $0.isBlocked }
         state.withLock { if $0.written < end { $0.isBlocked = true } }
+        return true
     }
 
-    private func flush(within limit: Duration) { wait(within: limit) { $0.written == $0.queued } }
+    /// Runs `work` on the queue's thread, after the lines that are queued.
+    package func submit(_ work: @escaping @Sendable () -> Void) { writer.submit(work) }
+
+    /// Waits until the queued lines are written, for at most `limit`.
+    package func flush(within limit: Duration) { wait(within: limit) { $0.written == $0.queued } }
 
     private func wait(within limit: Duration, until isDone: (State) -> Bool) {
         let deadline = ContinuousClock.now + limit
@@ -69,7 +80,7 @@ package final class LogQueue: Sendable {
     }
 
     private func put(_ line: [UInt8]) {
-        _ = Descriptor.writeAll(line, to: descriptor)
+        output(line)
         let lost = state.withLock { state in
             state.written += line.count
             guard state.written == state.queued else { return 0 }

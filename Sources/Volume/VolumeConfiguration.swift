@@ -72,6 +72,8 @@ public struct VolumeConfiguration: Sendable {
     public var limits = Limits()
     /// Whether request metrics are collected.
     public var isMeasured = false
+    /// The log of HTTP requests, if there is one.
+    public var accessLog: AccessLog?
     /// The data directories and storage settings.
     public var store: StoreConfiguration
 

@@ -214,7 +214,7 @@ public final class VolumeService: Sendable {
             host: configuration.bindHost, port: configuration.port, loops: loops,
             limits: configuration.limits, logger: logger, addsRequestIDs: true,
             isMeasured: configuration.isMeasured, tls: .volumeHTTP, identity: identity,
-            handler: VolumeRoutes(service: self))
+            accessLog: configuration.accessLog, handler: VolumeRoutes(service: self))
         state.withLock { $0.server = server }
         address.url = configuration.address(port: server.port)
         guard let publicPort = configuration.publicPort, publicPort != server.port else { return }
@@ -223,6 +223,7 @@ public final class VolumeService: Sendable {
                 host: configuration.bindHost, port: publicPort, loops: loops,
                 limits: configuration.limits, logger: logger, addsRequestIDs: true,
                 isMeasured: configuration.isMeasured, tls: .volumePublic,
+                accessLog: configuration.accessLog,
                 handler: PublicRoutes(routes: VolumeRoutes(service: self)))
             state.withLock { $0.publicServer = server }
         } catch {

@@ -11,7 +11,9 @@ import Testing
         defer { for end in ends { close(end) } }
         _ = fcntl(ends[0], F_SETFL, O_NONBLOCK)
         let dropped = Atomic(0)
-        let queue = LogQueue(descriptor: ends[1], patience: .milliseconds(10), capacity: 10_000) {
+        let queue = LogQueue(patience: .milliseconds(10), capacity: 10_000) { [end = ends[1]] in
+            _ = Descriptor.writeAll($0, to: end)
+        } reportDrops: {
             dropped.add($0, ordering: .relaxed)
         }
         // These lines exceed the pipe and the queue together, and nobody reads yet.

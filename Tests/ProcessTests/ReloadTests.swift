@@ -53,6 +53,31 @@ struct ReloadTests {
         #expect(server.wait() == 0)
     }
 
+    @Test("SIGHUP reopens the access log, and admin changes are logged with their caller")
+    func logs() throws {
+        let directory = FileManager.default.temporaryDirectory
+            .appending(path: "weed-logs-\(UInt64.random(in: 0 ... .max))")
+        defer { try? FileManager.default.removeItem(at: directory) }
+        try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
+        let log = directory.appending(path: "access.log").path
+        let server = try Child(Child.serverArguments(directory) + ["-accessLog=\(log)"])
+        try server.waitUntil("the server is ready") { $0.contains("try it:") }
+        let master = try #require(server.address("master"))
+        try FileManager.default.moveItem(atPath: log, toPath: log + ".1")
+        server.signal(SIGHUP)
+        try server.waitUntil("the reload") { $0.contains("SIGHUP: security settings reloaded") }
+        #expect(try Self.status(["-F", "file=hello", "\(master)/submit?collection=a"]) == "201")
+        #expect(try Self.status(["\(master)/col/delete?collection=a&jwt=secret"]) == "204")
+        try server.waitUntil("the caller is logged") {
+            $0.contains("action=/col/delete caller=127.0.0.1 parameters=collection=a\n")
+        }
+        server.signal(SIGTERM)
+        #expect(server.wait() == 0)
+        let text = try String(contentsOfFile: log, encoding: .utf8)
+        #expect(text.contains(#""method":"POST","path":"/submit","status":201"#))
+        #expect(!text.contains("secret"))
+    }
+
     @Test("a half-filled configuration stops the start")
     func protection() throws {
         let server = try Child(

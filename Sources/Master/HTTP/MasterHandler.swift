@@ -1,6 +1,7 @@
 import Access
 import HTTPClient
 import HTTPServer
+import Log
 import Model
 import Bytes
 import Sockets
@@ -55,6 +56,8 @@ struct MasterHandler: RequestHandler {
 
     private func respond(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
         if route.audience == .leader, !core.isLeading {
+            // A form stays unread, so only the leader can log its fields.
+            logChange(route, Parameters(query: request.query), request, exchange)
             return forward(route, request, exchange)
         }
         serve(route, request, exchange)
@@ -78,17 +81,31 @@ struct MasterHandler: RequestHandler {
         case .status, .volumeStatus, .volumeGrow, .volumeVacuum, .volumeLookup,
             .collectionDelete, .collectionInfo, .delete, .replicas:
             withParameters(request, exchange) { parameters in
+                logChange(route, parameters, request, exchange)
                 administer(route, parameters, request, exchange)
             }
         case .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
             .forgetServer, .volumeAccept, .ids, .placement, .plan, .rule, .rules:
             withParameters(request, exchange) { parameters in
+                logChange(route, parameters, request, exchange)
                 Task(executorPreference: ListingExecutor.shared) {
                     let reply = await operate(route, parameters, request.method)
                     reply.sendLater(request, exchange)
                 }
             }
         }
+    }
+
+    private func logChange(
+        _ route: Route, _ parameters: @autoclosure () -> Parameters, _ request: HTTPRequest,
+        _ exchange: Exchange
+    ) {
+        let isReading = request.method == .get || request.method == .head
+        guard route.isAdminChange(isReading: isReading, isDryRun: parameters()["dryRun"] == "true")
+        else { return }
+        core.logger.adminRequest(
+            request.path, parameters().items, from: exchange.remoteAddress,
+            isForwarded: request.hasHeader("x-weed-forwarded"))
     }
 
     /// Builds a response off the event loop and sends it; for routes that scan all volumes.

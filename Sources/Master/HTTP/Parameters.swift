@@ -19,6 +19,7 @@ struct Parameters: Sendable {
     /// Returns all values of a repeated parameter.
     func all(_ name: String) -> [String] { query.all(name) }
 
+    var items: [(name: String, value: String)] { query.items }
     var names: [String] { query.items.map(\.name) }
 
     /// Whether the client asked for indented JSON.

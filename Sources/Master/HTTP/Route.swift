@@ -59,6 +59,22 @@ enum Route: Sendable, Hashable, CaseIterable {
         }
     }
 
+    /// Returns whether a request changes the cluster, so that its caller is logged.
+    func isAdminChange(isReading: Bool, isDryRun: @autoclosure () -> Bool) -> Bool {
+        switch self {
+        case .volumeGrow, .volumeVacuum, .volumeAccept, .collectionDelete: true
+        case .move, .moveStop, .drain, .drainStop, .balance, .jobStop, .forgetServer, .ids:
+            !isReading
+        case .job, .rule: !isReading && !isDryRun()
+        case .assign, .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .submit,
+            .delete, .moves, .drains, .directories, .jobs, .replicas, .placement, .plan, .filePage,
+            .rules, .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page,
+            .ownPage, .favicon, .statsCounter, .statsMemory, .statsTLS, .file, .unclean, .unknown,
+            .volumePage:
+            false
+        }
+    }
+
     var permission: Permission {
         switch self {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,

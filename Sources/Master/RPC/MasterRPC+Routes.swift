@@ -16,6 +16,7 @@ extension MasterRPC {
     func register(in routes: inout RPCRoutes) {
         routes.gate = RPCGate(refusal: { core.refusal($0, $1) })
         routes.identity = core.masters.identity
+        routes.adminChanges = adminChanges
         routes.requiring(.anyone, registerOpen)
         routes.requiring(.assign, registerAssigns)
         routes.requiring(.join, registerTopology)
@@ -25,6 +26,22 @@ extension MasterRPC {
                 MasterRPC.offLoop(on: globalConcurrentExecutor, sendHeartbeat))
         }
         routes.requiring(.admin, registerAdministration)
+    }
+
+    private var adminChanges: AdminChanges {
+        var changes = AdminChanges(logger: core.logger)
+        changes.add(MasterPb_Seaweed.collectionDelete)
+        changes.add(MasterPb_Seaweed.volumeGrow)
+        changes.add(MasterPb_Seaweed.vacuumVolume)
+        changes.add(MasterPb_Seaweed.disableVacuum)
+        changes.add(MasterPb_Seaweed.enableVacuum)
+        changes.add(MasterPb_Seaweed.volumeMarkReadonly)
+        changes.add(MasterPb_Seaweed.requestReplicaChange)
+        changes.add(MasterPb_Seaweed.requestReplication)
+        changes.add(MasterPb_Seaweed.raftAddServer)
+        changes.add(MasterPb_Seaweed.raftRemoveServer)
+        changes.add(MasterPb_Seaweed.raftLeadershipTransfer)
+        return changes
     }
 
     private func registerOpen(in routes: inout RPCRoutes) {

@@ -1,4 +1,5 @@
 public import Access
+public import HTTPServer
 public import Model
 public import Raft
 
@@ -80,6 +81,8 @@ public struct MasterConfiguration: Sendable {
     public var access = AccessControl()
     /// Whether HTTP serves only status pages and health checks.
     public var disableHTTP = false
+    /// The log of HTTP requests, if there is one.
+    public var accessLog: AccessLog?
     /// The maximum file size in bytes for `/submit`; `nil` leaves the limit to the volume servers.
     public var fileSizeLimit: UInt64?
     /// The value of the `Version` field in responses.

@@ -80,6 +80,7 @@ public final class MasterService: Sendable {
                 ) {
                     node.accept($0, firstBytes: $1)
                 }, tls: .masterHTTP, identity: core.masters.identity,
+                accessLog: configuration.accessLog,
                 handler: MasterHandler(core: core, clients: clients))
             server = bound
             let remote = try await startRemote(core, bound.port)

@@ -29,6 +29,8 @@ public struct RPCRoutes: Sendable {
     public var gate: RPCGate?
     /// Refuses calls that were meant for another server; if `nil`, the server states no identity.
     public var identity: LocalIdentity?
+    /// The methods whose callers are logged.
+    package var adminChanges: AdminChanges?
 
     /// Calls `register`, and requires `permission` for the methods that it adds.
     ///

@@ -86,7 +86,8 @@ final class ServerRules: Sendable {
         var methods: [String: Method] = [:]
         for (path, handler) in routes.handlers {
             methods[path] = Method(
-                handler, fast: fast.methods[path], permission: routes.permissions[path],
+                routes.adminChanges?.logging(handler, of: path) ?? handler,
+                fast: fast.methods[path], permission: routes.permissions[path],
                 messageBytes: RPCSettings.requestLimit(path, longest: messageBytes))
         }
         self.methods = methods

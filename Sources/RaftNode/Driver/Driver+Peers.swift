@@ -174,6 +174,11 @@ extension Driver {
                     throw .truncated(what: "a request", at: 0, length: 0)
                 }
                 let request = try AdminRequest(decoding: Array(frame.payload.dropFirst()))
+                if request != .list {
+                    logger.adminRequest(
+                        "raft", [("change", request.description)], from: connection.remoteHost,
+                        isForwarded: isForwarded != 0)
+                }
                 admin(request, mayForward: isForwarded == 0) { [weak self] response in
                     self?.post(
                         .call { driver in
@@ -191,6 +196,17 @@ extension Driver {
                 "invalid request",
                 metadata: ["remote": "\(connection.name)", "error": "\(error)"])
             connection.close(saying: "\(error)")
+        }
+    }
+}
+
+extension AdminRequest {
+    fileprivate var description: String {
+        switch self {
+        case .add(let address): "add \(address)"
+        case .remove(let id): "remove \(id)"
+        case .transfer(let id): "transfer to \(id.map { "\($0)" } ?? "any voter")"
+        case .list: "list"
         }
     }
 }

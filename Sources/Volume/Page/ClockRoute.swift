@@ -11,6 +11,7 @@ extension VolumeService {
         guard request.method == .post else {
             return respondEmpty(exchange, to: request, 405) { $0.add("Allow", "POST") }
         }
+        logger.adminRequest(request.path, from: exchange.remoteAddress)
         let lead = clockWatch.status.lead
         guard lead == 0 else {
             return respond(

@@ -44,7 +44,25 @@ struct VolumeRPCService: RPCService {
     func register(in routes: inout RPCRoutes) {
         routes.gate = gate
         routes.identity = service.identity
+        routes.adminChanges = adminChanges
         routes.requiring(.peer, registerMethods)
+    }
+
+    private var adminChanges: AdminChanges {
+        var changes = AdminChanges(logger: service.logger)
+        changes.add(Pb.volumeDelete)
+        changes.add(Pb.deleteCollection)
+        changes.add(Pb.vacuumVolumeCommit)
+        changes.add(Pb.volumeMount)
+        changes.add(Pb.volumeUnmount)
+        changes.add(Pb.volumeConfigure)
+        changes.add(Pb.setState)
+        changes.add(Pb.volumeServerLeave)
+        changes.add(Pb.volumeMarkReadonly)
+        changes.add(Pb.volumeMarkWritable)
+        changes.add(Pb.volumeCopy)
+        changes.add(Pb.volumeTailReceiver)
+        return changes
     }
 
     private func registerMethods(in routes: inout RPCRoutes) {

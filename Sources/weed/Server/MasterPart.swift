@@ -36,6 +36,7 @@ struct MasterPart: Sendable {
         failed: (@Sendable (CommandFailure) -> Void)? = nil
     ) async throws(CommandFailure) -> MasterPart {
         var configuration = MasterConfiguration(settings, process)
+        configuration.accessLog = context.accessLog
         configuration.hasVolumeServer = hasVolumeServer
         if let departure = context.departure {
             try leaveOwnCluster(for: departure, &configuration, context.logger)

@@ -1,5 +1,6 @@
 internal import Access
 internal import Glibc
+internal import HTTPServer
 internal import Metrics
 internal import Platform
 internal import Sockets
@@ -16,8 +17,11 @@ final class MetricsSources: Sendable {
     private let sources = Mutex<[(part: String, write: Source)]>([])
     private let startSeconds = clock(CLOCK_REALTIME)
     private let access: AccessControl
+    private let accessLog: AccessLog?
 
-    init(access: AccessControl) { self.access = access }
+    init(access: AccessControl, accessLog: AccessLog?) {
+        (self.access, self.accessLog) = (access, accessLog)
+    }
 
     /// Registers a component under the name that it has in SeaweedFS's metrics.
     ///
@@ -38,6 +42,9 @@ final class MetricsSources: Sendable {
             "weed_security_reload_failed", "1 if the last reload of the security settings failed."
         ) {
             $0.add(access.hasFailedReload ? 1 : 0)
+        }
+        text.counter("weed_access_log_dropped_lines_total", "Lines that the access log has lost.") {
+            $0.add(accessLog?.droppedLines ?? 0)
         }
         for (part, write) in sources.withLock({ $0 }) where only == nil || only == part {
             text.gauge(

@@ -13,6 +13,7 @@ struct ProcessFlags {
     let metricsPort: Int
     let metricsIP: String?
     let isLogJSON: Bool
+    let accessLog: String?
     let optionsPath: String?
 
     init(_ flags: FlagReader) {
@@ -57,6 +58,13 @@ struct ProcessFlags {
         ).flatMap { $0.isEmpty ? nil : $0 }
         isLogJSON = flags.isOn(
             "log_json", "Log one JSON object per line, with UTC timestamps.")
+        accessLog = flags.path(
+            "accessLog",
+            """
+            File that gets a JSON line for each HTTP request, or - for standard output. SIGHUP \
+            reopens it. Default: none.
+            """
+        ).flatMap { $0.isEmpty ? nil : $0 }
         optionsPath = flags.optionsPath
         flags.takeForeignServerFlags()
     }

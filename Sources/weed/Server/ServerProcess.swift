@@ -15,6 +15,7 @@ struct ServerProcess: Sendable {
         let logger: Logger
         let listening: ListenAddress
         let metrics: MetricsSources
+        let accessLog: AccessLog?
         /// The cluster to join, if the components were restarted so that the master can switch
         /// clusters; otherwise `nil`.
         var departure: Departure?
@@ -75,13 +76,16 @@ struct ServerProcess: Sendable {
             _ = try await ListenAddress.wait(for: settings.metrics.host, logger: logger)
         }
         listening.adopt(settings, logger: logger)
+        let accessLog = try openAccessLog()
+        defer { accessLog?.flush() }
         let loops = Loops(count: settings.threads)
         let ending = ShutdownRequest()
         var departure: Departure?
         repeat {
             let context = Context(
                 loops: loops, logger: logger, listening: listening,
-                metrics: MetricsSources(access: settings.access.control),
+                metrics: MetricsSources(access: settings.access.control, accessLog: accessLog),
+                accessLog: accessLog,
                 departure: departure, restart: { ending.restart(for: $0) },
                 fail: { ending.stop(failure: $0) })
             try await serve(context, signals, until: ending)
@@ -89,6 +93,15 @@ struct ServerProcess: Sendable {
         } while departure != nil
         // The event loops run until exit, because peer connections may still have timers on them.
         Terminal.error("weed: stopped; all acknowledged writes are on disk")
+    }
+
+    private func openAccessLog() throws(CommandFailure) -> AccessLog? {
+        guard let path = settings.accessLog else { return nil }
+        do {
+            return try AccessLog(path: path, logger: logger)
+        } catch {
+            throw .state("-accessLog: \(error); create its directory, or choose another path")
+        }
     }
 
     /// Starts all components, and stops them when a shutdown or restart is requested.
@@ -115,7 +128,10 @@ struct ServerProcess: Sendable {
         }
         let security = try SecurityReloader(settings.access, logger: logger)
         let watching = Task { await security.watch() }
-        signals.onReload { Task { await reload(running, security) } }
+        signals.onReload {
+            context.accessLog?.reopen()
+            Task { await reload(running, security) }
+        }
         async let ended: Void = {
             await ending.wait()
             signals.onReload {}

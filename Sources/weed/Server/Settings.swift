@@ -20,6 +20,8 @@ struct ProcessSettings: Sendable {
     /// The number of event loop threads.
     var threads: Int
     var metrics: MetricsPort
+    /// The path of the access log, if there is one.
+    var accessLog: String?
 
     init(_ flags: ProcessFlags, idleTimeout: Int) throws {
         let ip = flags.ip.map(AdvertisedAddress.bare)
@@ -34,6 +36,8 @@ struct ProcessSettings: Sendable {
         metrics = MetricsPort(
             host: flags.metricsIP.map(AdvertisedAddress.bare) ?? bind,
             port: try Checked.port(flags.metricsPort, "metricsPort"))
+        accessLog = flags.accessLog
+        try OutputPath.check(accessLog ?? "", flag: "accessLog")
         idleSeconds = try Checked.seconds(idleTimeout, "idleTimeout", 1...86_400)
         threads = flags.threads ?? Processors.threads
         guard (1...Checked.threadLimit).contains(threads) else {

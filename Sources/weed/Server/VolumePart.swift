@@ -45,6 +45,7 @@ struct VolumePart: Sendable {
         let link = try makeLink(settings, channels, context)
         do {
             var configuration = VolumeConfiguration(settings, process)
+            configuration.accessLog = context.accessLog
             if let volumeSizeLimit { configuration.store.volumeSizeLimit = volumeSizeLimit }
             if configuration.publicPort != nil, configuration.deletedFileReaders == .anyone {
                 context.logger.warning(
