@@ -35,15 +35,24 @@ let package = Package(
         // The layers run from top to bottom, and a module depends only on modules listed after it.
         // docs/design/architecture.md describes each module.
 
-        // MARK: Executable
+        // MARK: Command line
         .executableTarget(
             name: "weed",
             dependencies: [
-                "Access", "Backup", "Bytes", "CRuntime", "Cluster", "ClusterClient", "Flags",
-                "HTTPClient", "HTTPServer", "Images", "Log", "Master", "MasterClient", "Metrics",
-                "Model", "Needles", "Platform", "RPC", "Raft", "RaftLog", "RaftNode",
-                "ReplicaControl", "Security", "Sockets", "Volume", "WireMessages",
+                "Access", "AdminClient", "Backup", "Bytes", "CRuntime", "ClusterClient",
+                "ClusterCommands", "CommandSupport", "Flags", "HTTPClient", "HTTPServer", "Images",
+                "Log", "Master", "MasterClient", "Metrics", "Model", "Needles", "Platform", "RPC",
+                "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Security", "Sockets", "Volume",
             ], swiftSettings: strict),
+        library(
+            "ClusterCommands",
+            [
+                "AdminClient", "Cluster", "ClusterClient", "CommandSupport", "Flags", "HTTPClient",
+                "Log", "Model", "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
+            ]),
+        library(
+            "CommandSupport",
+            ["AdminClient", "ClusterClient", "Flags", "Log", "Model", "Platform", "ReplicaControl"]),
 
         // MARK: Servers and clients
         library(
@@ -64,14 +73,20 @@ let package = Package(
         library(
             "Backup",
             [
-                "Bytes", "Cluster", "ClusterClient", "Log", "Metrics", "Model", "Needles",
-                "Platform", "RPC", "ReplicaControl", "WireMessages",
+                "AdminClient", "Bytes", "Cluster", "ClusterClient", "Log", "Metrics", "Model",
+                "Needles", "Platform", "RPC", "ReplicaControl", "WireMessages",
+            ]),
+        library(
+            "AdminClient",
+            [
+                "Allocation", "Cluster", "ClusterClient", "HTTPClient", "Model", "Platform", "RPC",
+                "ReplicaControl", "Sockets", "WireMessages",
             ]),
         library(
             "ClusterClient",
             [
-                "Access", "Bytes", "Cluster", "Erasure", "HTTPClient", "HTTPServer", "Log", "Model",
-                "Needles", "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
+                "Access", "Bytes", "Erasure", "HTTPClient", "HTTPServer", "Log", "Model", "Needles",
+                "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
         library("MasterClient", ["Log", "Model", "RPC", "ReplicaControl", "WireMessages"]),
 
@@ -136,8 +151,8 @@ let package = Package(
         tests(
             "BackupTests",
             [
-                "Backup", "Bytes", "ClusterClient", "Log", "Model", "Needles", "Platform",
-                "ReplicaControl", "TestSupport", "WireMessages",
+                "AdminClient", "Backup", "Bytes", "ClusterClient", "Log", "Model", "Needles",
+                "Platform", "ReplicaControl", "TestSupport", "WireMessages",
             ]),
         tests("BytesTests", ["Bytes", "TestSupport"]),
         tests(
@@ -176,8 +191,9 @@ let package = Package(
         tests(
             "ProcessTests",
             [
-                "Bytes", "Flags", "HTTPServer", "Log", "Model", "Platform", "RPC", "ReplicaControl",
-                "Security", "Sockets", "TestSupport", "WireMessages", "weed",
+                "Bytes", "ClusterCommands", "Flags", "HTTPServer", "Log", "Model", "Platform",
+                "RPC", "ReplicaControl", "Security", "Sockets", "TestSupport", "WireMessages",
+                "weed",
             ]),
         tests(
             "RPCTests",
@@ -216,8 +232,9 @@ let package = Package(
         tests(
             "WeedTests",
             [
-                "Access", "Bytes", "ClusterClient", "Flags", "Log", "Model", "Platform", "RPC",
-                "Raft", "Security", "Sockets", "TestSupport", "Volume", "weed",
+                "Access", "AdminClient", "Bytes", "ClusterClient", "ClusterCommands",
+                "CommandSupport", "Flags", "Log", "Model", "Platform", "RPC", "Raft", "Security",
+                "Sockets", "TestSupport", "Volume", "weed",
             ]),
         .testTarget(
             name: "WireMessagesTests", dependencies: ["TestSupport", "WireMessages"],

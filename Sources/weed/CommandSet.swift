@@ -1,3 +1,4 @@
+internal import ClusterCommands
 internal import Flags
 
 /// The arrangement of the commands, with their aliases.
@@ -5,20 +6,13 @@ enum CommandSet {
     /// The top-level commands, grouped by audience.
     static let all: [Command] = [
         Command.topic("Server", servers),
-        Command.topic(
-            "File",
-            [
-                UploadCommand.command, DownloadCommand.command, DeleteCommand.command,
-                UndeleteCommand.command,
-            ]),
+        Command.topic("File", ClusterCommandSet.files),
         Command.topic(
             "Administration",
-            [
-                ClusterCommand.Status.command.alias(from: "weed cluster"), VolumeAdmin.Jobs.command,
-                DrainCommand.command, ClusterCommand.command,
+            ClusterCommandSet.cluster + [
                 VolumeCommand.command.summarized(
                     as: "List, verify, move, repair or delete volumes."),
-                CollectionCommand.command, RaftCommand.command,
+                ClusterCommandSet.collection, RaftCommand.command,
             ]),
         Command.topic(
             "Backup",
@@ -37,11 +31,4 @@ enum CommandSet {
     ].flatMap(\.self)
 
     static let servers = [ServerCommand.command, MasterCommand.command, VolumeCommand.command]
-
-    /// The subcommands of `weed cluster`.
-    static let cluster = [
-        ClusterCommand.Status.command, VolumeAdmin.Jobs.command.alias(from: "weed"),
-        DrainCommand.command.alias(from: "weed"), VolumeAdmin.Balance.command,
-        VolumeAdmin.Forget.serverCommand,
-    ]
 }

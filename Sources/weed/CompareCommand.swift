@@ -1,4 +1,5 @@
 internal import ClusterClient
+internal import CommandSupport
 internal import Flags
 internal import Model
 internal import Platform
@@ -151,14 +152,5 @@ struct CompareCommand: Runnable {
         _ volumes: [VolumeName: UInt64], in others: [VolumeName: UInt64], _ side: any ComparedSide
     ) -> [Missing] {
         volumes.keys.filter { others[$0] == nil }.sorted { $0.id < $1.id }.map { ($0, side.name) }
-    }
-}
-
-extension ComparisonProgress {
-    /// Prints differences to standard output, or to standard error if the output format is JSON.
-    convenience init(_ name: String = "compare", total: UInt64, format: OutputFormat = .text) {
-        self.init(name, total: total, console: .terminal) { text in
-            format == .text ? Terminal.out(text) : Terminal.error(text)
-        }
     }
 }

@@ -1,3 +1,4 @@
+internal import CommandSupport
 internal import Flags
 
 /// `weed completion`: prints the scripts with which shells complete command lines.

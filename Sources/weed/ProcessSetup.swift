@@ -1,4 +1,5 @@
 internal import CRuntime
+internal import CommandSupport
 internal import Glibc
 internal import Log
 internal import Platform

@@ -7,6 +7,7 @@ import ReplicaControl
 import Synchronization
 import WireMessages
 
+@testable import AdminClient
 @testable import Backup
 @testable import ClusterClient
 

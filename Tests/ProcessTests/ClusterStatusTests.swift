@@ -1,6 +1,7 @@
 import Foundation
 import Testing
 
+@testable import ClusterCommands
 @testable import weed
 
 extension BlackBox {

@@ -5,6 +5,7 @@ import Sockets
 import Synchronization
 import Testing
 
+@testable import ClusterCommands
 @testable import weed
 
 /// Commands that move volumes, and what they make of all that a master may answer.

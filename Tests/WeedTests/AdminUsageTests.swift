@@ -2,6 +2,7 @@ import ClusterClient
 import Model
 import Testing
 
+@testable import ClusterCommands
 @testable import weed
 
 @Suite("Command line: what is wrong with commands for a cluster") struct AdminUsageTests {

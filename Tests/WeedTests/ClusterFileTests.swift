@@ -5,6 +5,7 @@ import Model
 import TestSupport
 import Testing
 
+@testable import CommandSupport
 @testable import weed
 
 /// What a volume server remembers of its cluster, in several directories.

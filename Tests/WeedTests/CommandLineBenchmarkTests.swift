@@ -5,6 +5,7 @@ import Model
 import TestSupport
 import Testing
 
+@testable import CommandSupport
 @testable import weed
 
 @Suite("Command line: weed benchmark")

@@ -2,6 +2,8 @@ import Flags
 import TestSupport
 import Testing
 
+@testable import ClusterCommands
+@testable import CommandSupport
 @testable import weed
 
 @Suite struct CommandSetTests {

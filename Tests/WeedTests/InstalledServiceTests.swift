@@ -4,6 +4,7 @@ import Platform
 import TestSupport
 import Testing
 
+@testable import ClusterCommands
 @testable import weed
 
 @Suite struct InstalledServiceTests {

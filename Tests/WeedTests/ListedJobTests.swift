@@ -2,6 +2,8 @@ import ClusterClient
 import FoundationEssentials
 import Testing
 
+@testable import AdminClient
+
 @Suite struct ListedJobTests {
     private func job(_ fields: String) throws -> ListedJob {
         let text = #"{"id":1,"volume":7,"asked":100,"bytes":0,"copied":0,\#(fields)}"#

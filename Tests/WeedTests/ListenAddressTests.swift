@@ -4,6 +4,7 @@ import Sockets
 import Synchronization
 import Testing
 
+@testable import CommandSupport
 @testable import weed
 
 @Suite(.timeLimit(.minutes(1))) struct ListenAddressTests {

@@ -1,5 +1,6 @@
 import Testing
 
+@testable import AdminClient
 @testable import ClusterClient
 
 @Suite(.timeLimit(.minutes(1))) struct LockLeaseTests {

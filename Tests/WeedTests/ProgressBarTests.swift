@@ -1,6 +1,7 @@
 @testable import ClusterClient
 import Testing
 
+@testable import CommandSupport
 @testable import weed
 
 @Suite("Progress bar")

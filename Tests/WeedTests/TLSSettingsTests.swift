@@ -5,6 +5,7 @@ import Sockets
 import TestSupport
 import Testing
 
+@testable import CommandSupport
 @testable import weed
 
 /// `weed certs`, and how the settings that it writes are interpreted.

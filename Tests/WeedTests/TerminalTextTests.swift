@@ -1,5 +1,6 @@
 import Testing
 
+@testable import CommandSupport
 @testable import weed
 
 @Suite("Text for the terminal")

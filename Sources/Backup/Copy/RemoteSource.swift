@@ -1,3 +1,4 @@
+package import AdminClient
 internal import Cluster
 package import ClusterClient
 package import Model

@@ -1,3 +1,4 @@
+internal import AdminClient
 internal import ClusterClient
 package import Model
 internal import Platform

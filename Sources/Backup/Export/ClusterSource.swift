@@ -1,3 +1,4 @@
+internal import AdminClient
 package import ClusterClient
 package import Model
 package import Needles

@@ -1,3 +1,4 @@
+internal import AdminClient
 internal import ClusterClient
 internal import Model
 internal import Needles

@@ -1,3 +1,4 @@
+package import AdminClient
 package import ClusterClient
 package import Model
 

@@ -2,7 +2,7 @@ internal import Access
 package import Bytes
 internal import FoundationEssentials
 package import HTTPClient
-internal import Model
+package import Model
 internal import Sockets
 
 /// The HTTP client with which commands reach masters and volume servers of weed or SeaweedFS.
@@ -53,8 +53,11 @@ package struct ClusterClient: Sendable {
 
     var finder: LeaderFinder { LeaderFinder(masters: list.masters, client: self) }
 
+    /// The leader as last found, if any was.
+    package var knownLeader: PeerAddress? { finder.remembered?.leader }
+
     /// Returns a client that contacts only `master`.
-    func asking(only master: PeerAddress) -> ClusterClient {
+    package func asking(only master: PeerAddress) -> ClusterClient {
         ClusterClient(
             list: MasterList(masters: [master]), isVerbose: isVerbose, console: console, http: http,
             loops: loops

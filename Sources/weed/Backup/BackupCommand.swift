@@ -1,5 +1,8 @@
+internal import AdminClient
 internal import Backup
 internal import ClusterClient
+internal import ClusterCommands
+internal import CommandSupport
 internal import Flags
 internal import Glibc
 internal import Model

@@ -1,5 +1,6 @@
 internal import Backup
 internal import ClusterClient
+internal import CommandSupport
 internal import Flags
 
 /// `weed backup list` and `weed backup verify`, which only read a backup directory.

@@ -1,5 +1,6 @@
 internal import Backup
 internal import ClusterClient
+internal import CommandSupport
 internal import Flags
 internal import Glibc
 internal import Model

@@ -1,6 +1,7 @@
 internal import Backup
 internal import Bytes
 internal import ClusterClient
+internal import CommandSupport
 internal import Glibc
 internal import Model
 internal import Needles

@@ -1,4 +1,5 @@
 internal import Backup
+internal import CommandSupport
 internal import FoundationEssentials
 internal import Model
 internal import Platform

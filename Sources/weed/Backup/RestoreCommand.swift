@@ -1,5 +1,7 @@
+internal import AdminClient
 internal import Backup
 internal import ClusterClient
+internal import CommandSupport
 internal import Flags
 internal import Model
 internal import ReplicaControl

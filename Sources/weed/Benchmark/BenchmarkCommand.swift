@@ -1,4 +1,7 @@
+internal import AdminClient
 internal import ClusterClient
+internal import ClusterCommands
+internal import CommandSupport
 internal import Flags
 internal import Glibc
 internal import HTTPClient

@@ -1,5 +1,6 @@
 internal import Access
 internal import ClusterClient
+internal import CommandSupport
 internal import Security
 internal import Sockets
 internal import Synchronization

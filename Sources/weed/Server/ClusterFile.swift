@@ -1,4 +1,5 @@
 internal import ClusterClient
+internal import CommandSupport
 internal import Dispatch
 internal import FoundationEssentials
 internal import Glibc

@@ -1,4 +1,5 @@
 internal import ClusterClient
+internal import CommandSupport
 internal import Log
 internal import Master
 internal import Volume

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ClusterClient
+internal import CommandSupport
 internal import HTTPServer
 internal import Log
 internal import Sockets

@@ -1,4 +1,5 @@
 internal import Access
+internal import CommandSupport
 internal import Flags
 internal import Log
 internal import Security

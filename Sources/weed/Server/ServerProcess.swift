@@ -1,4 +1,5 @@
 internal import ClusterClient
+internal import CommandSupport
 internal import Flags
 internal import Glibc
 internal import HTTPServer

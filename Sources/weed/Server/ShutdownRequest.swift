@@ -1,4 +1,5 @@
 internal import ClusterClient
+internal import CommandSupport
 internal import Raft
 internal import Synchronization
 

@@ -1,4 +1,5 @@
 internal import ClusterClient
+internal import ClusterCommands
 internal import Flags
 internal import Model
 internal import Needles
@@ -15,7 +16,7 @@ struct VolumeCommand: Runnable, ServerRunnable {
 
             On the first SIGTERM or SIGINT the server leaves the cluster, keeps serving for \
             -preStopSeconds, and stops. A second signal stops it immediately.
-            """, commands: VolumeAdmin.commands, VolumeCommand.init)
+            """, commands: ClusterCommandSet.volumes, VolumeCommand.init)
 
     let process: ProcessFlags
     let store: StoreFlags
@@ -74,7 +75,7 @@ struct VolumeCommand: Runnable, ServerRunnable {
         {
             throw UsageError(
                 "pass -dir=<directory> to start a volume server, or name a subcommand: "
-                    + VolumeAdmin.commands.map(\.name).joined(separator: ", "))
+                    + ClusterCommandSet.volumes.map(\.name).joined(separator: ", "))
         }
         let (settings, volume) = try settings()
         try ServerProcess(settings, process) { context in

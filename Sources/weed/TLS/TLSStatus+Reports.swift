@@ -1,3 +1,4 @@
+internal import CommandSupport
 internal import Metrics
 internal import Model
 internal import Platform
@@ -16,7 +17,7 @@ extension TLSStatus {
             $0.notAfter < $1.notAfter
         }) {
             let name = first.commonName.debugDescription
-            lines.append("the certificate \(name) \(TLSStatus.expiry(at: first.notAfter))")
+            lines.append("the certificate \(name) \(Quantity.expiry(at: first.notAfter))")
         }
         let client = entries.first { $0.name == TLSEndpoint.httpClient.name }
         let servesHTTPS = [TLSEndpoint.masterHTTP, .volumeHTTP].contains {
@@ -29,13 +30,6 @@ extension TLSStatus {
             lines.append("https.client.insecure_skip_verify is set: other servers are not verified")
         }
         return lines
-    }
-
-    /// Describes an expiry time, as in `expires in 3 days` or `expired 2 hours ago`.
-    static func expiry(at time: Int64) -> String {
-        let left = max(0, time) - Int64(clamping: WallClock.seconds)
-        return left > 0
-            ? "expires in \(Quantity.time(left))" : "expired \(Quantity.time(-left)) ago"
     }
 
     func writeMetrics(to text: inout MetricsText) {

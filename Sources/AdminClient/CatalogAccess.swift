@@ -1,0 +1,107 @@
+package import ClusterClient
+import Model
+
+/// Whether a command can use the leader's HTTP routes for the catalog and jobs.
+package enum CatalogAccess: Sendable, Equatable {
+    case available
+    /// The leader has no catalog, because it runs SeaweedFS or release 0.1.
+    case absent
+    /// The leader has a catalog, but runs with `-disableHttp`.
+    case disabled
+}
+
+/// The fields of the health report (`/cluster/report`) about unavailable and diverged volumes.
+struct HealthSummary: Decodable, Sendable {
+    struct Issue: Decodable { var effect: String? }
+
+    var isLeader: Bool
+    var troubles: [Issue]
+    /// Whether the catalog is enabled, or `nil` if the leader runs release 0.1.
+    var catalog: Bool?
+    var volumesUnavailable, volumesDiverged, volumesEncoded: Int?
+}
+
+extension ClusterClient {
+    /// Returns whether the leader serves the routes for jobs and the catalog.
+    package func servesJobs() async throws(ClientFailure) -> Bool {
+        try await find(ListedJob.All.self, at: "/vol/jobs", [("id", "0")]) != nil
+    }
+
+    /// Sends a request to the leader like `send`, and decodes the JSON response.
+    package func ask<Found: Decodable & Sendable>(
+        _ type: Found.Type, _ method: String, _ path: String, _ parameters: [(String, String)] = [],
+        retriesUnreachable: Bool = false
+    ) async throws(ClientFailure) -> Found {
+        let (response, master) = try await send(
+            method, path, parameters, retriesUnreachable: retriesUnreachable)
+        guard response.status == 404 else {
+            return try response.require(type, from: master, at: path)
+        }
+        if try await isHTTPDisabled() { throw AdminSession.disabledHTTP }
+        throw ClientFailure(
+            "\(master) does not support moves: it runs another version, or SeaweedFS, whose "
+                + "shell has volume.move and volumeServer.evacuate")
+    }
+
+    /// Returns whether the master runs with `-disableHttp`.
+    ///
+    /// With that flag, a master serves its health report but not `/dir/status`. Unlike
+    /// `catalogAccess()`, this test also works for a master without a catalog.
+    func isHTTPDisabled() async throws(ClientFailure) -> Bool {
+        guard try await send("GET", "/dir/status", []).response.status == 404 else { return false }
+        return try await send("GET", "/cluster/report", []).response.status == 200
+    }
+}
+
+extension AdminSession {
+    /// Probes the leader for a catalog, and throws if the request is refused or fails.
+    package func catalogAccess() async throws(ClientFailure) -> CatalogAccess {
+        if try await client.servesJobs() { return .available }
+        return try await healthSummary()?.catalog == nil ? .absent : .disabled
+    }
+
+    /// Returns whether the leader runs jobs; SeaweedFS and release 0.1 do not.
+    ///
+    /// Throws if the leader runs jobs but `-disableHttp` makes them inaccessible. Returning `false`
+    /// would make the calling command change replicas directly, as it does for older masters, and
+    /// conflict with the leader's jobs.
+    package func hasJobs() async throws(ClientFailure) -> Bool {
+        let access = try await catalogAccess()
+        guard access != .disabled else { throw AdminSession.disabledHTTP }
+        return access == .available
+    }
+
+    /// Returns the cluster's unique id, or an empty string if the leader reports none.
+    package func topologyID() async throws(ClientFailure) -> String {
+        if let id = try await client.find(MasterStatus.self, at: "/cluster/status")?.topologyID {
+            return id
+        }
+        // SeaweedFS reports the id only in `/dir/status`, to hosts on its white list. A refusal is
+        // tolerated, because a cluster can also be recognized by its volumes.
+        let response = try await client.send("GET", "/dir/status", [], retriesUnreachable: true)
+            .response
+        guard response.status < 500 else {
+            throw ClientFailure("\(leader.http): \(response.failure)")
+        }
+        return MasterStatus(response)?.topologyID ?? ""
+    }
+
+    /// The failure of a command that needs the routes that `-disableHttp` turns off.
+    package static var disabledHTTP: ClientFailure {
+        ClientFailure(
+            "the leader runs with -disableHttp, and this command needs its HTTP API: restart the "
+                + "masters without that flag, and restrict access with -whiteList")
+    }
+
+    /// Fetches the leader's health report, or returns `nil` for SeaweedFS.
+    func healthSummary() async throws(ClientFailure) -> HealthSummary? {
+        // Only the leader knows the volumes, and followers do not forward this request.
+        let summary = try await client.withLeader(leader) { leader async throws(ClientFailure) in
+            try await client.asking(only: leader).find(HealthSummary.self, at: "/cluster/report")
+        }
+        guard summary?.isLeader != false else {
+            throw ClientFailure("\(leader.http) is no longer the leader: try again")
+        }
+        return summary
+    }
+}

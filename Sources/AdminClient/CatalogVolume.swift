@@ -1,0 +1,180 @@
+package import Cluster
+package import ClusterClient
+package import Model
+package import ReplicaControl
+
+/// A volume's entry in the leader's catalog, which exists even if no replica is connected.
+package struct CatalogVolume: Sendable, Decodable {
+    package struct Replica: Sendable, Decodable {
+        package var node: String
+        package var role: Reported<RoleName>
+        package var state: Reported<ReplicaStateName>
+        /// The path of the data directory on that server.
+        package var directory: String?
+        package var grpcPort: Int?
+        /// The size in bytes and the file count; `nil` unless a server has the replica open.
+        package var size, files: UInt64?
+        /// Whether the replica is a witness: a member activated since its server last opened it.
+        package var witness: Bool?
+        var issues: [String]
+        /// The id of a thin replica's encoding.
+        var base: String?
+        var localSize, indexSize: UInt64?
+
+        /// The size of the replica's own data file, which for a thin replica excludes the shards.
+        package var diskSize: UInt64 { localSize ?? size ?? 0 }
+
+        package var isOpen: Bool { size != nil }
+
+        package func has(_ issue: VolumeIssue.Kind) -> Bool { issues.contains(issue.rawValue) }
+
+        package var address: PeerAddress? { PeerAddress(advertised: node, grpcPort: grpcPort) }
+    }
+
+    /// A server with shards that SeaweedFS wrote.
+    struct UnconvertedHolder: Sendable, Decodable { var node: String }
+
+    fileprivate struct Page: Sendable, Decodable {
+        var volumes: [CatalogVolume]
+        var next: VolumeID?
+    }
+
+    package var volume: VolumeID
+    package var collection, replication, ttl, diskType: String
+    package var stage: Reported<StageName>
+    package var mode: Reported<ModeName>
+    package var epoch: UInt64?
+    var issues: [String]
+    /// The reason why a job that the volume needs cannot start.
+    var obstacle: String?
+    /// The id of the job that is working on the volume.
+    package var job: Int?
+    package var replicas: [Replica]
+    /// The numbers of data and parity shards, such as `10+4`; `nil` unless the volume is encoded.
+    package var ratio: String?
+    /// The replication setting that an encoded volume had before, and gets back when it is decoded.
+    package var decodedReplication: String?
+    /// What an encoded volume must survive, and what any volume does; `nil` from an earlier release.
+    package var failureDomain: String?
+    package var survives: Protection?
+    var isFull: Bool?
+    package var encodings: [ListedEncoding]?
+    var seaweedFSShards: [UnconvertedHolder]?
+
+    package var isDeleted: Bool { stage == .deleted }
+    /// Whether no up-to-date replica is connected.
+    package var isUnavailable: Bool { has(.lost) || has(.onlyStale) }
+    package var wanted: Int { (try? ReplicaPlacement(parsing: replication))?.copies ?? 1 }
+    /// The members that are open on a connected server.
+    package var members: [Replica] { replicas.filter { $0.role == .member && $0.isOpen } }
+    package var missing: [Replica] { replicas.filter { $0.role == .member && !$0.isOpen } }
+    /// Whether the replication protocol keeps the members equal, so that they need no comparison.
+    package var isInSync: Bool { mode != .compatibility && !has(.unreplicatedChanges) }
+
+    /// A message about missing replicas, or `nil` if none is missing.
+    package var absence: String? {
+        guard members.count < wanted || !missing.isEmpty else { return nil }
+        let all = max(wanted, members.count + missing.count)
+        return "only \(members.count) of \(all) replicas are connected and current"
+    }
+
+    /// The encodings that the members read from; the ready ones if no member is connected.
+    private var bases: [ListedEncoding] {
+        let used = members.map(\.base)
+        return (encodings ?? []).filter { used.isEmpty ? $0.state == .ready : used.contains($0.id) }
+    }
+
+    /// The connected shards that hold the volume's files.
+    package var shards: [ListedEncoding.Shard] { bases.flatMap { $0.shards ?? [] } }
+    package var missingShards: [Int] { bases.flatMap { $0.missing ?? [] } }
+    /// The bytes in the members' data files and indexes, and in ``shards``.
+    package var diskSize: UInt64 {
+        (members.map { $0.diskSize + ($0.indexSize ?? 0) } + shards.map(\.size)).reduce(0, +)
+    }
+
+    /// A message about missing or damaged shards, or `nil` if there are none.
+    package var shardProblem: String? {
+        let damaged = shards.count { $0.state != .intact }
+        let parts = [(missingShards.count, "missing"), (damaged, "damaged")].filter { $0.0 > 0 }
+            .map { "\(Quantity.count($0.0, "shard")) \($0.1)" }
+        guard !parts.isEmpty else { return nil }
+        return parts.joined(separator: ", ") + (has(.shardsLost) ? ", too few left" : "")
+    }
+
+    /// Whether the volume's files are only in SeaweedFS's shards.
+    package var isUnconverted: Bool {
+        stage == .converting || members.isEmpty && seaweedFSShards?.isEmpty == false
+    }
+
+    /// The volume's settings, without sizes or file counts.
+    package var info: VolumeInfo {
+        VolumeInfo(
+            id: volume, collection: collection,
+            replication: (try? ReplicaPlacement(parsing: replication)) ?? .single,
+            ttl: (try? TimeToLive(parsing: ttl)) ?? .none, diskType: diskType)
+    }
+
+    package func has(_ issue: VolumeIssue.Kind) -> Bool { issues.contains(issue.rawValue) }
+
+    /// Returns the first replica on `node`, whatever its role.
+    package func replica(on node: PeerAddress) -> Replica? {
+        replicas.first { $0.node == node.http }
+    }
+}
+
+extension ClusterClient {
+    /// Fetches all catalog entries that match the query parameters of `/vol/replicas`.
+    package func catalog(_ parameters: [(String, String)]) async throws(ClientFailure)
+        -> [CatalogVolume]
+    {
+        var (volumes, next) = ([CatalogVolume](), VolumeID?(0))
+        while let first = next {
+            let page = try await ask(
+                CatalogVolume.Page.self, "GET", "/vol/replicas",
+                parameters + [("from", "\(first)")],
+                retriesUnreachable: true)
+            (volumes, next) = (volumes + page.volumes, page.next)
+        }
+        return volumes
+    }
+
+    /// Fetches the volumes with any of these health issues, optionally only those on `node`.
+    package func catalog(with issues: [VolumeIssue.Kind], on node: PeerAddress? = nil)
+        async throws(ClientFailure) -> [CatalogVolume]
+    {
+        let names = issues.map(\.rawValue).joined(separator: ",")
+        return try await catalog([("issue", names)] + (node.map { [("node", $0.http)] } ?? []))
+    }
+
+    package func catalogVolume(_ id: VolumeID) async throws(ClientFailure) -> CatalogVolume? {
+        try await catalog([("volumeId", "\(id)")]).first
+    }
+
+    /// Fetches the volumes that have shards, including those that are not in the catalog.
+    package func volumesWithShards(_ id: VolumeID? = nil) async throws(ClientFailure)
+        -> [CatalogVolume]
+    {
+        // A leader of release 0.2 ignores the filter.
+        try await catalog([("encoded", "true")] + (id.map { [("volumeId", "\($0)")] } ?? []))
+            .filter { $0.encodings != nil || $0.seaweedFSShards != nil }
+    }
+
+    /// Throws if the volume's files are only in SeaweedFS's shards.
+    package func checkConverted(_ id: VolumeID) async throws(ClientFailure) {
+        if try await volumesWithShards(id).contains(where: \.isUnconverted) {
+            throw ClientFailure.unconverted(id)
+        }
+    }
+
+    package func requireVolume(_ id: VolumeID) async throws(ClientFailure) -> CatalogVolume {
+        if let volume = try await catalogVolume(id) { return volume }
+        try await checkConverted(id)
+        throw ClientFailure.unknownVolume
+    }
+}
+
+extension ClientFailure {
+    /// The failure for a volume that is not in the catalog.
+    package static let unknownVolume = ClientFailure(
+        "not on any connected server; see `weed volume list`")
+}

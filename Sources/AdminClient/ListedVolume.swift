@@ -1,0 +1,237 @@
+internal import Cluster
+package import ClusterClient
+package import Model
+internal import RPC
+internal import ReplicaControl
+package import WireMessages
+
+/// A volume and its connected replicas, as listed by the leader.
+package struct ListedVolume: Sendable {
+    /// The volume's replica on one server.
+    package struct Replica: Sendable {
+        package var node: PeerAddress
+        package var dataCenter, rack: String
+        package var info: VolumeInfo
+    }
+
+    /// The connected shards of a volume that SeaweedFS has encoded.
+    package struct UnconvertedShards: Sendable {
+        var collection, diskType: String
+        var holders: Set<String> = []
+    }
+
+    package let id: VolumeID
+    package var replicas: [Replica]
+    /// The reason why the volume is not writable, or `nil` if it is.
+    package internal(set) var reason: String?
+    let limit: UInt64
+    var isFullToLeader: Bool?
+    /// The volume's row in the catalog, set only if a replica of the volume is missing.
+    package internal(set) var entry: CatalogVolume?
+    /// The volume's row in the catalog, set only if the volume is encoded.
+    package internal(set) var encoded: CatalogVolume?
+    /// The volume's shards, set only if its files are in SeaweedFS's shards and in no replica.
+    package internal(set) var unconverted: UnconvertedShards?
+    /// Where the volume is, set only if nobody serves it and the catalog lacks it.
+    package internal(set) var unserved: OmittedVolume?
+
+    package var name: VolumeName { VolumeName(collection: info.collection, id: id) }
+    /// The servers that have shards of the volume, sorted.
+    package var shardHolders: [String] {
+        (unconverted?.holders ?? Set(encoded?.shards.map(\.node) ?? [])).sorted()
+    }
+
+    /// The settings and counters of the largest replica.
+    package var info: VolumeInfo {
+        replicas.map(\.info).max { $0.size < $1.size } ?? entry?.info
+            ?? VolumeInfo(
+                id: id, collection: unconverted?.collection ?? unserved?.name.collection ?? "",
+                diskType: unconverted?.diskType ?? "")
+    }
+    /// The number of live files.
+    package var files: UInt64 { info.files }
+    /// Whether the volume has reached the size limit.
+    package var isFull: Bool { info.size >= limit }
+    /// Whether the leader has stopped filling the volume; earlier releases go by the size limit alone.
+    package var isNearlyFull: Bool { isFullToLeader ?? (info.size >= limit - limit / 20) }
+    package var isUnderReplicated: Bool {
+        entry != nil || unconverted == nil && replicas.count < info.replication.copies
+    }
+    /// A message about missing replicas, or `nil` if none is missing.
+    ///
+    /// The message is derived from the catalog, so it is also `nil` if the leader keeps no catalog.
+    package internal(set) var absence: String?
+    /// Whether any replica is read-only.
+    package var isReadOnly: Bool { replicas.contains { $0.info.isReadOnly } }
+
+    /// Returns the replica on `node`, or all replicas if `node` is `nil`.
+    ///
+    /// Throws if the result would be empty.
+    package func replicas(on node: PeerAddress?) throws(ClientFailure) -> [Replica] {
+        let chosen = node.map { node in replicas.filter { $0.node == node } } ?? replicas
+        guard !chosen.isEmpty else {
+            throw ClientFailure(
+                "volume \(id) is not on \(node?.http ?? "any server"), but on "
+                    + replicas.map(\.node.http).joined(separator: ", "))
+        }
+        return chosen
+    }
+
+    /// Returns the listing of a volume whose files are only in SeaweedFS's shards.
+    static func inShards(_ id: VolumeID, _ shards: UnconvertedShards) -> ListedVolume {
+        ListedVolume(
+            id: id, replicas: [], reason: "in SeaweedFS's shards", limit: .max, unconverted: shards)
+    }
+
+    /// The reason why the volume is not writable, inferred for masters that do not report one.
+    fileprivate var inferredReason: String? {
+        if let replica = replicas.first(where: { $0.info.isReadOnly }) {
+            return "read-only on \(replica.node.http)"
+        }
+        if isUnderReplicated {
+            return "\(replicas.count) of \(info.replication.copies) replicas connected"
+        }
+        return isFull ? "full" : nil
+    }
+}
+
+extension AdminSession {
+    /// Returns the volumes that have a connected replica, sorted by id.
+    ///
+    /// `collection` and `ids` filter the result if given. An empty collection name selects the
+    /// default collection.
+    package func volumes(
+        collection: String? = nil, _ ids: [VolumeID] = []
+    ) async throws(ClientFailure) -> [ListedVolume] {
+        try await connectedVolumes(collection: collection, ids).volumes
+    }
+
+    /// Like ``volumes(collection:_:)``, but also names the volumes that exist only in SeaweedFS's
+    /// shards.
+    func connectedVolumes(
+        collection: String?, _ ids: [VolumeID]
+    ) async throws(ClientFailure) -> VolumeInventory {
+        let response = try await ask(
+            MasterPb_Seaweed.volumeList,
+            .with {
+                $0.collection = collection ?? ""
+                $0.defaultCollectionOnly = collection == ""
+                $0.volumeIds = ids
+            })
+        let limit = response.volumeSizeLimitMb << 20
+        var found: [VolumeID: ListedVolume] = [:]
+        var sharded: [VolumeID: ListedVolume.UnconvertedShards] = [:]
+        var servers: [PeerAddress] = []
+        for center in response.topologyInfo.dataCenterInfos {
+            for (rack, node) in center.rackInfos.flatMap({ rack in
+                rack.dataNodeInfos.map { (rack.id, $0) }
+            }) {
+                guard let server = node.peerAddress else { continue }
+                servers.append(server)
+                for shards in node.diskInfos.values.flatMap(\.ecShardInfos) {
+                    sharded[
+                        shards.id,
+                        default: .init(collection: shards.collection, diskType: shards.diskType)
+                    ].holders.insert(server.http)
+                }
+                for message in node.diskInfos.values.flatMap(\.volumeInfos) {
+                    let replica = ListedVolume.Replica(
+                        node: server, dataCenter: center.id, rack: rack, info: VolumeInfo(message))
+                    found[
+                        message.id,
+                        default: ListedVolume(id: message.id, replicas: [], limit: limit)
+                    ].replicas.append(replica)
+                }
+            }
+        }
+        // SeaweedFS can leave an empty data file beside the shards, which must not hide them.
+        for id in sharded.keys where found[id]?.info.fileCount == 0 { found[id] = nil }
+        // Older SeaweedFS masters ignore the filters in the request.
+        let wanted = Set(ids)
+        func isWanted(_ id: VolumeID, _ name: String) -> Bool {
+            (wanted.isEmpty || wanted.contains(id)) && collection?.isExactly(name) ?? true
+        }
+        let volumes = found.values.filter { isWanted($0.id, $0.info.collection) }.map { volume in
+            var volume = volume
+            volume.replicas.sort { $0.node.http < $1.node.http }
+            volume.reason = response.unwritableReasons[volume.id] ?? volume.inferredReason
+            return volume
+        }
+        let unconverted = sharded.filter {
+            found[$0.key] == nil && isWanted($0.key, $0.value.collection)
+        }
+        .map { ListedVolume.inShards($0.key, $0.value) }
+        return VolumeInventory(
+            volumes: volumes.sorted { $0.id < $1.id },
+            unconverted: unconverted.sorted { $0.id < $1.id }, servers: servers,
+            unservedHolders: response.unservedVolumes)
+    }
+
+    /// Returns the volumes with these ids, or throws if any is not found.
+    ///
+    /// A volume without a connected replica is found only with `includingLost`, and one in
+    /// SeaweedFS's shards only with `includingUnconverted`.
+    package func volumes(
+        named ids: [VolumeID], includingLost: Bool = false, includingUnconverted: Bool = false
+    )
+        async throws(ClientFailure)
+        -> [ListedVolume]
+    {
+        let listed =
+            includingLost
+            ? try await inventory(ids) : try await connectedVolumes(collection: nil, ids)
+        if !includingUnconverted, !ids.isEmpty, let id = listed.unconverted.first?.id {
+            throw ClientFailure("volume \(id): \(ClientFailure.unconverted(id))")
+        }
+        let found = includingUnconverted ? listed.all : listed.volumes
+        let missing = Set(ids).subtracting(found.map(\.id))
+        guard missing.isEmpty else {
+            if let omission = try await inventory(Array(missing)).unserved.omission {
+                throw ClientFailure(omission)
+            }
+            let isOne = missing.count == 1
+            throw ClientFailure(
+                "volume\(isOne ? "" : "s") \(Array(missing).ranges): not on any "
+                    + "connected server; see `weed volume list`")
+        }
+        return found
+    }
+
+    /// Returns `volumes` with current sizes and file counts, fetched from the volume servers.
+    ///
+    /// The figures in the leader's listing can be several seconds old.
+    package func refreshed(_ volumes: [ListedVolume]) async -> [ListedVolume] {
+        var refreshed: [ListedVolume] = []
+        await OrderedWork.run(volumes, parallel: AdminSession.parallel) { volume in
+            var volume = volume
+            for index in volume.replicas.indices {
+                // Keep the leader's figures if the server does not respond.
+                guard let status = try? await status(of: volume.id, on: volume.replicas[index].node)
+                else { continue }
+                volume.replicas[index].info.fileCount = status.fileCount
+                volume.replicas[index].info.deleteCount = status.fileDeletedCount
+                volume.replicas[index].info.size = status.volumeSize
+            }
+            return volume
+        } deliver: {
+            refreshed.append($0)
+        }
+        return refreshed
+    }
+
+    /// The maximum number of concurrent status requests.
+    static let parallel = 32
+
+    package func status(
+        of id: VolumeID, on node: PeerAddress
+    ) async throws(ClientFailure) -> VolumeServerPb_VolumeStatusResponse {
+        try await ask(node, VolumeServerPb_VolumeServer.volumeStatus, .with { $0.volumeID = id })
+    }
+}
+
+extension MasterPb_DataNodeInfo {
+    /// The server's address, for calls that no other server may serve.
+    package var peerAddress: PeerAddress? {
+        PeerAddress(advertised: address.isEmpty ? id : address, grpcPort: Int(grpcPort))
+    }
+}

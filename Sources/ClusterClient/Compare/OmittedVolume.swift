@@ -1,0 +1,124 @@
+internal import Erasure
+package import Model
+internal import Needles
+internal import Platform
+package import RPC
+package import ReplicaControl
+package import WireMessages
+
+/// A volume that has files in a directory or on a server, but no replica that a command can open.
+///
+/// A command that claims to cover that place must not succeed without it.
+package struct OmittedVolume: Sendable, CustomStringConvertible {
+    /// How long a server may take to list these volumes, which needs no disk.
+    private static let timeout = Duration.seconds(5)
+
+    package let name: VolumeName
+    package let reason: String
+    /// Whether the files are shards, so that the cluster may still serve the volume.
+    package private(set) var isInShards = false
+    /// The directory, or the server's `host:port`.
+    package var place = ""
+
+    package init(_ name: VolumeName, reason: String) { (self.name, self.reason) = (name, reason) }
+
+    package init(encoded name: VolumeName) {
+        self.init(name, reason: "only shards of it are there; see `weed volume list \(name.id)`")
+        isInShards = true
+    }
+
+    package init(unconverted name: VolumeName) {
+        self.init(name, reason: ClientFailure.unconverted(name.id).description)
+        isInShards = true
+    }
+
+    package var description: String { "volume \(name.id) (\(place)): \(reason)" }
+
+    package var message: VolumeServerPb_UnservedVolume {
+        .with {
+            ($0.volumeID, $0.collection) = (name.id, name.collection)
+            ($0.reason, $0.isInShards) = (reason, isInShards)
+        }
+    }
+
+    /// Returns the first entry of each volume, sorted by id.
+    package static func distinct(_ all: [OmittedVolume]) -> [OmittedVolume] {
+        var seen: Set<VolumeName> = []
+        return all.filter { seen.insert($0.name).inserted }.sorted { $0.name.id < $1.name.id }
+    }
+
+    /// Asks a volume server; SeaweedFS and releases before 0.4 name none.
+    package static func all(on server: PeerAddress, _ channels: PeerChannels)
+        async throws(PeerError) -> [OmittedVolume]
+    {
+        try await channels.call(
+            server, timeout: timeout, VolumeServerPb_VolumeServer.volumeServerStatus,
+            .with { $0.listsUnserved = true }
+        ).unservedVolumes.map {
+            var volume = OmittedVolume(
+                VolumeName(collection: $0.collection, id: $0.volumeID), reason: $0.reason)
+            (volume.isInShards, volume.place) = ($0.isInShards, server.http)
+            return volume
+        }
+    }
+
+    /// Finds the volumes whose data is in none of the directories' data files.
+    package static func all(in directories: [String]) throws(ClientFailure) -> [OmittedVolume] {
+        var (found, dataFiles) = ([OmittedVolume](), [VolumeName: String]())
+        do {
+            for directory in directories {
+                for name in try VolumeContents.volumes(in: directory) {
+                    dataFiles[name] = "\(directory)/\(name).dat"
+                }
+            }
+            for directory in directories {
+                for file in try PosixDisk().list(directory) {
+                    guard var volume = classify(file, in: directory, dataFiles) else { continue }
+                    volume.place = directory
+                    found.append(volume)
+                }
+            }
+        } catch {
+            throw ClientFailure(thrown: error)
+        }
+        return distinct(found)
+    }
+
+    private static func classify(
+        _ file: String, in directory: String, _ dataFiles: [VolumeName: String]
+    ) -> OmittedVolume? {
+        if let shard = ShardName(fileName: file) {
+            let name = VolumeName(collection: shard.collection, id: shard.id.volume)
+            return dataFiles[name] == nil ? OmittedVolume(encoded: name) : nil
+        }
+        guard let parsed = UnconvertedFileName(file) else { return nil }
+        let name = parsed.volume
+        if parsed.kind.shard != nil {
+            // SeaweedFS can leave a data file with only its 8-byte superblock beside the shards.
+            let length = try? dataFiles[name].map { try PosixDisk().open($0, .read).length() }
+            return length ?? 0 <= 8 ? OmittedVolume(unconverted: name) : nil
+        }
+        guard parsed.kind == .settings, dataFiles[name] == nil else { return nil }
+        return UnservedVolume.tiered(name, in: directory).map {
+            OmittedVolume(name, reason: $0.reason)
+        }
+    }
+}
+
+extension [OmittedVolume] {
+    /// A message that names these volumes, and the first one's cause; `nil` if there are none.
+    package var omission: String? {
+        first.map {
+            "left out " + (count > 1 ? "volumes \(map(\.name.id).listed(20)); " : "") + "\($0)"
+        }
+    }
+}
+
+extension ClientFailure {
+    /// Returns the failure for a volume whose files are only in SeaweedFS's shards.
+    package static func unconverted(_ id: VolumeID) -> ClientFailure {
+        ClientFailure(
+            "it is erasure-coded in SeaweedFS's format; convert it with `weed volume encode \(id)`, "
+                + "or with `ec.decode` while SeaweedFS serves it")
+    }
+}

@@ -1,0 +1,20 @@
+package import Flags
+
+/// The commands that work on a running cluster, for the executable to arrange.
+package enum ClusterCommandSet {
+    package static let files = [
+        UploadCommand.command, DownloadCommand.command, DeleteCommand.command,
+        UndeleteCommand.command,
+    ]
+
+    /// The commands for the cluster as a whole.
+    package static let cluster = [
+        ClusterCommand.Status.command.alias(from: "weed cluster"), VolumeAdmin.Jobs.command,
+        DrainCommand.command, ClusterCommand.command,
+    ]
+
+    /// The subcommands of `weed volume`.
+    package static let volumes = VolumeAdmin.commands
+
+    package static let collection = CollectionCommand.command
+}

@@ -1,0 +1,140 @@
+internal import AdminClient
+internal import ClusterClient
+internal import CommandSupport
+internal import Flags
+internal import HTTPClient
+internal import Log
+internal import Model
+internal import ReplicaControl
+
+/// `weed delete`: deletes files by their ids.
+struct DeleteCommand: Previewable {
+    static let command = Command(
+        "delete", "Delete files by id, including all replicas and chunks.",
+        details: """
+            weed delete -master=localhost:9333 3,01637037d6 4,02deadbeef
+
+            Prints a JSON array with the stored size of each deleted file, or the error.
+            """, DryRun.option(DeleteCommand.init))
+
+    let master: MasterList
+    let isVerbose, usesPublicURL: Bool
+    let format: OutputFormat
+    let fids: [String]
+
+    init(_ flags: FlagReader) {
+        master = MasterList(flags, isDestructive: true)
+        isVerbose = flags.isOn("debug", "Log every request to standard error.")
+        usesPublicURL = flags.usesPublicURL
+        format = OutputFormat(flags, default: .json)
+        fids = flags.arguments("fids", isRequired: true, "File ids.")
+    }
+
+    /// The maximum number of concurrent deletes.
+    static let parallelFiles = 4
+
+    /// The result of deleting one file.
+    private struct Outcome: Sendable {
+        let fid: String
+        let result: Result<Int, ClusterError>
+    }
+
+    /// Returns the reason for each of the files' volumes that rejects deletes.
+    private func obstacles() -> [VolumeID: String] {
+        let ids = Array(Set(fids.compactMap { try? FileID($0).volume }))
+        guard !ids.isEmpty else { return [:] }
+        var obstacles: [VolumeID: String] = [:]
+        do {
+            let volumes = try AdminSession.with(master) { cluster async throws(CommandFailure) in
+                try await cluster.volumes(ids)
+            }
+            for volume in volumes
+            where volume.isUnderReplicated
+                || volume.replicas.contains(where: {
+                    $0.info.isReadOnly && !$0.info.readOnlyCanDelete
+                })
+            {
+                obstacles[volume.id] =
+                    "volume \(volume.id) rejects deletes: \(volume.reason ?? "read-only")"
+            }
+        } catch {
+            // A client that may delete files is not necessarily allowed to list volumes.
+            Terminal.error(
+                "weed: cannot check whether the volumes accept deletes: \(error)", .warning)
+        }
+        return obstacles
+    }
+
+    func preview(_ preview: Preview) throws {
+        let obstacles = obstacles()
+        try ClusterClient.with(
+            masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
+        ) {
+            client async throws(CommandFailure) in
+            for fid in fids {
+                await preview.ask(fid) {
+                    let size = try await client.head(fid).head.header("content-length")
+                    if let reason = obstacles[try FileID(fid).volume] {
+                        throw CommandFailure(reason)
+                    }
+                    return "would be deleted" + (size.map { " (\($0) bytes)" } ?? "")
+                }
+            }
+        }
+    }
+
+    func run() throws {
+        let fids = fids
+        let bar = ProgressBar("delete", total: UInt64(fids.count), unit: .items("files"))
+        defer { bar.finish() }
+        let outcomes = try ClusterClient.with(
+            masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
+        ) {
+            client async throws(CommandFailure) in
+            var outcomes: [Outcome] = []
+            await OrderedWork.run(fids, parallel: DeleteCommand.parallelFiles) { fid in
+                await DeleteCommand.delete(fid, client)
+            } deliver: {
+                outcomes.append($0)
+                bar.advance()
+            }
+            return outcomes
+        }
+        if format == .json { Terminal.out(DeleteCommand.json(outcomes)) }
+        for outcome in outcomes where format == .text {
+            switch outcome.result {
+            case .success(let size): Terminal.out("\(outcome.fid) deleted, \(size) bytes")
+            case .failure(let error): Terminal.error("weed: \(error)")
+            }
+        }
+        let failed = outcomes.count { if case .failure = $0.result { true } else { false } }
+        guard failed == 0 else {
+            throw CommandFailure("\(failed) of \(fids.count) files were not deleted; see above")
+        }
+    }
+
+    private static func delete(_ fid: String, _ client: ClusterClient) async -> Outcome {
+        do throws(ClusterError) {
+            do { _ = try FileID(fid) } catch { throw ClusterError.badFileID(fid) }
+            return Outcome(fid: fid, result: .success(try await client.delete(fid)))
+        } catch {
+            return Outcome(fid: fid, result: .failure(error))
+        }
+    }
+
+    private static func json(_ outcomes: [Outcome]) -> String {
+        var json = JSONWriter()
+        json.array { list in
+            for outcome in outcomes {
+                list.object {
+                    $0.field("fid", outcome.fid)
+                    switch outcome.result {
+                    case .success(let size): $0.field("size", size)
+                    case .failure(let error): $0.field("error", error.description)
+                    }
+                }
+            }
+        }
+        return json.text
+    }
+}

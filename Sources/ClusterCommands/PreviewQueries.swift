@@ -1,0 +1,107 @@
+package import AdminClient
+package import ClusterClient
+package import CommandSupport
+internal import Model
+internal import ReplicaControl
+internal import WireMessages
+
+/// The read-only requests that the dry runs of several commands share.
+extension AdminSession {
+    /// Runs `body` with a session, and converts its errors to command failures.
+    package static func reading(
+        _ masters: MasterList, _ body: @escaping @Sendable (AdminSession) async throws -> Void
+    ) throws(CommandFailure) {
+        try with(masters) { cluster async throws(CommandFailure) in
+            try await CommandFailure.catching { try await body(cluster) }
+        }
+    }
+
+    /// Has the leader plan a job, and returns the line that `describe` makes of the plan.
+    ///
+    /// Throws the leader's refusal. An older leader gives no plan, and the line then says so.
+    @discardableResult
+    func planned(
+        _ kind: String, _ id: VolumeID?, _ parameters: KeyValuePairs<String, String?> = [:],
+        _ describe: (JobPlan?) -> String = { _ in "" }
+    ) async throws(CommandFailure) -> String {
+        struct Reply: Decodable { var plan: JobPlan? }
+        let all = [("kind", kind), ("volumeId", id?.description)] + parameters.map { ($0, $1) }
+        let given = all.compactMap { name, value in value.map { (name, $0) } }
+        guard
+            let reply = try await client.find(
+                Reply.self, at: "/vol/plan", given, namesMaster: false)
+        else {
+            return describe(nil) + "; this leader cannot check placement or other obstacles"
+        }
+        return describe(reply.plan)
+    }
+
+    /// Returns the address of the server with this address or id, or throws if it is not connected.
+    func connectedServer(_ node: String) async throws(CommandFailure) -> PeerAddress {
+        let listing = try await ask(MasterPb_Seaweed.volumeList, .with { $0.topologyOnly = true })
+        let servers = listing.topologyInfo.dataCenterInfos.flatMap(\.rackInfos).flatMap(
+            \.dataNodeInfos)
+        let found = servers.first { $0.id == node || $0.peerAddress?.http == node }
+        guard let address = found?.peerAddress else {
+            throw CommandFailure("\(node) is not a connected volume server; see `weed status`")
+        }
+        return address
+    }
+
+    /// Throws if the leader has no place for a volume with these query parameters.
+    ///
+    /// SeaweedFS and release 0.1 cannot be asked, and always pass.
+    func checkPlacement(_ parameters: [(String, String)]) async throws(CommandFailure) {
+        struct Placement: Decodable { var nodes: [String] }
+        _ = try await client.find(Placement.self, at: "/vol/placement", parameters)
+    }
+
+    /// Throws if no volume takes uploads with these options, and none can be created.
+    package func checkRoom(for options: UploadOptions) async throws {
+        var options = options
+        if let report = try await rules(for: options.collection)?.first {
+            if report.collections?.contains(where: \.overQuota) == true {
+                throw CommandFailure(
+                    "collection \(options.collection.shellWord) has reached its quota: delete files, "
+                        + "or raise it with `weed collection set`")
+            }
+            let rule = report.rule
+            if options.replication.isEmpty { options.replication = rule[.replication] ?? "" }
+            if options.ttl.isEmpty { options.ttl = rule[.ttl] ?? "" }
+            if options.disk.isEmpty { options.disk = rule[.disk] ?? "" }
+        }
+        let ttl = try TimeToLive(parsing: options.ttl)
+        let hasVolume = try await volumes(collection: options.collection).contains { volume in
+            let info = volume.info
+            return volume.reason == nil && info.ttl.seconds == ttl.seconds
+                && ["", "\(info.replication)"].contains(options.replication)
+                && info.diskType == (options.disk == "hdd" ? "" : options.disk)
+                && volume.replicas.contains { ["", $0.dataCenter].contains(options.dataCenter) }
+        }
+        guard !hasVolume else { return }
+        try await checkPlacement([
+            ("collection", options.collection), ("replication", options.replication),
+            ("ttl", options.ttl), ("disk", options.disk), ("dataCenter", options.dataCenter),
+        ])
+    }
+}
+
+extension ListedVolume {
+    /// The number of files, the size and the servers, for messages.
+    var contents: String {
+        guard unconverted == nil else { return "SeaweedFS's shards on \(shardHolders.listed())" }
+        guard !replicas.isEmpty else { return "no replica is connected" }
+        return "\(Quantity.count(files, "file")), \(Quantity.size(info.size)), on "
+            + Set(replicas.map(\.node.http) + shardHolders).sorted().listed()
+    }
+}
+
+extension [ListedVolume] {
+    /// A clause to append to a count of these volumes' files; empty if the count is complete.
+    var uncounted: String {
+        (contains { $0.replicas.isEmpty && $0.unconverted == nil }
+            ? "; the files of unavailable volumes are not counted" : "")
+            + (contains { $0.unconverted != nil }
+                ? "; the files in SeaweedFS's shards are not counted" : "")
+    }
+}

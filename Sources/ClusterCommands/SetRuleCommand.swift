@@ -1,0 +1,161 @@
+internal import AdminClient
+internal import ClusterClient
+internal import CommandSupport
+internal import Flags
+internal import Model
+internal import Platform
+internal import ReplicaControl
+
+/// `weed collection set`: changes the rule of a collection, or restores rules from a file.
+struct SetRuleCommand: Previewable {
+    static let command = Command(
+        "set", "Set a collection's defaults, quota, and steps by age.",
+        details: """
+            weed collection set pics -replication=001 -disk=ssd -quota=2TB
+            weed collection set pics -moveAfter=7d -moveTo=hdd -encodeAfter=30d -shards=4+2
+            weed collection set 'logs-*' -encodeAfter=2d -dryRun
+            weed collection set pics -quota=none
+            weed collection set -from=/backup/rules.json
+
+            Only the named fields change, and the value none removes one. A collection follows the \
+            rule with its name, or else the longest pattern. An age is the time since a volume's \
+            last upload, in s, m, h, d, w, M or y.
+            """, DryRun.option(SetRuleCommand.init))
+
+    /// The change of one rule, as the parameters of its request.
+    private struct Change {
+        let name: String
+        let fields: [(field: CollectionRule.Field, value: String)]
+        let isCleared: Bool
+
+        var parameters: [(String, String)] {
+            fields.map { ($0.field.rawValue, $0.value) } + [("clear", "\(isCleared)")]
+        }
+    }
+
+    private let admin: AdminFlags
+    private let fields: [(field: CollectionRule.Field, value: String)]
+    private let isCleared, isForced, isConfirmed: Bool
+    private let file, name: String?
+
+    init(_ flags: FlagReader) {
+        admin = AdminFlags(flags)
+        // A variable such as WEED_TTL is meant for uploads, and must not end up in a rule.
+        (fields, isCleared, file, isForced) = flags.commandLineOnly { flags in
+            (
+                CollectionRule.Field.allCases.compactMap { field in
+                    flags.optional(field.rawValue, as: String.self, field.help).map { (field, $0) }
+                },
+                flags.isOn("clear", "Remove the rule, or all fields that are not named."),
+                flags.path("from", "Replace the rules that this JSON file names; others stay."),
+                flags.isOn("force", "Accept a replication or disk type that lacks servers.")
+            )
+        }
+        isConfirmed = Confirmation.isGiven(flags)
+        name = flags.optionalArgument(
+            "name", "Collection, '' for the default one, or a pattern such as 'logs-*'.")
+    }
+
+    func check() throws {
+        guard file == nil else {
+            guard name == nil, fields.isEmpty, !isCleared else {
+                throw UsageError("-from takes neither a collection nor fields")
+            }
+            return
+        }
+        guard let name else { throw UsageError("name a collection, or give -from") }
+        guard isCleared || !fields.isEmpty else {
+            throw UsageError("give a field, such as -quota=2TB, or -clear")
+        }
+        var rule = CollectionRule(name: name)
+        for (field, value) in fields {
+            do {
+                try rule.set(field, to: value)
+            } catch {
+                throw UsageError("-\(error)")
+            }
+        }
+    }
+
+    private func changes() throws -> [Change] {
+        guard let file else {
+            return [Change(name: name ?? "", fields: fields, isCleared: isCleared)]
+        }
+        let rules = try RuleFile.read(file, on: PosixDisk())
+        try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+            try await cluster.requireRoom(for: rules)
+        }
+        return rules.map { rule in
+            let fields = CollectionRule.Field.allCases.compactMap { field in
+                rule[field].map { (field, $0) }
+            }
+            return Change(name: rule.name.text, fields: fields, isCleared: true)
+        }
+    }
+
+    func preview(_ preview: Preview) throws {
+        preview.show(output(try send(try changes(), isDryRun: true)))
+    }
+
+    func run() throws {
+        let changes = try changes()
+        // The dry run keeps a refused rule from leaving a file half applied.
+        let planned = try send(changes, isDryRun: true)
+        let expiring = zip(changes, planned).compactMap { change, report in
+            change.fields.contains { $0.field == .ttl }
+                ? report.rule[.ttl].map { "\(change.name.shellWord) after \($0)" } : nil
+        }
+        if !expiring.isEmpty {
+            try Confirmation.ask(
+                Terminal.line(
+                    "new files that name no TTL will be deleted from \(expiring.listed())"),
+                to: "let them expire", otherwise: "nothing was changed", isGiven: isConfirmed)
+        }
+        Terminal.out(output(try send(changes, isDryRun: false)))
+    }
+
+    private func send(_ changes: [Change], isDryRun: Bool) throws -> [RuleReport] {
+        let options = [("force", "\(isForced)"), ("dryRun", "\(isDryRun)")]
+        return try AdminSession.with(admin.masters) { [file] cluster async throws(CommandFailure) in
+            var reports: [RuleReport] = []
+            for change in changes {
+                do throws(CommandFailure) {
+                    reports.append(
+                        try await cluster.changeRule(change.name, change.parameters + options))
+                } catch {
+                    guard file != nil else { throw error }
+                    let state =
+                        isDryRun ? "nothing was changed" : "the \(reports.count) before it were set"
+                    throw CommandFailure(
+                        "the rule for \(change.name.shellWord): \(error); \(state)")
+                }
+            }
+            return reports
+        }
+    }
+
+    private func output(_ reports: [RuleReport]) -> String {
+        guard admin.format == .json else { return RulesCommand.text(reports) }
+        guard file == nil else { return RuleReport.json(reports) }
+        var json = JSONWriter(pretty: true)
+        json.object(reports[0].write)
+        return json.text
+    }
+}
+
+extension CollectionRule.Field {
+    fileprivate var help: String {
+        switch self {
+        case .replication: "Replication of uploads that name none, such as 001."
+        case .ttl: "TTL of uploads that name none, such as 30d. Asks for confirmation."
+        case .disk: "Disk type of uploads that name none, such as ssd."
+        case .quota: "Refuse new files once the collection holds this much, such as 2TB or 500GiB."
+        case .moveAfter: "Move volumes of this age, such as 7d, to the disk type -moveTo."
+        case .moveTo: "The disk type for -moveAfter, such as hdd."
+        case .encodeAfter:
+            "Erasure-code volumes of this age, such as 30d. The value never exempts the collection."
+        case .shards:
+            "Data and parity shards of its encodings, such as 4+2. Default: -encodeShards."
+        }
+    }
+}

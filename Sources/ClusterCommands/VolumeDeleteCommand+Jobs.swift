@@ -1,0 +1,104 @@
+internal import AdminClient
+internal import ClusterClient
+internal import CommandSupport
+internal import Model
+internal import ReplicaControl
+
+/// Implements `weed volume delete` by submitting jobs to the leader, for masters that support jobs.
+extension VolumeAdmin.Delete {
+    /// Deletes a volume; replicas on disconnected servers are deleted when those reconnect.
+    static func submitDeletion(
+        of id: VolumeID, _ cluster: AdminSession, _ outcomes: Outcomes
+    ) async {
+        do throws(CommandFailure) {
+            // A volume in SeaweedFS's shards has no row, so a missing row does not prove its deletion.
+            let row = try await cluster.client.catalogVolume(id)
+            let open = row?.replicas.filter(\.isOpen) ?? []
+            let job: ListedJob?
+            do throws(JobFailure) {
+                job = try await cluster.perform("delete", id) { $0?.isDeleted ?? (row != nil) }
+            } catch {
+                throw CommandFailure("not deleted everywhere: \(error.text)")
+            }
+            for replica in open { outcomes.done(id, on: replica.address, "deleted") }
+            if open.isEmpty || job?.remark != nil { outcomes.done(id, job?.remark ?? "deleted") }
+        } catch {
+            outcomes.failed(id, error)
+        }
+    }
+
+    /// Deletes the replica on `node`, and returns the message to print.
+    ///
+    /// If the deletion is refused as unsafe, `isConfirmed` (`-yes`) forces it. The last replica of
+    /// an existing volume is never deleted.
+    static func submitRemoval(
+        of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: AdminSession
+    ) async throws(CommandFailure) -> String {
+        let listed = try await cluster.client.catalogVolume(id)
+        guard let volume = listed, let own = volume.replica(on: node) else {
+            return try await submitDiscard(of: id, listed, on: node, isConfirmed, cluster)
+        }
+        guard
+            volume.isDeleted
+                || volume.replicas.contains(where: { $0.isOpen && $0.node != own.node })
+        else {
+            throw CommandFailure(
+                "not deleted: it is the last replica; omit -node to delete the volume and its files"
+            )
+        }
+        var objection =
+            own.role == .member && own.isOpen && !volume.isDeleted ? volume.absence : nil
+        do throws(JobFailure) {
+            if let objection { throw JobFailure(objection, isRefusal: true) }
+            try await cluster.remove(id, on: node, isForced: false)
+            return "deleted"
+        } catch {
+            guard error.isRefusal else { throw CommandFailure("not deleted: \(error.text)") }
+            guard isConfirmed else {
+                throw CommandFailure("not deleted: \(error.text); pass -yes to delete it anyway")
+            }
+            objection = error.text
+        }
+        do throws(JobFailure) {
+            try await cluster.remove(id, on: node, isForced: true)
+        } catch {
+            throw CommandFailure("not deleted: \(error.text)")
+        }
+        return "deleted, although \(objection ?? "")"
+    }
+
+    /// Deletes a replica that the server `node` cannot open, and that is therefore absent from the
+    /// leader's listing.
+    ///
+    /// Throws unless `isConfirmed` (`-yes`) is set.
+    private static func submitDiscard(
+        of id: VolumeID, _ volume: CatalogVolume?, on node: PeerAddress, _ isConfirmed: Bool,
+        _ cluster: AdminSession
+    ) async throws(CommandFailure) -> String {
+        let absence =
+            volume.map {
+                "volume \(id) is not on \(node.http), but on "
+                    + $0.replicas.map(\.node).joined(separator: ", ")
+            } ?? "not on any connected server"
+        guard isConfirmed else {
+            throw CommandFailure(
+                "\(absence); pass -yes to delete a replica that \(node.http) cannot open")
+        }
+        do throws(JobFailure) {
+            try await cluster.perform("discard", id, [("node", node.http)])
+        } catch {
+            throw CommandFailure("\(absence); \(error.text)")
+        }
+        return "deleted, although it could not be opened"
+    }
+}
+
+extension AdminSession {
+    /// Asks the leader to delete the replica on `node`; with `isForced`, even if the leader
+    /// considers that unsafe.
+    func remove(_ id: VolumeID, on node: PeerAddress, isForced: Bool) async throws(JobFailure) {
+        try await perform("remove", id, [("node", node.http), ("force", "\(isForced)")]) {
+            $0?.replica(on: node)?.isOpen != true
+        }
+    }
+}

@@ -1,0 +1,235 @@
+internal import AdminClient
+internal import CommandSupport
+internal import ReplicaControl
+internal import ClusterClient
+internal import Flags
+internal import Model
+
+extension VolumeAdmin {
+    /// `weed volume encode` and `weed volume decode`.
+    struct Coding: Previewable {
+        static let encodeCommand = Command(
+            "encode", "Erasure-code volumes, so that they take less space than replicas.",
+            details: """
+                weed volume encode 3 5-7
+                weed volume encode -shards=4+2 -collection=pics
+                weed volume encode -survive=rack -all
+
+                Volumes stay online. Afterwards they take overwrites and deletes, but no new files. \
+                No server gets more shards than can be lost, so 10+4 needs four servers, and 4+2 \
+                three. Volumes in SeaweedFS's shards are converted. Without ids, volumes that are \
+                not full are skipped. Jobs that have begun continue if the command is interrupted; \
+                run it again for the rest.
+                """, DryRun.option { Coding(.encode, $0) })
+
+        static let decodeCommand = Command(
+            "decode", "Turn erasure-coded volumes back into full replicas.",
+            details: """
+                weed volume decode 3 5-7
+                weed volume decode -collection=pics
+
+                Volumes stay online, and get back their earlier replication. The shards are deleted \
+                once the replicas are verified. Volumes in SeaweedFS's shards are converted. Jobs \
+                that have begun continue if the command is interrupted; run it again for the rest.
+                """, DryRun.option { Coding(.decode, $0) })
+
+        /// The kinds of job, as `/vol/job` names them.
+        enum Kind: String { case encode, decode }
+
+        private static let outdatedLeader = CommandFailure(
+            "the leader's release does not know -survive: upgrade the masters")
+
+        let kind: Kind
+        let admin: AdminFlags
+        let ratio: String?
+        let domain: String?
+        let isAll: Bool
+        let isForced: Bool
+        let selection: ClusterVolumes
+
+        init(_ kind: Kind, _ flags: FlagReader) {
+            self.kind = kind
+            admin = AdminFlags(flags, isDestructive: true)
+            ratio =
+                kind == .decode
+                ? nil
+                : flags.optional(
+                    "shards", as: String.self,
+                    "Data and parity shards, such as 4+2. Default: the volume's present ratio, else the "
+                        + "master's -encodeShards.")
+            domain =
+                kind == .decode
+                ? nil
+                : flags.optional(
+                    "survive", as: String.self,
+                    "The loss to survive: server, rack or dataCenter. Also applies to volumes that are "
+                        + "encoded already. Default: what the volume must survive now.")
+            // Variables such as `WEED_FORCE` may have been set for another command.
+            isAll = flags.commandLineOnly {
+                $0.isOn(
+                    "all",
+                    kind == .encode
+                        ? "All full volumes, and those in SeaweedFS's shards."
+                        : "All erasure-coded volumes.")
+            }
+            isForced = flags.commandLineOnly {
+                $0.isOn(
+                    "force",
+                    kind == .encode
+                        ? "Convert SeaweedFS's shards even if some are missing; deleted files may return."
+                        : "Give up files that cannot be restored. If only shards are left, use them "
+                            + "alone; deleted files and older versions then return.")
+            }
+            selection = ClusterVolumes(flags, isRequired: false)
+        }
+
+        func check() throws {
+            if let ratio, ShardRatio(parsing: ratio) == nil {
+                throw UsageError(
+                    "-shards: \"\(ratio)\" is not a ratio such as 10+4, with at least 1 of each kind "
+                        + "and at most \(ShardRatio.totalLimit) in all")
+            }
+            if let domain, FailureDomain(parsing: domain) == nil {
+                throw UsageError("-survive: \"\(domain)\" is not server, rack or dataCenter")
+            }
+            guard try selection.isEmpty() == isAll else {
+                throw UsageError("specify volumes or -all")
+            }
+            guard try !isForced || selection.namesIDs() else {
+                throw UsageError("name the volumes by id: -force can lose data")
+            }
+        }
+
+        private var parameters: [(String, String)] {
+            [("force", "\(isForced)")] + (ratio.map { [("shards", $0)] } ?? [])
+                + (domain.map { [("survive", $0)] } ?? [])
+        }
+
+        /// Returns the named ids, or else those of the selected volumes that need the job.
+        private func ids() throws -> [VolumeID] {
+            let selected = try selection.ids(admin.masters, includingUnconverted: true)
+            let isNamed = try selection.namesIDs()
+            return try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.requireErasureCoding()
+                try await cluster.checkUnlocked()
+                if domain != nil, let id = selected.first,
+                    let volume = try await cluster.client.catalogVolume(id),
+                    !volume.members.isEmpty, volume.survives == nil
+                {
+                    throw Coding.outdatedLeader
+                }
+                if isNamed { return selected }
+                let inventory = try await cluster.inventory(
+                    collection: selection.collection, isExhaustive: true)
+                if kind == .encode { Omissions.noteUnavailable(in: inventory) }
+                Omissions.note(inventory.gap)
+                return inventory.all.filter(needsJob).map(\.id)
+            }
+        }
+
+        private func needsJob(_ volume: ListedVolume) -> Bool {
+            if volume.unconverted != nil { return true }
+            guard let present = volume.encoded?.ratio else {
+                return kind == .encode && volume.isNearlyFull
+            }
+            return kind == .decode || domain != nil && domain != volume.encoded?.failureDomain
+                || ShardRatio(parsing: ratio ?? present) != ShardRatio(parsing: present)
+        }
+
+        func preview(_ preview: Preview) throws {
+            let ids = try ids()
+            try AdminSession.reading(admin.masters) { cluster in
+                for id in ids {
+                    await preview.ask(volume: id) {
+                        let plan = try await cluster.plan(kind.rawValue, id, parameters)
+                        let warning = try await lossWarning(for: id, cluster)
+                        return describe(plan).map { Coding.adding(warning, to: $0) }
+                    }
+                }
+            }
+        }
+
+        /// Returns a warning if a forced decode would have to do without some shards.
+        private func lossWarning(for id: VolumeID, _ cluster: AdminSession)
+            async throws(CommandFailure) -> String?
+        {
+            guard kind == .decode, isForced else { return nil }
+            return try await cluster.client.catalogVolume(id)?.shardProblem.map {
+                "\($0): files that cannot be read would be given up for good"
+            }
+        }
+
+        private func describe(_ plan: JobPlan) -> String? {
+            guard !plan.steps.isEmpty else { return nil }
+            var text = "would be \(kind)d"
+            if kind == .encode, let ratio = plan.ratio { text += " as \(ratio)" }
+            if kind == .decode, let replication = plan.replication {
+                text += " to replication \(replication)"
+            }
+            if kind == .encode, plan.bytes > 0 { text += " (\(Quantity.size(plan.bytes)))" }
+            let holders = Dictionary(grouping: plan.shards ?? [], by: \.node).sorted {
+                $0.key < $1.key
+            }
+            .map { "\($0.value.count) on \($0.key)" }
+            if !holders.isEmpty { text += "; shards: \(holders.joined(separator: ", "))" }
+            if let before = plan.diskBytesBefore, let after = plan.diskBytesAfter {
+                text +=
+                    "; about \(Quantity.size(after)) on disk instead of \(Quantity.size(before))"
+            }
+            return Coding.adding(plan.remark, to: text)
+        }
+
+        func run() throws {
+            let (ids, outcomes) = (try ids(), Outcomes(admin.format))
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+                await outcomes.record(jobs: kind.rawValue, of: ids, cluster) {
+                    id async throws(CommandFailure) in
+                    let job: ListedJob?
+                    do throws(JobFailure) {
+                        // Both jobs can be repeated, so a new leader is simply asked again.
+                        job = try await cluster.perform(
+                            kind.rawValue, id, parameters)
+                    } catch {
+                        throw CommandFailure("not \(kind)d: \(error.text)")
+                    }
+                    let volume = try await cluster.client.requireVolume(id)
+                    var text = Coding.describe(volume)
+                    if let lost = job?.lostFiles, lost > 0 {
+                        text +=
+                            "; \(Quantity.count(lost, "file")) given up, which `weed volume verify \(id)` lists"
+                    }
+                    guard (volume.ratio != nil) == (kind == .encode) else {
+                        throw CommandFailure("not \(kind)d: it has \(text); see `weed jobs \(id)`")
+                    }
+                    if domain != nil, volume.failureDomain != domain { throw Coding.outdatedLeader }
+                    return Coding.adding(job?.remark, to: text)
+                }
+            }
+            if ids.isEmpty, admin.format == .text {
+                Terminal.out(
+                    kind == .encode
+                        ? "no full volume is left to encode; name others by id"
+                        : "no erasure-coded volume is left to decode")
+            }
+            try outcomes.finish()
+        }
+
+        private static func describe(_ volume: CatalogVolume) -> String {
+            guard let ratio = volume.ratio else {
+                return
+                    "replication \(volume.replication), on \(volume.members.map(\.node).listed())"
+            }
+            let servers = Quantity.count(Set(volume.shards.map(\.node)).count, "server")
+            var text = "\(ratio) shards on \(servers), \(Quantity.size(volume.diskSize)) on disk"
+            if let size = volume.members.compactMap(\.size).max() {
+                text += " for \(Quantity.size(size))"
+            }
+            return adding(volume.shardProblem, to: adding(volume.absence, to: text))
+        }
+
+        private static func adding(_ remark: String?, to text: String) -> String {
+            guard let remark, !remark.isEmpty else { return text }
+            return "\(text); \(remark)"
+        }
+    }
+}

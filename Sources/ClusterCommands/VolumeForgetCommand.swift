@@ -1,0 +1,104 @@
+internal import AdminClient
+internal import Cluster
+internal import ClusterClient
+internal import CommandSupport
+internal import Flags
+internal import Model
+
+extension VolumeAdmin {
+    /// `weed volume forget` and `weed cluster forget`.
+    struct Forget: Previewable {
+        static let command = Command(
+            "forget", "Give up lost volumes, or a server that will not return.",
+            details: """
+                weed volume forget 3 5-7
+                weed volume forget -node=10.0.0.1:8080
+
+                A volume without a connected replica stays a problem until it returns or is \
+                forgotten. Nothing is deleted: a forgotten volume is served again if its files \
+                return. A server can be forgotten once no volume misses it.
+                """, DryRun.option(Forget.init(_:)))
+
+        static let serverCommand = Command(
+            "forget", "Give up a volume server that will not return.",
+            details: """
+                weed cluster forget 10.0.0.1:8080
+
+                A server can be forgotten once no volume misses it: run `weed volume repair -all` first.
+                """, DryRun.option(Forget.init(server:)))
+
+        let admin: AdminFlags
+        let node: PeerAddress?
+        let selection: ClusterVolumes?
+
+        init(_ flags: FlagReader) {
+            admin = AdminFlags(flags, isDestructive: true)
+            node = flags.node("node", "Forget this disconnected volume server (host:port).")
+            selection = ClusterVolumes(flags, isRequired: false)
+        }
+
+        private init(server flags: FlagReader) {
+            (admin, selection) = (AdminFlags(flags, isDestructive: true), nil)
+            node = PeerAddress(
+                argument: flags.argument("server", "host:port of the volume server.")[...])
+        }
+
+        func check() throws {
+            guard let selection else {
+                if node == nil { throw UsageError("name the server as host:port") }
+                return
+            }
+            try selection.checkNamedByID()
+            guard try selection.isEmpty() == (node != nil) else {
+                throw UsageError("specify either volumes or -node")
+            }
+        }
+
+        private struct Forgotten: Sendable, Decodable { var node: String }
+
+        func preview(_ preview: Preview) throws {
+            let ids = try selection?.ids(admin.masters) ?? []
+            try AdminSession.reading(admin.masters) { cluster in
+                try await cluster.requireJobs()
+                if let node {
+                    await preview.ask(node.http) {
+                        try await cluster.planned("forgetServer", nil, ["node": node.http]) { _ in
+                            "would be forgotten"
+                        }
+                    }
+                }
+                for id in ids {
+                    await preview.ask(volume: id) {
+                        let volume = try await cluster.client.requireVolume(id)
+                        return try await cluster.planned("forget", id) { _ in
+                            "would be forgotten; it was on \(volume.replicas.map(\.node).listed())"
+                        }
+                    }
+                }
+            }
+        }
+
+        func run() throws {
+            let (ids, node, outcomes) = (
+                try selection?.ids(admin.masters) ?? [], node, Outcomes(admin.format)
+            )
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.requireJobs()
+                if let node {
+                    _ = try await cluster.client.ask(
+                        Forgotten.self, "POST", "/vol/server/forget", [("node", node.http)])
+                }
+                await outcomes.record(each: ids) { id async throws(CommandFailure) in
+                    do throws(JobFailure) {
+                        try await cluster.perform("forget", id) { $0 == nil }
+                        return "forgotten"
+                    } catch {
+                        throw CommandFailure("not forgotten: \(error.text)")
+                    }
+                }
+            }
+            if let node, admin.format == .text { Terminal.out("\(node.http): forgotten") }
+            try outcomes.finish()
+        }
+    }
+}

@@ -1,0 +1,197 @@
+internal import AdminClient
+internal import ClusterClient
+internal import CommandSupport
+internal import Flags
+internal import Model
+internal import ReplicaControl
+
+extension VolumeAdmin {
+    /// `weed volume move`.
+    struct Move: Previewable {
+        static let command = Command(
+            "move", "Move online volumes to another server.",
+            details: """
+                weed volume move -to=10.0.0.2:8080 3
+                weed volume move -from=10.0.0.1:8080 3-7
+
+                Without -to, the master chooses the target. Moves continue if this command is \
+                interrupted. The shards of an erasure-coded volume stay where they are. To empty \
+                a whole server, use `weed drain`.
+                """, DryRun.option(Move.init))
+
+        let admin: AdminFlags
+        let source: PeerAddress?
+        let target: PeerAddress?
+        let timeout: Int
+        let selection: ClusterVolumes
+
+        init(_ flags: FlagReader) {
+            admin = AdminFlags(flags)
+            source = flags.node(
+                "from", "Source server (host:port). Required if a volume has several replicas.")
+            target = flags.node("to", "Target server (host:port).")
+            timeout = MoveReports.timeout(flags)
+            selection = ClusterVolumes(flags)
+        }
+
+        func check() throws {
+            guard timeout >= 0 else {
+                throw UsageError("-timeout or -patience must not be negative")
+            }
+            try selection.check()
+        }
+
+        func preview(_ preview: Preview) throws {
+            let ids = try selection.ids(admin.masters)
+            try AdminSession.reading(admin.masters) { cluster in
+                let known = Set(try await cluster.inventory(ids).all.map(\.id))
+                for id in ids {
+                    await preview.ask(volume: id) {
+                        guard known.contains(id) else { throw CommandFailure.unknownVolume }
+                        return try await cluster.planned(
+                            "move", id, ["source": source?.http, "target": target?.http]
+                        ) { plan in
+                            // The moves of other volumes can change the leader's choice.
+                            "would be moved from \(plan?.source ?? source?.http ?? "its server") to "
+                                + (target?.http ?? "a server that the leader chooses")
+                                + (plan.map { " (\(Quantity.size($0.bytes)))" } ?? "")
+                        }
+                    }
+                }
+            }
+        }
+
+        func run() throws {
+            let (ids, outcomes) = (try selection.ids(admin.masters), Outcomes(admin.format))
+            let timeout = Duration.seconds(timeout)
+            let endpoints =
+                (source.map { [("source", $0.http)] } ?? [])
+                + (target.map { [("target", $0.http)] } ?? [])
+            try ClusterClient.with(masters: admin.masters) { client async throws(CommandFailure) in
+                var moves: [VolumeID: MoveReports.Move] = [:]
+                for id in ids {
+                    do throws(CommandFailure) {
+                        moves[id] = try await client.ask(
+                            MoveReports.One.self, "POST", "/vol/move",
+                            [("volumeId", "\(id)")] + endpoints
+                        ).move
+                    } catch {
+                        outcomes.failed(id, error)
+                    }
+                }
+                try await JobProgress.showing("move", of: Array(moves.keys), client) {
+                    progress async throws(CommandFailure) in
+                    try await Move.monitor(moves, endpoints, timeout, client, outcomes, progress)
+                }
+            }
+            try outcomes.finish()
+        }
+
+        /// Polls the moves until all have ended.
+        ///
+        /// Cancels the remaining moves once all of them have been waiting to start for `timeout`.
+        private static func monitor(
+            _ begun: [VolumeID: MoveReports.Move], _ endpoints: [(String, String)],
+            _ timeout: Duration,
+            _ client: ClusterClient,
+            _ outcomes: Outcomes, _ progress: JobProgress
+        ) async throws(CommandFailure) {
+            var moves = begun
+            var open = Set(begun.keys)
+            var movedAt = ContinuousClock.now
+            while !open.isEmpty {
+                for id in open.sorted() {
+                    guard let move = moves[id] else { continue }
+                    let next = try await poll(move, endpoints, client)
+                    if let next {
+                        moves[id] = next
+                        guard next.state.isOver else { continue }
+                    }
+                    open.remove(id)
+                    progress.advance()
+                    outcomes.record(next, of: id)
+                }
+                let waits = open.compactMap { moves[$0]?.state == .waiting ? moves[$0] : nil }
+                if waits.count < open.count { movedAt = .now }
+                if !open.isEmpty, ContinuousClock.now - movedAt > timeout {
+                    return await giveUp(waits, client, outcomes)
+                }
+                if !open.isEmpty { try? await Task.sleep(for: MoveReports.pause) }
+            }
+        }
+
+        /// Returns the current state of a move.
+        ///
+        /// A new leader does not know the move, so the move is resubmitted unless the catalog shows
+        /// that it completed. Returns `nil` if the outcome cannot be determined because the new
+        /// leader has no catalog.
+        private static func poll(
+            _ move: MoveReports.Move, _ endpoints: [(String, String)], _ client: ClusterClient
+        ) async throws(CommandFailure) -> MoveReports.Move? {
+            let found = try await client.ask(
+                MoveReports.Moves.self, "GET", "/vol/moves", [("id", "\(move.id)")],
+                retriesUnreachable: true)
+            let key = (move.id, move.volume, move.asked, move.reason)
+            if let same = found.moves.first(where: {
+                ($0.id, $0.volume, $0.asked, $0.reason) == key
+            }) {
+                return same
+            }
+            guard try await client.servesJobs() else { return nil }
+            var move = move
+            do throws(CommandFailure) {
+                let members = try await client.requireVolume(move.volume).replicas
+                    .filter { $0.role == .member }.map(\.node)
+                guard move.source.isEmpty || members.contains(move.source) else {
+                    move.state = .done
+                    if !members.contains(move.target) { move.target = members.listed(8) }
+                    return move
+                }
+                return try await client.ask(
+                    MoveReports.One.self, "POST", "/vol/move",
+                    [("volumeId", "\(move.volume)")] + endpoints, retriesUnreachable: true
+                ).move
+            } catch {
+                (move.state, move.error) = (.failed, error.description)
+                return move
+            }
+        }
+
+        /// Cancels waiting moves, so that they cannot start after the command has failed.
+        private static func giveUp(
+            _ moves: [MoveReports.Move], _ client: ClusterClient, _ outcomes: Outcomes
+        ) async {
+            for move in moves.sorted(by: { $0.volume < $1.volume }) {
+                do throws(CommandFailure) {
+                    _ = try await client.ask(
+                        MoveReports.One.self, "POST", "/vol/move/stop", [("id", "\(move.id)")])
+                    let why = move.error ?? "queued behind other moves"
+                    outcomes.failed(move.volume, CommandFailure("not moved: \(why)"))
+                } catch {
+                    outcomes.failed(move.volume, error)
+                }
+            }
+        }
+    }
+}
+
+extension Outcomes {
+    /// Records the result of a move, which is `nil` if the leader no longer knows it.
+    fileprivate func record(_ move: MoveReports.Move?, of volume: VolumeID) {
+        guard let move else {
+            return failed(
+                volume,
+                CommandFailure(
+                    "the leader changed: check the location with `weed volume list \(volume)`, "
+                        + "and move it again if needed"
+                ))
+        }
+        guard move.state == .done else {
+            return failed(
+                volume,
+                CommandFailure(
+                    "not moved from \(move.source): \(move.error ?? move.state.rawValue)"))
+        }
+        done(volume, "moved from \(move.source) to \(move.target)")
+    }
+}

@@ -1,0 +1,194 @@
+internal import AdminClient
+internal import Cluster
+internal import ClusterClient
+internal import CommandSupport
+internal import Flags
+internal import Model
+internal import ReplicaControl
+
+extension VolumeAdmin {
+    /// `weed volume repair`.
+    struct Repair: Previewable {
+        static let command = Command(
+            "repair", "Replace missing replicas and shards now, without the repair delay.",
+            details: """
+                weed volume repair 3 5-7
+                weed volume repair -all
+
+                Waits until the volumes have all their replicas and shards, and exits with 1 and \
+                the reason if one cannot get them.
+                """, DryRun.option(Repair.init))
+
+        let admin: AdminFlags
+        let isAll: Bool
+        let selection: ClusterVolumes
+
+        init(_ flags: FlagReader) {
+            admin = AdminFlags(flags)
+            isAll = flags.isOn("all", "Repair all volumes that lack replicas or shards.")
+            selection = ClusterVolumes(flags, isRequired: false)
+        }
+
+        func check() throws {
+            guard try selection.isEmpty() == isAll else {
+                throw UsageError("specify volumes or -all")
+            }
+        }
+
+        func preview(_ preview: Preview) throws {
+            let named = try selection.ids(admin.masters)
+            try AdminSession.reading(admin.masters) { cluster in
+                try await cluster.requireJobs()
+                for id in named.isEmpty ? try await Repair.incomplete(cluster) : named {
+                    await preview.ask(volume: id) {
+                        let volume = try await cluster.client.requireVolume(id)
+                        guard let absence = volume.shortfall else { return nil }
+                        // The plan of an encoded volume's repair ends before it adds members.
+                        if volume.ratio != nil, volume.members.count < volume.wanted {
+                            try await cluster.planned(
+                                "placement", id, ["replication": volume.replication])
+                        }
+                        return try await cluster.planned("repair", id) { plan in
+                            "would be repaired\(plan?.source.map { " from \($0)" } ?? ""): \(absence)"
+                        }
+                    }
+                }
+            }
+        }
+
+        private static func incomplete(_ cluster: AdminSession) async throws(CommandFailure)
+            -> [VolumeID]
+        {
+            Omissions.note(try await cluster.inventory().gap)
+            let short = try await cluster.client.catalog(with: [
+                .lost, .onlyStale, .underReplicated,
+            ])
+            // A volume that lacks some of SeaweedFS's shards is included so that it is reported.
+            let encoded = try await cluster.client.volumesWithShards().filter {
+                $0.shardProblem != nil || $0.has(.shardsMissing) || $0.has(.shardsLost)
+            }
+            return Set((short + encoded).map(\.volume)).sorted()
+        }
+
+        func run() throws {
+            let (named, outcomes) = (try selection.ids(admin.masters), Outcomes(admin.format))
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.requireJobs()
+                let ids = named.isEmpty ? try await Repair.incomplete(cluster) : named
+                await outcomes.record(jobs: "repair", of: ids, cluster) {
+                    id async throws(CommandFailure) in
+                    try await Repair.repair(id, cluster)
+                }
+            }
+            if outcomes.isEmpty, admin.format == .text {
+                Terminal.out("no volume is under-replicated")
+            }
+            try outcomes.finish()
+        }
+
+        /// The maximum number of distinct errors that are retried for one volume.
+        private static let failureLimit = 3
+
+        /// Submits repair jobs until no replica or shard is missing.
+        private static func repair(_ id: VolumeID, _ cluster: AdminSession)
+            async throws(CommandFailure)
+            -> String
+        {
+            var volume = try await cluster.client.requireVolume(id)
+            var failures: [String] = []
+            for _ in 0...volume.wanted + failureLimit where volume.shortfall != nil {
+                do throws(JobFailure) {
+                    try await cluster.perform("repair", id)
+                } catch {
+                    // After a failed copy the leader chooses another server, if there is one.
+                    guard !failures.contains(error.text), failures.count < failureLimit else {
+                        throw CommandFailure("not repaired: \(error.text)")
+                    }
+                    failures.append(error.text)
+                }
+                volume = try await cluster.client.requireVolume(id)
+            }
+            if let absence = volume.shortfall { throw CommandFailure("not repaired: \(absence)") }
+            let warning =
+                volume.has(.shardsMisplaced)
+                ? ", but too many in one place: see `weed status`" : ""
+            return "on \(volume.members.map(\.node).joined(separator: ", "))"
+                + (volume.ratio.map { ", with all \($0) shards\(warning)" } ?? "")
+        }
+    }
+
+    /// `weed volume accept`.
+    struct Accept: Previewable {
+        static let command = Command(
+            "accept", "Go on without a volume's missing replicas, or with a stale one.",
+            details: """
+                weed volume accept 3
+                weed volume accept -node=10.0.0.1:8080 3
+
+                Changes that only the missing replicas have are no longer served. If such a \
+                replica returns with changes of its own it is kept, and `weed volume merge \
+                -node=<server> <volume>` takes them.
+                """, DryRun.option(Accept.init))
+
+        let admin: AdminFlags
+        let node: PeerAddress?
+        let selection: ClusterVolumes
+
+        init(_ flags: FlagReader) {
+            admin = AdminFlags(flags, isDestructive: true)
+            node = flags.node("node", "The server (host:port) whose stale replica becomes current.")
+            selection = ClusterVolumes(flags)
+        }
+
+        func check() throws { try selection.checkNamedByID() }
+
+        func preview(_ preview: Preview) throws {
+            let ids = try selection.ids(admin.masters)
+            try AdminSession.reading(admin.masters) { cluster in
+                try await cluster.requireJobs()
+                for id in ids {
+                    await preview.ask(volume: id) {
+                        let volume = try await cluster.client.requireVolume(id)
+                        let open = volume.replicas.filter {
+                            $0.isOpen && (node == nil || $0.node == node?.http)
+                        }
+                        let kept = volume.members.isEmpty ? open : volume.members
+                        let missing = volume.missing.map(\.node)
+                        return try await cluster.planned("accept", id, ["node": node?.http]) { _ in
+                            "would go on with \(kept.map(\.node).listed())"
+                                + (missing.isEmpty ? "" : ", without \(missing.listed())")
+                        }
+                    }
+                }
+            }
+        }
+
+        func run() throws {
+            let (ids, node, outcomes) = (
+                try selection.ids(admin.masters), node, Outcomes(admin.format)
+            )
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.requireJobs()
+                await outcomes.record(each: ids) { id async throws(CommandFailure) in
+                    let remark = try await cluster.accept(id, on: node)?.remark
+                    // The advice is not in the job's remark, which stays listed after a repair.
+                    let advice =
+                        ", but it takes no changes until it has a second replica; to do without "
+                        + "one: weed volume replication 000 \(id)"
+                    let members = try await cluster.client.requireVolume(id).members
+                    return "goes on with \(members.map(\.node).joined(separator: ", "))"
+                        + (remark == nil ? "" : advice)
+                }
+            }
+            try outcomes.finish()
+        }
+    }
+}
+
+extension CatalogVolume {
+    /// A message about the replicas and shards that a repair has to replace, or `nil` if none.
+    fileprivate var shortfall: String? {
+        let parts = [absence, shardProblem].compactMap(\.self)
+        return parts.isEmpty ? nil : parts.joined(separator: "; ")
+    }
+}

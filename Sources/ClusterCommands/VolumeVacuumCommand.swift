@@ -1,0 +1,179 @@
+internal import AdminClient
+internal import Cluster
+internal import ClusterClient
+internal import CommandSupport
+internal import Flags
+internal import Model
+internal import ReplicaControl
+internal import WireMessages
+
+extension VolumeAdmin {
+    /// `weed volume vacuum`.
+    struct Vacuum: Previewable {
+        static let command = Command(
+            "vacuum", "Reclaim the space of deleted files while volumes stay online.",
+            details: """
+                weed volume vacuum
+                weed volume vacuum -garbageThreshold=0 3
+
+                Masters vacuum automatically. Use this command to reclaim space immediately.
+                """, DryRun.option(Vacuum.init))
+
+        /// How long to wait for a SeaweedFS master to learn the new sizes from heartbeats.
+        private static let heartbeatTimeout = Duration.seconds(12)
+
+        let admin: AdminFlags
+        let garbage: Double
+        let collection: String
+        let numbers: VolumeArguments
+
+        init(_ flags: FlagReader) {
+            admin = AdminFlags(flags)
+            flags.accept("garbageThreshold", for: "garbage")
+            garbage = flags.value(
+                "garbage", default: 0.3, "Garbage ratio, 0 to 1, above which a volume is vacuumed.")
+            collection = flags.value("collection", default: "", "Only this collection.")
+            numbers = VolumeArguments(flags, isRequired: false)
+        }
+
+        func check() throws {
+            guard (0...1).contains(garbage) else {
+                throw UsageError("-garbage must be from 0 to 1")
+            }
+            _ = try numbers.ids()
+        }
+
+        /// Returns the selected volumes that have a replica, and notes the others as omitted.
+        private func volumes(_ ids: [VolumeID], _ cluster: AdminSession)
+            async throws(CommandFailure) -> [ListedVolume]
+        {
+            guard ids.isEmpty else { return try await cluster.volumes(named: ids) }
+            let found = try await cluster.inventory(
+                collection: collection.isEmpty ? nil : collection)
+            Omissions.noteUnavailable(in: found)
+            Omissions.note(unconverted: found.unconverted)
+            return found.volumes.filter { !$0.replicas.isEmpty }
+        }
+
+        func preview(_ preview: Preview) throws {
+            let ids = try numbers.ids()
+            try AdminSession.reading(admin.masters) { cluster in
+                try await cluster.checkUnlocked()
+                for volume in try await volumes(ids, cluster)
+                where collection.isEmpty || collection.isExactly(volume.info.collection) {
+                    await preview.ask(volume: volume.id) {
+                        // The leader's figures can lack the latest deletes, so the servers are asked.
+                        var ratio = 0.0
+                        for replica in volume.replicas {
+                            let found = try await cluster.ask(
+                                replica.node, VolumeServerPb_VolumeServer.vacuumVolumeCheck,
+                                .with { $0.volumeID = volume.id })
+                            ratio = max(ratio, min(1, found.garbageRatio))
+                        }
+                        guard ratio > garbage else { return nil }
+                        guard !volume.isUnderReplicated else {
+                            throw CommandFailure("it is under-replicated")
+                        }
+                        guard
+                            volume.replicas.allSatisfy({
+                                !$0.info.isReadOnly || $0.info.readOnlyCanDelete
+                            })
+                        else {
+                            throw CommandFailure("it is read-only")
+                        }
+                        return "would be vacuumed (\(Int(ratio * 100)) % garbage)"
+                    }
+                }
+            }
+        }
+
+        func run() throws {
+            let (ids, garbage, collection) = (try numbers.ids(), garbage, collection)
+            let outcomes = Outcomes(admin.format)
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.checkUnlocked()
+                let wanted = collection.isEmpty ? nil : collection
+                let before = try await volumes(ids, cluster)
+                let hasJobs = try await cluster.catalogAccess() == .available
+                let earlier = hasJobs ? try await cluster.failedVacuums() : []
+                let watched = hasJobs ? before.map(\.id) : []
+                try await JobProgress.showing(
+                    "vacuum", of: watched, countsVolumes: false, cluster.client
+                ) {
+                    _ async throws(CommandFailure) in
+                    for id in ids.isEmpty ? [0] : ids {
+                        _ = try await cluster.ask(
+                            MasterPb_Seaweed.vacuumVolume,
+                            .with {
+                                $0.garbageThreshold = Float(garbage)
+                                $0.volumeID = id
+                                $0.collection = collection
+                            }, within: nil)
+                    }
+                }
+                var after = try await cluster.volumes(collection: wanted, ids)
+                let deadline = ContinuousClock.now + (hasJobs ? .zero : Vacuum.heartbeatTimeout)
+                while after.contains(where: { $0.info.garbageRatio > garbage }), .now < deadline {
+                    try? await Task.sleep(for: .milliseconds(500))
+                    after = try await cluster.volumes(collection: wanted, ids)
+                }
+                let later = hasJobs ? try await cluster.failedVacuums() : []
+                let failed = later.filter { !earlier.contains(where: $0.isSame) }
+                Vacuum.report(before, after, failed, garbage, outcomes)
+            }
+            if outcomes.isEmpty, admin.format == .text {
+                Terminal.out("no volume has more than \(Int(garbage * 100)) % garbage")
+            }
+            try outcomes.finish()
+        }
+
+        private static func report(
+            _ before: [ListedVolume], _ after: [ListedVolume], _ failed: [ListedJob],
+            _ garbage: Double, _ outcomes: Outcomes
+        ) {
+            // The sizes in both listings may lag behind the latest writes and deletes, so a higher
+            // compaction revision counts as success even if the volume has not shrunk.
+            let infos = Dictionary(before.map { ($0.id, $0.info) }) { first, _ in first }
+            for volume in after {
+                let size = volume.info.size
+                if let old = infos[volume.id]?.size, size < old {
+                    outcomes.done(
+                        volume.id,
+                        "\(Quantity.size(old - size)) reclaimed, size now \(Quantity.size(size))")
+                } else if let error = failed.last(where: { $0.volume == volume.id }).map({
+                    $0.error ?? "the job was stopped"
+                }) {
+                    outcomes.failed(volume.id, CommandFailure("garbage not reclaimed: \(error)"))
+                } else if let old = infos[volume.id],
+                    old.compactRevision < volume.info.compactRevision
+                {
+                    outcomes.done(volume.id, "vacuumed, size now \(Quantity.size(size))")
+                } else if volume.info.garbageRatio > garbage {
+                    // Being full or encoded keeps new files out, but does not prevent a vacuum.
+                    let reason =
+                        volume.isReadOnly
+                        ? volume.reason : volume.isUnderReplicated ? "it is under-replicated" : nil
+                    outcomes.failed(
+                        volume.id,
+                        CommandFailure(
+                            "\(Quantity.size(volume.info.deletedByteCount)) of garbage not reclaimed: "
+                                + (reason ?? "see `weed status` and the master's log")))
+                }
+            }
+        }
+    }
+}
+
+extension AdminSession {
+    /// The vacuum jobs that were tried and failed, or were stopped.
+    ///
+    /// A job that was refused before its start does not count, because its volume may have no
+    /// garbage. An encoded volume's job can also be refused after it has found garbage.
+    fileprivate func failedVacuums() async throws(CommandFailure) -> [ListedJob] {
+        try await jobs([]).filter {
+            $0.kind == .vacuum
+                && ($0.state == .stopped
+                    || $0.state == .failed && (!$0.isRefused || $0.begun != nil))
+        }
+    }
+}

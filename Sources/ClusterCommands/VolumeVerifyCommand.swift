@@ -1,0 +1,311 @@
+internal import AdminClient
+internal import Cluster
+internal import ClusterClient
+internal import CommandSupport
+internal import Flags
+internal import Model
+internal import ReplicaControl
+internal import Synchronization
+internal import WireMessages
+
+extension VolumeAdmin {
+    /// `weed volume verify`.
+    struct Verify: Runnable {
+        static let command = Command(
+            "verify", "Verify the checksum of every file on every replica, and of every shard.",
+            details: """
+                weed volume verify 3 5-7
+                weed volume verify -all
+
+                Lists each damaged file with its volume and server, and exits with 1 if there is \
+                any, or if replicas are missing or known to differ. Volumes stay online. A damaged \
+                file is read from another replica, and the masters repair it from there. Missing \
+                and damaged shards are listed in the same way, and rebuilt from the others.
+                """, Verify.init)
+
+        let admin: AdminFlags
+        let isAll: Bool
+        let node: PeerAddress?
+        let selection: ClusterVolumes
+
+        init(_ flags: FlagReader) {
+            admin = AdminFlags(flags)
+            isAll = flags.isOn("all", "Verify all volumes.")
+            node = flags.node(
+                "node", "Only the replicas and shards on this volume server (host:port).")
+            selection = ClusterVolumes(flags, isRequired: false)
+        }
+
+        func check() throws {
+            guard try selection.isEmpty() == isAll else {
+                throw UsageError("specify volumes or -all")
+            }
+        }
+
+        /// The result of verifying one replica or shard.
+        private struct Finding: Sendable {
+            var volume: VolumeID
+            /// Empty for a shard that no connected server has.
+            var node: String
+            var shard: Int?
+            var files: UInt64 = 0
+            /// Empty if the replica is intact.
+            var problems: [String] = []
+        }
+
+        /// The maximum number of servers that verify concurrently.
+        private static let parallel = 32
+        /// SeaweedFS's scrub mode that verifies every checksum.
+        private static let fullScrub: UInt32 = 2
+
+        func run() throws {
+            let (ids, node, format) = (
+                try selection.ids(admin.masters, includingUnconverted: true), node, admin.format
+            )
+            let (findings, unchecked) = try AdminSession.with(admin.masters) {
+                cluster async throws(CommandFailure) -> ([Finding], String?) in
+                let access = try await cluster.catalogAccess()
+                let inventory = try await cluster.inventory(ids, isExhaustive: true, access: access)
+                let volumes =
+                    ids.isEmpty
+                    ? inventory.volumes
+                    : try await cluster.volumes(
+                        named: ids, includingLost: true, includingUnconverted: true)
+                if let node {
+                    let closed = try await cluster.closedReplicas(on: node, in: inventory)
+                    Omissions.note(
+                        closed.filter { ids.isEmpty || ids.contains($0.name.id) }.omission)
+                }
+                var work: [PeerAddress: [(VolumeID, UInt64)]] = [:]
+                for volume in volumes {
+                    for replica in volume.replicas where node.map({ $0 == replica.node }) ?? true {
+                        work[replica.node, default: []].append((volume.id, replica.info.size))
+                    }
+                }
+                var findings = await Verify.verifyShards(of: volumes, on: node, cluster)
+                let total = work.values.joined().reduce(0) { $0 + $1.1 }
+                let progress = ComparisonProgress("verify", total: total)
+                var entries = volumes.compactMap(\.entry)
+                if access == .available {
+                    let others = Set(volumes.filter { $0.entry == nil }.map(\.id))
+                    entries += try await cluster.client.catalog(with: [.diverged])
+                        .filter { others.contains($0.volume) }
+                }
+                findings += Verify.catalogFindings(entries, on: node)
+                for finding in findings where format == .text && !finding.problems.isEmpty {
+                    let server = finding.node.isEmpty ? "" : "\(finding.node): "
+                    progress.recordDifference(Terminal.line(server + finding.problems[0]))
+                }
+                await OrderedWork.run(
+                    work.sorted { $0.key.http < $1.key.http }, parallel: Verify.parallel
+                ) {
+                    node, volumes in
+                    var found: [Finding] = []
+                    // Each server verifies one volume at a time.
+                    for (id, bytes) in volumes {
+                        let watcher = Task {
+                            await Verify.watch(id, on: node, of: bytes, progress, cluster)
+                        }
+                        let finding = await Verify.verify(id, on: node, cluster)
+                        watcher.cancel()
+                        progress.advance(bytes - (await watcher.value))
+                        if format == .text {
+                            for problem in finding.problems {
+                                progress.recordDifference(Terminal.line("\(node.http): \(problem)"))
+                            }
+                        }
+                        found.append(finding)
+                    }
+                    return found
+                } deliver: {
+                    findings += $0
+                }
+                progress.end()
+                // If the leader has no catalog, missing and diverged replicas cannot be listed one
+                // by one, so report them in a single message.
+                let short = volumes.first { $0.entry == nil && $0.absence != nil }
+                let absence = short.map { "volume \($0.id): \($0.absence ?? "")" }
+                let unchecked = node == nil ? inventory.gap ?? absence ?? inventory.divergence : nil
+                return (findings, unchecked ?? Verify.uncheckedShards(in: inventory, on: node))
+            }
+            try report(findings, unchecked: unchecked)
+        }
+
+        /// Returns why some shards cannot be verified, or `nil` if all can.
+        private static func uncheckedShards(in inventory: VolumeInventory, on node: PeerAddress?)
+            -> String?
+        {
+            let first = inventory.unconverted.first { volume in
+                node.map { volume.shardHolders.contains($0.http) } ?? true
+            }
+            if let id = first?.id { return "volume \(id): \(CommandFailure.unconverted(id))" }
+            return inventory.hidesShards
+                ? "shards cannot be verified while the leader runs with -disableHttp" : nil
+        }
+
+        private static func verifyShards(
+            of volumes: [ListedVolume], on node: PeerAddress?, _ cluster: AdminSession
+        ) async -> [Finding] {
+            let rows = volumes.compactMap(\.encoded).filter { row in
+                node == nil || row.shards.contains { $0.node == node?.http }
+            }
+            var findings: [Finding] = []
+            try? await JobProgress.showing("verify shards", of: rows.map(\.volume), cluster.client)
+            {
+                progress in
+                await OrderedWork.run(rows, parallel: AdminSession.parallelJobs) { row in
+                    await verifyShards(of: row, cluster)
+                } deliver: { found in
+                    findings += found.filter { node == nil || $0.node == node?.http }
+                    progress.advance()
+                }
+            }
+            return findings
+        }
+
+        /// Has the leader verify a volume's shards, and returns a finding for each.
+        private static func verifyShards(of listed: CatalogVolume, _ cluster: AdminSession) async
+            -> [Finding]
+        {
+            let id = listed.volume
+            func finding(_ number: Int, on node: String, _ problem: String?) -> Finding {
+                Finding(
+                    volume: id, node: node, shard: number,
+                    problems: problem.map { ["shard \(number) of volume \(id) \($0)"] } ?? [])
+            }
+            var (row, damaged, failure) = (listed, [PlacedShard](), String?.none)
+            do {
+                damaged = try await cluster.perform("verifyShards", id)?.damagedShards ?? []
+                // A server may have left while the job was waiting for its turn.
+                row = try await cluster.client.requireVolume(id)
+            } catch {
+                failure = "was not verified: \(error)"
+            }
+            let others = row.shards.filter {
+                !damaged.contains(PlacedShard(number: $0.number, node: $0.node))
+            }
+            var findings = damaged.map { finding($0.number, on: $0.node, "is damaged") }
+            findings += others.map {
+                finding($0.number, on: $0.node, $0.state == .intact ? failure : "is damaged")
+            }
+            return findings + row.missingShards.map { finding($0, on: "", "is missing") }
+        }
+
+        /// Returns findings for missing and diverged replicas, which checksums cannot reveal.
+        private static func catalogFindings(_ entries: [CatalogVolume], on node: PeerAddress?)
+            -> [Finding]
+        {
+            var findings: [Finding] = []
+            for entry in entries {
+                func add(_ replicas: [CatalogVolume.Replica], _ problem: (String) -> String) {
+                    findings += replicas.filter { node == nil || $0.node == node?.http }.map {
+                        Finding(
+                            volume: entry.volume, node: $0.node, problems: [problem("\($0.state)")])
+                    }
+                }
+                let what = entry.isUnavailable ? "is unavailable" : "was not verified here"
+                // In a volume with three replicas, a replica that is down stops being a member as
+                // soon as it delays a write. `entry.missing` lists only members, so add the
+                // excluded replicas here.
+                let excluded = entry.replicas.filter { $0.role == .excluded && !$0.isOpen }
+                add(entry.missing + (entry.has(.underReplicated) ? excluded : [])) {
+                    "volume \(entry.volume) \(what): \($0)"
+                }
+                guard entry.has(.diverged) else { continue }
+                add(entry.members) { _ in
+                    "the replicas differ: see `weed volume merge \(entry.volume)`"
+                }
+            }
+            return findings
+        }
+
+        /// Shows how far a server is with a replica until the task is cancelled, and returns that.
+        private static func watch(
+            _ id: VolumeID, on node: PeerAddress, of bytes: UInt64, _ progress: ComparisonProgress,
+            _ cluster: AdminSession
+        ) async -> UInt64 {
+            var shown: UInt64 = 0
+            while Terminal.showsStatus, (try? await Task.sleep(for: .seconds(1))) != nil {
+                let status = try? await cluster.ask(
+                    node, VolumeServerPb_VolumeServer.volumeStatus, .with { $0.volumeID = id })
+                // The size from the leader may lag behind the server's.
+                let share = status.map { Double($0.verifiedBytes) / Double(max(1, $0.volumeSize)) }
+                let done = max(
+                    shown, min(bytes, UInt64(min(share ?? 0, 1) * Double(min(bytes, 1 << 52)))))
+                progress.advance(done - shown)
+                shown = done
+            }
+            return shown
+        }
+
+        private static func verify(
+            _ id: VolumeID, on node: PeerAddress, _ cluster: AdminSession
+        ) async -> Finding {
+            var finding = Finding(volume: id, node: node.http)
+            do throws(CommandFailure) {
+                let response = try await cluster.ask(
+                    node, VolumeServerPb_VolumeServer.scrubVolume,
+                    .with {
+                        $0.mode = fullScrub
+                        $0.volumeIds = [id]
+                    }, within: nil)
+                finding.files = response.totalFiles
+                finding.problems = response.details
+                if response.details.isEmpty, !response.brokenVolumeIds.isEmpty {
+                    finding.problems = ["volume \(id) is damaged"]
+                }
+            } catch {
+                finding.problems = ["cannot read volume \(id): \(error)"]
+            }
+            return finding
+        }
+
+        private func report(_ findings: [Finding], unchecked: String?) throws(CommandFailure) {
+            let broken = findings.filter { !$0.problems.isEmpty }
+            if admin.format == .json {
+                var json = JSONWriter(pretty: true)
+                json.array {
+                    for finding in findings {
+                        $0.object {
+                            $0.field("volume", finding.volume)
+                            $0.field("node", finding.node)
+                            if let shard = finding.shard { $0.field("shard", shard) }
+                            $0.field("files", finding.files)
+                            $0.array("problems") {
+                                for problem in finding.problems { $0.value(problem) }
+                            }
+                        }
+                    }
+                }
+                Terminal.out(json.text)
+            }
+            let shards = findings.count { $0.shard != nil }
+            let withShards = shards == 0 ? "" : " and \(Quantity.count(shards, "shard"))"
+            guard broken.isEmpty else {
+                func count(_ findings: [Finding]) -> Int {
+                    Set(findings.map { "\($0.volume) \($0.node) \($0.shard ?? -1)" }).count
+                }
+                let parts = [("replica", false), ("shard", true)].compactMap {
+                    noun, isShard -> String? in
+                    let all = findings.filter { ($0.shard != nil) == isShard }
+                    let failed = count(all.filter { !$0.problems.isEmpty })
+                    return failed == 0 ? nil : "\(failed) of \(Quantity.count(count(all), noun))"
+                }
+                throw CommandFailure(
+                    "\(parts.joined(separator: " and ")) are damaged or could not be read")
+            }
+            if let unchecked {
+                throw CommandFailure("not all replicas were verified: \(unchecked)")
+            }
+            guard !findings.isEmpty else { throw CommandFailure("no matching volumes") }
+            if admin.format == .text {
+                let files = findings.reduce(0) { $0 + $1.files }
+                Terminal.out(
+                    "\(Quantity.count(files, "file")) in "
+                        + "\(Quantity.count(findings.count - shards, "replica"))\(withShards) verified: "
+                        + "no damage found"
+                )
+            }
+        }
+    }
+}
