@@ -17,7 +17,9 @@ import skips
 POLL_SECONDS = 0.05
 STOP_SECONDS = 10
 # Swift Testing prints two lines for each test. They stay in the log, and the terminal shows the rest.
-PROGRESS = re.compile(r"◇ |✔ (Suite|Test (?!run with))|↳ (Testing Library|Target Platform)|\[\d+/\d+\] ")
+PROGRESS = re.compile(r"◇ |✔ (Suite|Test (?!run with))|↳ (Testing Library|Target Platform)|remark: Incremental compilation")
+# A build prints a line for each file, of which the terminal shows one in this many seconds.
+BUILD_PROGRESS, BUILD_PROGRESS_SECONDS = re.compile(r"\[\d+/\d+\] "), 10
 # These variables choose binaries, seeds or sizes, so a step that passed with other values proves nothing.
 SETTINGS = re.compile(r"(WEED|SIMULATION|CLUSTER|MASTERS|RAFT)_\w+|\w+_WEED|SEED|TEST_STRICT")
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
@@ -136,7 +138,7 @@ class RunningStep:
         self.step, self.began = step, time.monotonic()
         self.log, self.skips = logs / f"{step.name}.log", logs / f"{step.name}.skips"
         self.skips.unlink(missing_ok=True)
-        self.shown = 0
+        self.shown, self.progress_shown_at = 0, self.began
         with self.log.open("wb") as log:
             self.process = subprocess.Popen(
                 ["bash", "-euo", "pipefail", "-c", WATCHDOG + step.command], cwd=root, preexec_fn=self.detach,
@@ -159,6 +161,10 @@ class RunningStep:
             data = data[:data.rfind(b"\n") + 1]
         self.shown += len(data)
         for line in data.decode(errors="replace").splitlines():
+            if BUILD_PROGRESS.match(line):
+                if is_final or time.monotonic() < self.progress_shown_at + BUILD_PROGRESS_SECONDS:
+                    continue
+                self.progress_shown_at = time.monotonic()
             if not PROGRESS.match(line):
                 print(line, flush=True)
 
