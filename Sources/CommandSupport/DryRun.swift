@@ -116,7 +116,9 @@ package final class Preview: Sendable {
     }
 
     /// Like `add`, for a step that has to ask the cluster; `body` returns `nil` if there is none.
-    package func ask(_ subject: String, volume: VolumeID? = nil, _ body: () async throws -> String?) async {
+    package func ask(_ subject: String, volume: VolumeID? = nil, _ body: () async throws -> String?)
+        async
+    {
         do {
             if let action = try await body() { add(subject, volume: volume) { action } }
         } catch {

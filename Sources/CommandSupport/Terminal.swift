@@ -96,7 +96,9 @@ extension Terminal {
     private static let erase = "\r\u{1b}[K"
 
     /// Whether standard error is a terminal that can redraw a status line, such as a progress bar.
-    package static var showsStatus: Bool { errorIsTerminal && (unsafe getenv("TERM").map { unsafe String(cString: $0) }) != "dumb" }
+    package static var showsStatus: Bool {
+        errorIsTerminal && (unsafe getenv("TERM").map { unsafe String(cString: $0) }) != "dumb"
+    }
 
     /// The width of the status line.
     package static var statusColumns: Int { columns(of: STDERR_FILENO) }

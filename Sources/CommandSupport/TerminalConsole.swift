@@ -15,7 +15,9 @@ extension Console where Self == TerminalConsole {
 
 extension ComparisonProgress {
     /// Prints differences to standard output, or to standard error if the output format is JSON.
-    package convenience init(_ name: String = "compare", total: UInt64, format: OutputFormat = .text) {
+    package convenience init(
+        _ name: String = "compare", total: UInt64, format: OutputFormat = .text
+    ) {
         self.init(name, total: total, console: .terminal) { text in
             format == .text ? Terminal.out(text) : Terminal.error(text)
         }

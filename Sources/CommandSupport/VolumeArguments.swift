@@ -111,7 +111,8 @@ package struct ClusterVolumes: Sendable {
     ///
     /// A collection's volumes in SeaweedFS's shards become ``Omissions``, unless they are
     /// named or `includingUnconverted` is set.
-    package func ids(_ masters: MasterList, includingUnconverted: Bool = false) throws -> [VolumeID] {
+    package func ids(_ masters: MasterList, includingUnconverted: Bool = false) throws -> [VolumeID]
+    {
         let named = try numbers.ids()
         guard let collection else { return named }
         let inventory = try AdminSession.with(masters) { cluster async throws(CommandFailure) in

@@ -68,7 +68,9 @@ final class RuleOperator: @unchecked Sendable {
 
     // MARK: Invariants
 
-    /// Invariant 15: a step keeps the volume's TTL and replication. Invariant 18: only a rule raises the format.
+    /// Invariant 15: a step keeps the volume's TTL and replication.
+    ///
+    /// Invariant 18: only a rule raises the format.
     func check(_ change: CatalogChange, by leader: Leader) {
         if lastRule == nil, world.register.format == .rules {
             world.fail(18, "the masters' format was raised without a rule")
@@ -156,7 +158,9 @@ final class RuleOperator: @unchecked Sendable {
         return isListed && mayBeRefused ? nil : "it is not encoded"
     }
 
-    /// Invariant 17: the settled volumes get no more jobs. The rules are then removed.
+    /// Invariant 17: the settled volumes get no more jobs.
+    ///
+    /// The rules are then removed.
     func finish() throws(Violation) {
         // A job that fails on damage is tried again after its back-off.
         finished = world.oracle.ids.filter { world.health(of: $0)?.has(.damaged) != true }
