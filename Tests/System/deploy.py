@@ -2,7 +2,8 @@
 """Runs the command lines and probes of the examples in deploy: deploy.py [container|systemd|compose|kubernetes]
 
 Each host is a network namespace with a hosts file and a data directory of its own. No container engine or
-service manager takes part. Needs root; WEED_BINARY names the binary.
+service manager takes part. Needs root; WEED_BINARY names the binary. With IMAGE_ROOT, as containers.py sets it,
+containers run in that root file system, read-only and as the image's user.
 """
 
 import contextlib
@@ -10,6 +11,7 @@ import ctypes
 import ipaddress
 import json
 import os
+import random
 import re
 import select
 import shlex
@@ -29,6 +31,7 @@ from skips import skip
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES = ROOT / "deploy/cluster"
 WEED = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/release/weed"))
+IMAGE_ROOT = os.environ.get("IMAGE_ROOT")
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
 
 
@@ -36,10 +39,10 @@ def shell(script, enter=()):
     subprocess.run([*enter, "sh", "-ec", script], check=True)
 
 
-def yaml(name):
-    """The documents of a YAML file, read by the system's Python, which has the parser."""
+def yaml(name, text=None):
+    """The documents of an example's YAML file or of `text`, read by the system's Python, which has the parser."""
     program = "import json, sys, yaml; json.dump(list(yaml.safe_load_all(sys.stdin)), sys.stdout)"
-    text = (EXAMPLES / name).read_text()
+    text = text or (EXAMPLES / name).read_text()
     return json.loads(subprocess.check_output(["/usr/bin/python3", "-c", program], input=text, text=True))
 
 
@@ -59,11 +62,16 @@ class Host:
         lab.hosts.append(self)
         self.renumber()
 
-    def renumber(self):
-        """Takes the next free address, as a new container does."""
+    def renumber(self, lag=0):
+        """Takes the next free address, as a new container does; its name follows after `lag` seconds."""
         self.address = str(next(self.lab.addresses))
         shell(f"ip address flush dev eth0; ip address add {self.address}/24 dev eth0", self.enter)
-        self.lab.publish()
+
+        def publish():
+            self.published = self.address
+            self.lab.publish()
+
+        threading.Timer(lag, publish).start() if lag else publish()
 
     def succeeds(self, command):
         return subprocess.run([*self.enter, *command], capture_output=True, timeout=30).returncode == 0
@@ -92,8 +100,22 @@ class Host:
 
         threading.Thread(target=accept, daemon=True).start()
 
-    def container(self, arguments, environment, probes):
+    def in_image(self, arguments, mounts):
+        """The command that runs the image's entrypoint; `mounts` has the host's directory for each of the container's."""
+        lines = [f"mount --bind {IMAGE_ROOT} {IMAGE_ROOT}"]
+        for target, source in {"/data": self.directory / "data", **mounts}.items():
+            os.makedirs(IMAGE_ROOT + target, exist_ok=True)
+            os.makedirs(source, exist_ok=True)
+            os.chown(source, 1000, 1000)
+            lines.append(f"mount --bind {source} {IMAGE_ROOT}{target}")
+        lines += [f"mount --rbind {path} {IMAGE_ROOT}{path}" for path in ["/proc", "/dev", "/etc/hosts", "/etc/resolv.conf"]]
+        lines += [f"mount -o remount,bind,ro {IMAGE_ROOT}", f'exec chroot --userspec=1000:1000 {IMAGE_ROOT} /entrypoint "$@"']
+        return ["unshare", "-m", "sh", "-ec", "\n".join(lines), "sh", *arguments]
+
+    def container(self, arguments, environment, probes, mounts=None):
         """A server as the image starts it."""
+        if IMAGE_ROOT:
+            return Server(self, arguments[0], self.in_image(arguments, mounts or {}), environment, probes)
         entrypoint = self.directory / "entrypoint"
         entrypoint.write_text((ROOT / "deploy/entrypoint").read_text().replace("/data", f"{self.directory}/data"))
         return Server(self, arguments[0], ["sh", str(entrypoint), *arguments], environment, probes)
@@ -123,15 +145,15 @@ class Lab:
     def __init__(self, directory, network):
         self.directory, self.hosts, self.servers = Path(directory), [], []
         network = ipaddress.ip_network(network)
-        self.addresses = network.hosts()
+        self.addresses, self.gateway = network.hosts(), network[254]
         (self.directory / "bin").mkdir()
         (self.directory / "bin/weed").symlink_to(WEED)
         self.publish()
         shell(f"mount --bind {directory}/hosts /etc/hosts; ip link add lan type bridge; "
-              f"ip address add {network[254]}/24 dev lan; ip link set lan up")
+              f"ip address add {self.gateway}/24 dev lan; ip link set lan up")
 
     def publish(self):
-        lines = ["127.0.0.1 localhost", *[f"{host.address} {host.name}" for host in self.hosts]]
+        lines = ["127.0.0.1 localhost", *[f"{host.published} {host.name}" for host in self.hosts]]
         with open(self.directory / "hosts", "r+" if self.hosts else "w") as file:
             file.write("".join(f"{line:<80}\n" for line in lines))
 
@@ -168,7 +190,12 @@ def use_from_host(lab: Lab, is_advertised: bool) -> None:
     assert curl("-F", "file=other", url) and curl(url) == "other"
     assert curl("-X", "DELETE", url)
     if is_advertised:
-        subprocess.run([WEED, "upload", "-master=127.0.0.1:9333", "-usePublicUrl", __file__], stdout=subprocess.DEVNULL, check=True)
+        def weed(command, *words):
+            return subprocess.check_output([WEED, command, "-master=127.0.0.1:9333", "-usePublicUrl", *words], cwd=lab.directory)
+
+        fid = json.loads(weed("upload", __file__))[0]["fid"]
+        weed("delete", fid), weed("undelete", fid), weed("download", fid)
+        assert (lab.directory / "deploy.py").read_bytes() == Path(__file__).read_bytes()
 
 
 def container(lab: Lab) -> None:
@@ -217,7 +244,7 @@ def kubelet(host, container, probe):
             link.settimeout(5)
             return link.connect_ex((host.address, port)) == 0
 
-    return connects if "tcpSocket" in probe else lambda: curl(f"{host.address}:{port}{action['path']}") is not None
+    return connects if "tcpSocket" in probe else lambda: curl("-k", f"{action['scheme']}://{host.address}:{port}{action['path']}") is not None
 
 
 def kubernetes(lab):
@@ -261,6 +288,11 @@ def exercise(lab, name):
     store(masters[0])
     if name != "systemd":
         use_from_host(lab, is_advertised=name == "compose")
+    if name == "compose":
+        shell("ip address add 192.168.99.1/32 dev lan")
+        shell(f"ip route add 192.168.99.1 via {lab.gateway}", masters[0].host.enter)
+        refusal = curl("--no-fail", "-w%{http_code}", "--interface", "192.168.99.1", f"{masters[0].host.address}:9333/dir/assign")
+        assert refusal == "401", f"a caller from another network gets {refusal}"
     leader = lab.wait("a leader", lambda: next((m for m in masters if status(m).get("IsLeader")), None))
     leader.kill()
     store(next(master for master in masters if master is not leader))
@@ -279,6 +311,14 @@ def exercise(lab, name):
         assert server.process.wait(60) == 0, server.log.read_text()
 
 
+def isolate():
+    """Moves this process into a network without any other host; False if it may not."""
+    if ctypes.CDLL(None).unshare(CLONE_NEWNET | CLONE_NEWNS) != 0:
+        return False
+    shell("mount --make-rprivate /; mount --bind /dev/null /etc/resolv.conf; ip link set lo up")
+    return True
+
+
 def main():
     examples = {"container": container, "systemd": systemd, "compose": compose, "kubernetes": kubernetes}
     if len(sys.argv) == 1:
@@ -286,12 +326,13 @@ def main():
         runs = [subprocess.Popen([sys.executable, __file__, name]) for name in examples]
         sys.exit(any([run.wait() for run in runs]))
     name = sys.argv[1]
-    if ctypes.CDLL(None).unshare(CLONE_NEWNET | CLONE_NEWNS) != 0:
+    if not isolate():
         return skip(f"deploy {name}", "network namespaces need root")
-    shell("mount --make-rprivate /; mount --bind /dev/null /etc/resolv.conf; ip link set lo up")
-    subnet = yaml("compose.yaml")[0]["networks"]["default"]["ipam"]["config"][0]["subnet"]
+    # Compose has to work on whatever subnet the engine gives it.
+    subnet = f"172.{random.randrange(16, 32)}.{random.randrange(256)}.0/24" if name == "compose" else "10.0.0.0/24"
+    print(f"deploy: {name} on {subnet}")
     with tempfile.TemporaryDirectory() as directory:
-        lab = Lab(directory, subnet if name == "compose" else "10.0.0.0/24")
+        lab = Lab(directory, subnet)
         try:
             examples[name](lab)
             if name == "container":
@@ -303,4 +344,5 @@ def main():
     print(f"deploy: {name} ok")
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -1,9 +1,10 @@
-# Three masters and three volume servers. Build the image as deploy/Containerfile describes, then:
+# Three masters and three volume servers. In a clone:
+#     docker build -f deploy/Containerfile.source -t weed .
 #     docker compose -f deploy/cluster/compose.yaml up -d --wait
 #     docker compose -f deploy/cluster/compose.yaml exec master1 weed cluster status
 #     curl -F file=@README.md http://127.0.0.1:9333/submit
 # Clients on the host use each volume server's `publicUrl` (weed upload -usePublicUrl). Clients on the network `weed` use its `url`.
-# The white list admits the host, whose requests arrive from the network's gateway.
+# The white list is whatever subnet that network gets. It admits the host, whose requests arrive from the network's gateway.
 name: weed
 
 x-master: &master
@@ -12,7 +13,7 @@ x-master: &master
   stop_grace_period: 60s
   environment:
     WEED_IP_BIND: 0.0.0.0
-    WEED_WHITELIST: 172.28.0.0/24,127.0.0.1
+    ADMIT_OWN_NETWORKS: "true"
     WEED_GUARD_ENFORCE: "true"
     WEED_PEERS: master1:9333,master2:9333,master3:9333
     WEED_DEFAULTREPLICATION: "001"
@@ -27,7 +28,7 @@ x-volume: &volume
   stop_grace_period: 60s
   environment:
     WEED_IP_BIND: 0.0.0.0
-    WEED_WHITELIST: 172.28.0.0/24,127.0.0.1
+    ADMIT_OWN_NETWORKS: "true"
     WEED_READDELETED: writers
     WEED_MSERVER: master1:9333,master2:9333,master3:9333
   healthcheck:
@@ -78,6 +79,3 @@ volumes:
 networks:
   default:
     name: weed
-    ipam:
-      config:
-        - subnet: 172.28.0.0/24

@@ -134,7 +134,8 @@ def system() -> list[Step]:
     checks |= {name: f"tools/{name}" for name in [
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
         "metrics-check", "move-check", "package-check", "real-input"]}
-    waiting = ["access", "clocks", "cluster-check", "deploy", "package-check", "peers", "security_reloads", "small_disk",
+    checks["package-check"] += " && tools/package-check --release trixie"
+    waiting = ["access", "clocks", "cluster-check", "containers", "deploy", "package-check", "peers", "security_reloads", "small_disk",
                "stalled_disk"]
     return [
         Step("setup", "tools/setup --system", prepares=True),

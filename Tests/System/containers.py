@@ -1,0 +1,260 @@
+#!/usr/bin/env python3
+"""Checks the image and the Helm chart without a container engine or a registry: containers.py [--only image,api,chart]
+
+  image  buildah builds deploy/Containerfile on a base from debootstrap, and the examples of deploy.py run in it.
+  api    helm lints the chart, and a real API server admits its pods under Pod Security "restricted", without a warning.
+  chart  The chart runs in the image with all its options: TLS, tokens, two disks, metrics and the backup job. A rolling
+         update, in which names lag behind addresses by 30 s, must fail no upload that is retried once.
+
+Needs root, and on the path buildah, debootstrap, helm, kubectl, kube-apiserver, kube-controller-manager and etcd.
+WEED_BINARY names the binary.
+"""
+
+import argparse
+import contextlib
+import glob
+import json
+import os
+import re
+import secrets
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+import deploy
+from deploy import ROOT, WEED, Host, Lab, curl, kubelet, skip
+
+CHART, ALL_OPTIONS = ROOT / "deploy/helm/weed", ROOT / "Tests/Fixtures/chart-values.yaml"
+NAME_LAG_SECONDS = 30
+PROGRAMS = {
+    "image": ["buildah", "debootstrap"],
+    "api": ["helm", "kubectl", "kube-apiserver", "kube-controller-manager", "etcd"],
+    "chart": ["buildah", "debootstrap", "helm"],
+}
+
+
+def run(*words, **more):
+    done = subprocess.run(words, capture_output=True, text=True, **more)
+    assert done.returncode == 0, f"{words}: {done.stdout[-3000:]}{done.stderr[-3000:]}"
+    return done.stdout
+
+
+def build_image(scratch):
+    """Builds the image with the binary where a checkout has it, and returns its root directory."""
+    def last_stage(name):
+        return re.search(r"^FROM debian.*^CMD .*?$", (ROOT / "deploy" / name).read_text(), re.M | re.S)[0]
+
+    assert last_stage("Containerfile") == last_stage("Containerfile.source"), "the two images differ"
+    base, context = scratch / "base", scratch / "context"
+    run("debootstrap", "--variant=minbase", "bookworm", base)
+    for name in glob.glob("/etc/apt/apt.conf.d/*proxy*"):
+        shutil.copy(name, f"{base}{name}")
+    shutil.copytree(ROOT / "deploy", context / "deploy")
+    shutil.copy(ROOT / ".dockerignore", context)
+    (context / ".build/package").mkdir(parents=True)
+    shutil.copy(WEED, context / ".build/package/weed")
+
+    def buildah(*words):
+        return run("buildah", "--storage-driver=vfs", f"--root={scratch}/store", f"--runroot={scratch}/run", *words, cwd=context).strip()
+
+    empty = buildah("from", "scratch")
+    buildah("add", empty, base, "/")
+    buildah("commit", "--rm", empty, "debian:bookworm-slim")
+    buildah("bud", "--pull-never", "--isolation=chroot", "-f", "deploy/Containerfile", "-t", "weed", ".")
+    settings = json.loads(buildah("inspect", "--type=image", "weed"))["OCIv1"]["config"]
+    assert (settings["User"], settings["Entrypoint"]) == ("1000:1000", ["/entrypoint"]), settings
+    root = Path(buildah("mount", buildah("from", "--pull-never", "weed")))
+    for name in "hosts", "resolv.conf":
+        (root / "etc" / name).touch()
+    return str(root)
+
+
+def check_api(scratch):
+    for values in [], ["-f", ALL_OPTIONS]:
+        run("helm", "lint", "--strict", CHART, *values)
+    for wrong, reason in [("volume.replica=4", "replica"), ("master.replicas=2", "replicas"), ("volume.replicas=1", "needs 2 volume")]:
+        done = subprocess.run(["helm", "template", CHART, "--set", wrong], capture_output=True, text=True)
+        assert done.returncode != 0 and reason in done.stderr, f"{wrong}: {done.stderr}"
+    manifest = deploy.EXAMPLES / "kubernetes.yaml"
+    assert run(ROOT / "tools/generate-manifest") == manifest.read_text(), "run tools/generate-manifest"
+
+    os.chdir(scratch)
+    os.environ |= {"KUBECONFIG": f"{scratch}/kubeconfig", "HOME": str(scratch)}
+    token = secrets.token_hex(16)
+    Path("tokens.csv").write_text(f"{token},test,1,system:masters\n")
+    run("openssl", "genrsa", "-out", "accounts.key", "2048")
+
+    def wait(what, condition):
+        deadline = time.monotonic() + 180
+        while not condition():
+            assert time.monotonic() < deadline, f"timeout waiting for {what}:\n{Path('log').read_text()[-3000:]}"
+            time.sleep(1)
+
+    with contextlib.ExitStack() as stack, open("log", "ab") as log:
+        def start(line):
+            process = stack.enter_context(subprocess.Popen(line.split(), stdout=log, stderr=log))
+            stack.callback(process.kill)
+
+        start("etcd --data-dir=etcd --listen-client-urls=http://127.0.0.1:2379 --advertise-client-urls=http://127.0.0.1:2379")
+        start("kube-apiserver --etcd-servers=http://127.0.0.1:2379 --bind-address=127.0.0.1 --advertise-address=127.0.0.1 "
+              "--endpoint-reconciler-type=none --cert-dir=. --token-auth-file=tokens.csv --service-cluster-ip-range=10.96.0.0/16 "
+              "--service-account-issuer=test --service-account-key-file=accounts.key --service-account-signing-key-file=accounts.key")
+        wait("the API server's certificate", Path("apiserver.crt").exists)
+        for line in ["set-cluster test --server=https://127.0.0.1:6443 --certificate-authority=apiserver.crt",
+                     f"set-credentials test --token={token}", "set-context test --cluster=test --user=test", "use-context test"]:
+            run("kubectl", "config", *line.split())
+        wait("the API server", lambda: subprocess.run(["kubectl", "get", "--raw", "/readyz"], capture_output=True).returncode == 0)
+        start("kube-controller-manager --kubeconfig=kubeconfig --secure-port=0 --leader-elect=false --controllers=statefulset,serviceaccount,job")
+        for namespace in "plain", "chart":
+            run("kubectl", "create", "namespace", namespace)
+            run("kubectl", "label", "namespace", namespace, *(f"pod-security.kubernetes.io/{mode}=restricted" for mode in ["enforce", "warn"]))
+        apply = ["kubectl", "--warnings-as-errors", "apply", "--server-side", "--validate=strict"]
+        run(*apply, "-n", "plain", "-f", manifest)
+        run(*apply, "-n", "chart", "--dry-run=server", "-f", "-", input=run("helm", "template", "weed", CHART, "-f", ALL_OPTIONS))
+        run("helm", "install", "-n", "chart", "weed", CHART, "-f", ALL_OPTIONS)
+        run("kubectl", "--warnings-as-errors", "-n", "chart", "create", "job", "--from=cronjob/weed-backup", "now")
+        wait("the admission of 13 pods", lambda: len(run("kubectl", "get", "pods", "-A", "-o", "name").split()) == 13)
+
+
+class Release:
+    """The chart with all its options, as a kubelet would run it in the namespace `test`."""
+
+    def __init__(self, lab):
+        self.lab, self.token_key, self.servers, self.readiness = lab, secrets.token_hex(32), {}, {}
+        documents = deploy.yaml(None, run("helm", "template", "weed", CHART, "-f", ALL_OPTIONS))
+        kinds = {kind: [one for one in documents if one and one["kind"] == kind] for kind in ["StatefulSet", "ConfigMap", "CronJob"]}
+        self.create_secret(kinds["ConfigMap"][0]["data"])
+        for statefulset in kinds["StatefulSet"]:
+            name, (container,) = statefulset["metadata"]["name"], statefulset["spec"]["template"]["spec"]["containers"]
+            self.readiness[name] = container["readinessProbe"]["initialDelaySeconds"]
+            self.servers[name] = []
+            for number in range(statefulset["spec"]["replicas"]):
+                host = Host(lab, f"{name}-{number}.{name}.test.svc")
+                arguments, environment, mounts = self.pod(host, container)
+                probes = [kubelet(host, container, container[f"{kind}Probe"]) for kind in ["startup", "liveness", "readiness"]]
+                self.servers[name].append(host.container(arguments, environment, probes, mounts))
+        self.client = Host(lab, "client")
+        container, = kinds["CronJob"][0]["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"]
+        self.backup, self.environment, self.mounts = self.pod(self.client, container)
+        self.masters = next(word for word in self.backup if word.startswith("-master="))
+
+    def create_secret(self, files):
+        """Follows "Turn on TLS and tokens" in docs/operations/containers.md."""
+        names = [f"weed-{role}-{number}.weed-{role}.test.svc" for role in ["master", "volume"] for number in range(3)]
+        run(WEED, "certs", f"-dir={self.lab.directory}/certs", "+".join(["localhost", "weed-master.test.svc", *names]))
+        self.security = self.lab.directory / "certs/hosts/localhost"
+        for name, text in files.items():
+            (self.security / name).write_text(text)
+        run("chown", "-R", "1000:1000", self.security)
+
+    def pod(self, host, container):
+        """The arguments, the environment and the mounts of a container."""
+        pod = host.name.split(".")[0]
+        fields = {"metadata.name": pod, "metadata.namespace": "test", "spec.nodeName": f"node-{pod[-1]}",
+                  "metadata.labels['topology.kubernetes.io/zone']": "zone-a"}
+        sources = {one["name"]: one["valueFrom"] for one in container["env"]}
+        environment = {name: self.token_key if "secretKeyRef" in source else fields[source["fieldRef"]["fieldPath"]]
+                       for name, source in sources.items()}
+        arguments = [re.sub(r"\$\((\w+)\)", lambda found: environment[found[1]], word) for word in container["args"]]
+        mounts = {one["mountPath"]: self.security if one["name"] == "security" else host.directory / one["name"]
+                  for one in container["volumeMounts"]}
+        return arguments, environment, mounts
+
+    def weed(self, *words):
+        """Runs a command in a pod like the backup job's."""
+        return subprocess.run([*self.client.enter, *self.client.in_image(words, self.mounts)], capture_output=True, text=True,
+                              env={"PATH": os.environ["PATH"], **self.environment})
+
+    def wait_until_healthy(self):
+        self.lab.wait("the probes", lambda: all(probe() for server in self.lab.servers for probe in server.probes))
+        self.lab.wait("a healthy status", lambda: (done := self.weed("status", self.masters)).returncode == 0
+                      and done.stdout.count("3 of 3 up") == 2)
+
+    def roll(self, name):
+        """Replaces the pods of a StatefulSet, each once the one before it is ready."""
+        for server in reversed(self.servers[name]):
+            server.process.send_signal(signal.SIGTERM)
+            assert server.process.wait(60) == 0, server.log.read_text()
+            server.host.renumber(lag=NAME_LAG_SECONDS)
+            server.start()
+            time.sleep(self.readiness[name])
+            self.lab.wait(f"{server.host.name} to be ready", server.probes[-1])
+
+
+def check_chart(lab):
+    release = Release(lab)
+    release.wait_until_healthy()
+    files, is_over, directory = {}, threading.Event(), release.mounts["/tmp"]
+
+    def upload():
+        retries = 0
+        while not is_over.wait(0.5):
+            name, content = f"{len(files)}.bin", os.urandom(20_000)
+            (directory / name).write_bytes(content)
+            command = ["upload", release.masters, f"-disk={['hdd', 'ssd'][len(files) % 2]}", f"/tmp/{name}"]
+            if (done := release.weed(*command)).returncode != 0:
+                retries, done = retries + 1, release.weed(*command)
+            assert done.returncode == 0, f"an upload has failed twice: {done.stdout}{done.stderr}"
+            files[json.loads(done.stdout)[0]["fid"]] = name, content
+        return retries
+
+    with ThreadPoolExecutor() as pool:
+        uploads = pool.submit(upload)
+        try:
+            list(pool.map(release.roll, release.servers))
+        finally:
+            is_over.set()
+        print(f"{len(files)} uploads during the rolling update, of which {uploads.result()} were retried")
+    release.wait_until_healthy()
+    assert release.weed("download", release.masters, "-dir=/tmp/back", *files).returncode == 0
+    assert files and all((directory / "back" / name).read_bytes() == content for name, content in files.values())
+
+    volume = release.servers["weed-volume"][0]
+    assert curl("--no-fail", "-k", "-o/dev/null", "-w%{http_code}", "-XDELETE", f"https://{volume.host.address}:8080/{next(iter(files))}") == "401"
+    assert all("weed_tls_mode" in curl(f"{server.host.address}:9327/metrics") for server in lab.servers)
+    assert '"method":"GET"' in volume.log.read_text(), "the access log is not on standard output"
+    for command in release.backup, ["backup", "verify", "-dir=/data/backup"]:
+        assert (done := release.weed(*command)).returncode == 0, done.stdout + done.stderr
+
+
+def run_isolated(part):
+    """Runs a part in this process, which gets a network of its own."""
+    assert deploy.isolate()
+    with tempfile.TemporaryDirectory() as directory:
+        if part == "api":
+            return check_api(Path(directory))
+        lab = Lab(directory, "10.0.0.0/24")
+        try:
+            check_chart(lab)
+        finally:
+            lab.close()
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--only", default=",".join(PROGRAMS))
+    parser.add_argument("--inside", help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    if options.inside:
+        return run_isolated(options.inside)
+    with tempfile.TemporaryDirectory() as scratch:
+        for part in options.only.split(","):
+            if missing := [name for name in PROGRAMS[part] if not shutil.which(name)] + ["root"] * (os.geteuid() != 0):
+                skip(f"containers {part}", f"it needs {', '.join(missing)}")
+                continue
+            if part != "api" and "IMAGE_ROOT" not in os.environ:
+                os.environ["IMAGE_ROOT"] = build_image(Path(scratch))
+            commands = [[deploy.__file__, name] for name in ["container", "compose", "kubernetes"]]
+            for command in commands if part == "image" else [[__file__, "--inside", part]]:
+                subprocess.run([sys.executable, *command], check=True)
+            print(f"containers: {part} ok", flush=True)
+
+
+main()

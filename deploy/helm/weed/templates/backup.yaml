@@ -1,0 +1,41 @@
+{{- if .Values.backup.enabled }}
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: {{ .Release.Name }}-backup
+  annotations: {helm.sh/resource-policy: keep}
+spec:
+  {{- include "weed.claim" .Values.backup | nindent 2 }}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ .Release.Name }}-backup
+spec:
+  schedule: {{ quote .Values.backup.schedule }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      # Another attempt continues where the last one has stopped.
+      backoffLimit: 2
+      template:
+        metadata:
+          labels: {app: {{ .Release.Name }}-backup}
+        spec:
+          {{- include "weed.pod" . | nindent 10 }}
+            - name: backup
+              persistentVolumeClaim: {claimName: {{ .Release.Name }}-backup}
+          restartPolicy: Never
+          containers:
+            - name: backup
+              {{- include "weed.container" . | nindent 14 }}
+                - {name: backup, mountPath: /data}
+              env:
+                {{- include "weed.environment" . | nindent 16 }}
+              args:
+                - backup
+                - -master={{ include "weed.masters" . }}
+                - -dir=/data/backup
+                - -generations={{ .Values.backup.generations }}
+              resources: {{ toJson .Values.backup.resources }}
+{{- end }}

@@ -1,0 +1,164 @@
+{{- $copies := 1 }}
+{{- range splitList "" .Values.replication }}{{ $copies = add $copies (atoi .) }}{{ end }}
+{{- if gt (int $copies) (int .Values.volume.replicas) }}
+{{- fail (printf "replication %s needs %d volume servers: raise volume.replicas, or choose another replication" .Values.replication $copies) }}
+{{- end }}
+{{- range $role, $port := dict "master" 9333 "volume" 8080 }}
+{{- $name := printf "%s-%s" $.Release.Name $role }}
+{{- $own := index $.Values $role }}
+{{- $isMaster := eq $role "master" }}
+{{- $disks := $own.disks | default (list (dict "name" "data" "size" $own.size "storageClass" $own.storageClass)) }}
+{{- $paths := list }}
+{{- $types := list }}
+{{- range $index, $disk := $disks }}
+{{- $paths = append $paths (ternary "/data" (printf "/disks/%s" $disk.name) (eq $index 0)) }}
+{{- $types = append $types ($disk.type | default "hdd") }}
+{{- end }}
+{{- /* A port that only accepts TLS besides plaintext is probed without it. */}}
+{{- $scheme := ternary "HTTPS" "HTTP" (and (not (empty $.Values.tls.secret)) (ne $.Values.tls.mode "allow")) }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+spec:
+  clusterIP: None
+  # Servers must find each other before they can be ready.
+  publishNotReadyAddresses: true
+  selector: {app: {{ $name }}}
+  ports:
+    - {name: http, port: {{ $port }}}
+    - {name: grpc, port: {{ add $port 10000 }}}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: {{ $name }}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+spec:
+  serviceName: {{ $name }}
+  replicas: {{ $own.replicas }}
+  # The first server is not ready until the others run.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {app: {{ $name }}}
+  template:
+    metadata:
+      labels: {app: {{ $name }}}
+      {{- if $.Values.metrics.enabled }}
+      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9327"}
+      {{- end }}
+    spec:
+      {{- include "weed.pod" $ | nindent 6 }}
+      terminationGracePeriodSeconds: 60
+      {{- with $own.nodeSelector }}
+      nodeSelector: {{ toJson . }}
+      {{- end }}
+      {{- with $own.tolerations }}
+      tolerations: {{ toJson . }}
+      {{- end }}
+      {{- $term := printf "{topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: %s}}}" $name }}
+      {{- if eq $.Values.spread.nodes "required" }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {{ $term }}
+      {{- else if eq $.Values.spread.nodes "preferred" }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - {weight: 100, podAffinityTerm: {{ $term }}}
+      {{- end }}
+      {{- if ne $.Values.spread.zones "none" }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" (eq $.Values.spread.zones "required") }}
+          labelSelector:
+            matchLabels: {app: {{ $name }}}
+      {{- end }}
+      containers:
+        - name: {{ $role }}
+          {{- include "weed.container" $ | nindent 10 }}
+            {{- range $index, $disk := $disks }}
+            - {name: {{ $disk.name }}, mountPath: {{ index $paths $index }}}
+            {{- end }}
+          env:
+            {{- include "weed.environment" $ | nindent 12 }}
+            {{- if and (not $isMaster) (ne $.Values.spread.nodes "required") }}
+            - name: NODE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            {{- end }}
+            {{- if $own.rackFromZone }}
+            - name: ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            {{- end }}
+          args:
+            - {{ $role }}
+            - -ip=$(POD).{{ $name }}.$(NAMESPACE).svc
+            - -ip.bind=0.0.0.0
+            - -whiteList={{ join "," $.Values.whiteList }},127.0.0.1
+            {{- if $isMaster }}
+            - -guard.enforce=true
+            - -peers={{ include "weed.masters" $ }}
+            - -defaultReplication={{ $.Values.replication }}
+            {{- else }}
+            - -readDeleted=writers
+            - -mserver={{ include "weed.masters" $ }}
+            {{- if gt (len $paths) 1 }}
+            - -dir={{ join "," $paths }}
+            {{- end }}
+            {{- if without $types "hdd" }}
+            - -disk={{ join "," $types }}
+            {{- end }}
+            {{- if ne $.Values.spread.nodes "required" }}
+            - -hostId=$(NODE)
+            {{- end }}
+            {{- if $own.rackFromZone }}
+            - -rack=$(ZONE)
+            {{- end }}
+            {{- end }}
+            {{- if $.Values.metrics.enabled }}
+            - -metricsPort=9327
+            {{- end }}
+            {{- range $own.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          ports:
+            - {name: http, containerPort: {{ $port }}}
+            - {name: grpc, containerPort: {{ add $port 10000 }}}
+            {{- if $.Values.metrics.enabled }}
+            - {name: metrics, containerPort: 9327}
+            {{- end }}
+          resources: {{ toJson $own.resources }}
+          {{- $alive := ternary (printf "httpGet: {path: /healthz, port: http, scheme: %s}" $scheme) "tcpSocket: {port: http}" $isMaster }}
+          startupProbe:
+            {{ $alive }}
+            periodSeconds: 5
+            failureThreshold: {{ ternary 60 360 $isMaster }}
+          # A restart brings back neither a quorum nor a disk, so liveness does not depend on them.
+          livenessProbe:
+            {{ $alive }}
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
+            # Updates and evictions both wait for this, so the others can resolve this pod before the next one stops.
+            initialDelaySeconds: {{ $.Values.readyAfterSeconds }}
+            periodSeconds: 5
+            timeoutSeconds: 5
+  volumeClaimTemplates:
+    {{- range $disks }}
+    - metadata:
+        name: {{ .name }}
+      spec:
+        {{- include "weed.claim" . | nindent 8 }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,77 @@
+# docs/operations/containers.md describes the tasks. A misspelled name here is an error.
+
+image:
+  # Build it from deploy/Containerfile.source, and push it to a registry that the nodes can reach.
+  repository: weed
+  # The default is the chart's version.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # The names of Secrets with the registry's credentials.
+  pullSecrets: []
+
+# The addresses that may write and administer. They must include the pod network.
+whiteList: [10.0.0.0/8]
+
+# The replication of uploads that name none. 001 is two replicas on different servers. Keep the quotes.
+replication: "001"
+
+master:
+  # 1, 3, 5 or 7. Before you lower it, remove the last masters with `weed raft remove`.
+  replicas: 3
+  size: 1Gi
+  # The default is the cluster's default class.
+  storageClass: ""
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+  # Further flags of `weed master`, such as -volumeSizeLimitMB=8000.
+  extraArgs: []
+  nodeSelector: {}
+  tolerations: []
+
+volume:
+  # Before you lower it, empty the last servers with `weed drain`.
+  replicas: 3
+  # Each server gets a claim for each disk. `type` is the disk type for rules and uploads, such as ssd; the default is hdd.
+  disks:
+    - {name: data, size: 100Gi, storageClass: "", type: ""}
+  resources:
+    requests: {cpu: 250m, memory: 512Mi}
+  # Further flags of `weed volume`, such as -accessLog=-.
+  extraArgs: []
+  nodeSelector: {}
+  tolerations: []
+  # Makes each server's zone its rack, so that the replication 010 keeps replicas in different zones. This needs a
+  # Kubernetes that copies the label topology.kubernetes.io/zone to pods (the feature PodTopologyLabelsAdmission).
+  rackFromZone: false
+
+# How masters, and volume servers, are kept apart: required, preferred or none.
+spread:
+  nodes: required
+  zones: preferred
+
+# A new pod counts as ready after this time, by which DNS caches must have its new address. Only then is the next one stopped.
+readyAfterSeconds: 40
+
+tokens:
+  # A Secret whose entry `key` signs write tokens. Uploads and deletes then need one.
+  secret: ""
+
+tls:
+  # A Secret with ca.crt, tls.crt and tls.key. All ports but the one for metrics then use TLS.
+  secret: ""
+  # A running cluster goes through allow and prefer first.
+  mode: require
+
+metrics:
+  # Serves metrics on the port named `metrics`, and adds the annotations prometheus.io/scrape and prometheus.io/port.
+  enabled: false
+
+backup:
+  # Runs `weed backup` into a claim of its own, which stays when the release is uninstalled.
+  enabled: false
+  schedule: "0 3 * * *"
+  generations: 7
+  size: 100Gi
+  storageClass: ""
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
