@@ -6,8 +6,10 @@ Runs in network namespaces of its own. WEED_BINARY names the binary, and PAGE_SH
 
 import json
 import os
+import re
 import shutil
 import signal
+import subprocess
 import sys
 from contextlib import closing
 from pathlib import Path
@@ -192,13 +194,22 @@ def access_rules(lab):
 
 
 def tls(lab):
-    """Versions and lookups work when every connection needs a certificate."""
+    """Versions, lookups and a browser that is set up by the manual work when every connection needs a certificate."""
     start_secured(lab)
     lab.wait("the version", lambda: "version" in json.loads(client(lab, "cluster", "status", "-o", "json").stdout)["servers"][0])
     fid = json.loads(client(lab, "upload", "source").stdout)[0]["fid"]
     files = lab.place("tool") / "certs/client"
     identity = ["--cacert", files / "ca.crt", "--cert", files / "tls.crt", "--key", files / "tls.key"]
     assert b"The only copy of this file is intact" in lab.http("GET", f"https://{MASTERS[0]}/ui/file?fid={fid}", more=identity).body
+
+    (command,) = re.findall(r"openssl pkcs12 .*", (Path(__file__).parents[2] / "docs/operations/monitoring.md").read_text())
+    subprocess.run([*command.split(), "-passout", "pass:"], cwd=lab.place("tool"), check=True)
+    with closing(Tab(files / "ca.crt", lab.place("tool") / "weed.p12")) as tab:
+        tab.open(f"https://{MASTERS[0]}/")
+        assert tab.headline().startswith("Healthy"), tab.headline()
+        tab.follow("#servers tbody a")
+        assert tab.evaluate("location.origin") == f"https://{NEAR}:8080"
+        tab.inspect("tls")
 
 
 def seaweedfs(lab):

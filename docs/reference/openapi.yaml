@@ -278,7 +278,7 @@ paths:
       tags: [files]
       summary: Upload or overwrite a file from a form
       description: |-
-        POST and PUT both accept a form or a raw body, but POST needs a content type. The server compresses text that shrinks to
+        POST and PUT both accept a form or a raw body. The server compresses text that shrinks to
         less than 90%, and forwards the upload if it lacks the volume.
 
         Overwriting a chunk manifest leaves its chunks stored. Two concurrent conditional uploads of identical bytes through

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import os
 import socket
 import subprocess
 import tempfile
@@ -14,8 +15,11 @@ TIMEOUT_SECONDS = 120
 class Browser:
     """One tab. `errors` collects script exceptions and violations of the Content Security Policy."""
 
-    def __init__(self) -> None:
+    def __init__(self, authority: Path | None = None, identity: Path | None = None) -> None:
+        """Trusts the CA in `authority`, and presents the certificate in `identity`, a PKCS #12 file with an empty password."""
         self.profile = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
+        if authority:
+            self.import_certificates(authority, identity)
         self.pipe, theirs = socket.socketpair()
         self.pipe.settimeout(TIMEOUT_SECONDS)
         # Chromium's sandbox does not run as root, which the callers are inside their network namespace.
@@ -24,7 +28,8 @@ class Browser:
         with theirs:
             # Chromium reads commands from descriptor 3, and responds on descriptor 4.
             self.process = subprocess.Popen(["sh", "-c", 'exec chromium "$@" 3<&0 4<&0', "sh", *flags, "about:blank"],
-                                            stdin=theirs.fileno(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+                                            stdin=theirs.fileno(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+                                            env={**os.environ, "HOME": self.profile.name})
         self.buffer, self.calls, self.loads = b"", 0, 0
         self.errors: list[object] = []
         self.session: dict[str, str] = {}
@@ -32,6 +37,19 @@ class Browser:
         self.session = self.call("Target.attachToTarget", flatten=True, **target)
         for domain in ("Page", "Runtime", "Log"):
             self.call(f"{domain}.enable")
+
+    def import_certificates(self, authority: Path, identity: Path | None) -> None:
+        store, settings = Path(self.profile.name, ".pki/nssdb"), Path(self.profile.name, "Default")
+        store.mkdir(parents=True)
+        commands = [["certutil", "-N", "--empty-password"], ["certutil", "-A", "-n", "weed", "-t", "C,,", "-i", str(authority)]]
+        if identity:
+            commands.append(["pk12util", "-W", "", "-i", str(identity)])
+        for command in commands:
+            subprocess.run([*command, "-d", f"sql:{store}"], check=True, stdout=subprocess.DEVNULL)
+        # A headless browser cannot ask which certificate to present.
+        settings.mkdir()
+        (settings / "Preferences").write_text(json.dumps(
+            {"profile": {"content_settings": {"exceptions": {"auto_select_certificate": {"https://*,*": {"setting": {"filters": [{}]}}}}}}}))
 
     def close(self) -> None:
         self.pipe.close()
