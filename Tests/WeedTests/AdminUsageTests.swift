@@ -3,6 +3,7 @@ import Model
 import Testing
 
 @testable import ClusterCommands
+@testable import CommandSupport
 @testable import weed
 
 @Suite("Command line: what is wrong with commands for a cluster") struct AdminUsageTests {

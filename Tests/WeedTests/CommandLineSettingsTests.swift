@@ -5,6 +5,7 @@ import RPC
 import Testing
 import Volume
 
+@testable import CommandSupport
 @testable import weed
 
 @Suite("Command line: weed master and weed volume")
