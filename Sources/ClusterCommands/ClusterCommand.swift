@@ -22,7 +22,7 @@ enum ClusterCommand {
                 weed cluster status -master=10.0.0.1:9333
                 weed cluster status -o json
 
-                Exits with 0 if all volumes have their copies and there are no problems, 1 if \
+                Exits with 0 if all volumes have their replicas and there are no problems, 1 if \
                 there is a problem or no master responds, and 2 on a usage error.
                 """, Status.init)
 

@@ -76,7 +76,8 @@ extension VolumeAdmin {
                 $0.isOn(
                     "force",
                     kind == .encode
-                        ? "Convert SeaweedFS's shards even if some are missing; deleted files may return."
+                        ? "Convert SeaweedFS's shards even if some are missing. This gives up files "
+                            + "that cannot be restored, and deleted files may return."
                         : "Give up files that cannot be restored. If only shards are left, use them "
                             + "alone; deleted files and older versions then return.")
             }

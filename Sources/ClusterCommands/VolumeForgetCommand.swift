@@ -9,14 +9,14 @@ extension VolumeAdmin {
     /// `weed volume forget` and `weed cluster forget`.
     struct Forget: Previewable {
         static let command = Command(
-            "forget", "Give up lost volumes, or a server that will not return.",
+            "forget", "Give up all files of lost volumes, or a server that will not return.",
             details: """
                 weed volume forget 3 5-7
                 weed volume forget -node=10.0.0.1:8080
 
                 A volume without a connected replica stays a problem until it returns or is \
-                forgotten. Nothing is deleted: a forgotten volume is served again if its files \
-                return. A server can be forgotten once no volume misses it.
+                forgotten. Its files then return 404. Nothing is erased, so it is served again if \
+                its disk returns. A server can be forgotten once no volume misses it.
                 """, DryRun.option(Forget.init(_:)))
 
         static let serverCommand = Command(
@@ -24,7 +24,8 @@ extension VolumeAdmin {
             details: """
                 weed cluster forget 10.0.0.1:8080
 
-                A server can be forgotten once no volume misses it: run `weed volume repair -all` first.
+                This only takes the server off the list, and discards no files. It is refused while \
+                a volume still counts on the server: run `weed volume repair -all` first.
                 """, DryRun.option(Forget.init(server:)))
 
         let admin: AdminFlags

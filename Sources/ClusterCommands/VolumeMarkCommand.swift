@@ -16,7 +16,8 @@ extension VolumeAdmin {
                 weed volume mark -readonly 3 5-7
                 weed volume mark -writable 3
 
-                A read-only volume serves reads and rejects uploads and deletes.
+                A read-only volume serves reads and rejects uploads and deletes. If it is read-only \
+                because part of its data is lost, -writable gives up the changes in that part.
                 """, DryRun.option(Mark.init))
 
         let admin: AdminFlags

@@ -36,7 +36,7 @@ extension VolumeAdmin {
             isAll = flags.isOn("all", "All volumes whose replicas are known to differ.")
             node = flags.node("node", "Include the unlisted replica on this server (host:port).")
             isConfirmed = flags.isOn("yes", "Merge the replicas.")
-            isForced = flags.isOn("force", "Merge even if different files have the same key.")
+            isForced = flags.isOn("force", "If different files have the same key, keep only one.")
             selection = ClusterVolumes(flags, isRequired: false)
         }
 

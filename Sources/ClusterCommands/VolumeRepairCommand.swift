@@ -120,14 +120,15 @@ extension VolumeAdmin {
     /// `weed volume accept`.
     struct Accept: Previewable {
         static let command = Command(
-            "accept", "Go on without a volume's missing replicas, or with a stale one.",
+            "accept", "Discard the changes that only a volume's missing replicas have.",
             details: """
                 weed volume accept 3
                 weed volume accept -node=10.0.0.1:8080 3
 
-                Changes that only the missing replicas have are no longer served. If such a \
-                replica returns with changes of its own it is kept, and `weed volume merge \
-                -node=<server> <volume>` takes them.
+                The volume continues with the replicas that are connected. If those are stale, the \
+                uploads that they missed return 404, and the overwrites and deletes are undone. If \
+                a missing replica returns with such changes, it is kept, and `weed volume merge \
+                -node=<server> <volume>` recovers them.
                 """, DryRun.option(Accept.init))
 
         let admin: AdminFlags

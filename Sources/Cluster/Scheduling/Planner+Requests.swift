@@ -383,7 +383,7 @@ extension Planner {
                     : Obstacle(
                         .invalid,
                         "volume \(set.id) has replicas on \(open.map(\.server.url).listed(8)): "
-                            + "choose one with node=")
+                            + "choose one with -node")
             }
             row.accept(try replica(on: key, of: set))
         } else {

@@ -241,7 +241,7 @@ extension RaftCommand {
             details: """
                 weed raft adopt -mdir=./master -from=./v1/cluster.json -address=10.0.0.1:9333
 
-                -mdir must be empty or missing. A master started on it replaces the lost ones: \
+                -mdir must have no Raft log. A master started on it replaces the lost ones: \
                 volume servers recognize the cluster, and new volume ids and file keys start far \
                 above those already assigned. If any master's directory survives, use `weed raft \
                 recover` instead. No old master may be running: it has an older epoch, but volume \
