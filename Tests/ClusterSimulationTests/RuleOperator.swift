@@ -146,7 +146,8 @@ final class RuleOperator: @unchecked Sendable {
         if let type = rule.moveTo,
             holders.contains(where: { $0.directory(of: id).diskType != type })
         {
-            return isListed && (type == RuleOperator.missingType || isDamaged)
+            let servers = world.machines.count { $0.diskTypes.contains(type) }
+            return isListed && (servers < row.replication.copies || isDamaged)
                 ? nil : "it has not moved"
         }
         guard rule.encodeAfterSeconds != nil else { return nil }

@@ -34,12 +34,12 @@ import Testing
     @Test func jobsAndDrains() {
         expect(
             Job.Kind.self, "record reconfigure notify create repair rejoin join move drain balance",
-            "placement replication prepare heal audit compare merge accept forget cleanup remove",
-            "delete expire vacuum encode decode convert rebuild rebase retire verify")
+            "placement migrate replication prepare heal audit compare merge accept forget cleanup",
+            "remove delete expire vacuum encode decode convert rebuild rebase retire verify")
         expect(JobState.self, "waiting running done failed stopped")
         expect(DrainState.self, "running stuck done away stopped")
         expect(
             CauseName.self,
-            "busy refused notFound invalid overloaded failed unreachable stale cancelled")
+            "busy refused notFound invalid overloaded failed unreachable stale cancelled quota")
     }
 }

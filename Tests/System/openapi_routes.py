@@ -80,8 +80,10 @@ class Description(unittest.TestCase):
             names = {one["name"] for one in parameters if one["in"] == "query"}
             used = set(re.findall(pattern, source(module)))
             self.assertIn("ttl", used)
+            if server == "master":
+                used |= set(cases(body(source("Model"), "struct CollectionRule", "enum Field")))
             self.assertEqual(used - names - {DOCUMENT["components"]["securitySchemes"]["queryToken"]["name"]}, set(), server)
-            self.assertEqual({name for name in names if f'"{name}"' not in code}, set(), server)
+            self.assertEqual({name for name in names - used if f'"{name}"' not in code}, set(), server)
 
     def test_response_fields(self) -> None:
         schemas = DOCUMENT["components"]["schemas"]
