@@ -1,3 +1,4 @@
+internal import Glibc
 internal import Log
 internal import Model
 internal import Platform
@@ -230,6 +231,10 @@ package final class VolumeMove: Sendable {
         var begun = 0
         do throws(DiskError) {
             for (disk, directory, from, to) in steps {
+                // The undo takes a missing file for one that was renamed.
+                guard disk.exists(from) else {
+                    throw DiskError(call: "rename", path: from, code: ENOENT)
+                }
                 begun += 1
                 try disk.rename(from, to: to)
                 try disk.syncDirectory(directory)

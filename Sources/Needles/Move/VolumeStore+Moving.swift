@@ -37,7 +37,8 @@ extension VolumeStore {
         let target = VolumeMove.Target(
             id: directory, paths: paths, environment: environment(number), diskID: UInt32(number),
             diskType: configuration.directories[number].diskType)
-        let (origin, owner) = (DirectoryID(directoryIDs[volume.directory]), owner(of: volume))
+        let origin = DirectoryID(directoryIDs[volume.directory])
+        let owner = owner(of: volume, target: number)
         do throws(NeedleError) {
             return try VolumeMove(volume, from: origin, to: target, owner: owner)
         } catch {
@@ -51,9 +52,15 @@ extension VolumeStore {
         table.state.withLock { $0.moves[id]?.isSwitching == true }
     }
 
-    private func owner(of volume: Volume) -> VolumeMove.Owner {
+    private func owner(of volume: Volume, target: Int) -> VolumeMove.Owner {
         VolumeMove.Owner(
-            willSwitch: { [table] () throws(NeedleError) in
+            willSwitch: { [self] () throws(NeedleError) in
+                // The copy may have taken hours, and the leader that asked for it may be gone.
+                let path = configuration.directories[target].path
+                guard space.isMounted(target) else { throw .io("\(path) was unmounted") }
+                guard !closedDirectories.contains(directoryIDs[target]) else {
+                    throw .invalid("\(path) is being drained")
+                }
                 try table.state.withLock { state throws(NeedleError) in
                     try state.requireSoleCopy(volume)
                     state.moves[volume.id]?.isSwitching = true

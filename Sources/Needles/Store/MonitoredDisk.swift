@@ -45,7 +45,9 @@ struct MonitoredDisk: Disk {
 
     func networkFileSystem(at path: String) -> String? { base.networkFileSystem(at: path) }
 
-    func fileSystemID(at path: String) -> UInt64? { base.fileSystemID(at: path) }
+    func fileSystemID(at path: String) -> UInt64? {
+        monitor.measure { base.fileSystemID(at: path) }
+    }
 
     func isReadOnly(at path: String) -> Bool { monitor.measure { base.isReadOnly(at: path) } }
 

@@ -32,9 +32,12 @@ final class WriteProbe: Sendable {
     }
 
     /// Updates ``failure``, and blocks on the disk; only one thread may call this.
-    func run(in path: String, on disk: any Disk) {
+    func run(in path: String, on disk: any Disk, isMounted: Bool = true) {
         var cause: String?
-        if let inodes = disk.freeInodes(at: path), inodes < WriteProbe.minimumInodes {
+        if !isMounted {
+            // A write would succeed, but on the file system below the mount point.
+            cause = "its disk was unmounted or replaced (mount it, and restart the server)"
+        } else if let inodes = disk.freeInodes(at: path), inodes < WriteProbe.minimumInodes {
             cause = "its file system has \(inodes) free inodes (df -i)"
         } else if state.withLock({ exchange(&$0.isDue, with: false) }) {
             do {
