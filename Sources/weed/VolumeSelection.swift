@@ -27,10 +27,15 @@ extension VolumeOnDisk {
         }
         return (files, garbage, damages)
     }
+
+    fileprivate func checkNoWriter() throws(NeedleError) {
+        guard OfflineDirectory.isOpenForWriting(dataPath) else { return }
+        throw .inUse(directory: directory, pid: nil)
+    }
 }
 
 extension [VolumeOnDisk] {
-    /// Throws if a server uses the directory of a volume, without writing to the lock file.
+    /// Throws if weed or SeaweedFS uses the directory of a volume, without writing to the lock file.
     func checkUnused() throws(CommandFailure) {
         for directory in Set(map(\.directory)).sorted() {
             do throws(DirectoryLock.Failure) {
@@ -39,6 +44,11 @@ extension [VolumeOnDisk] {
                 guard case .held(let pid) = error else { continue }
                 throw CommandFailure(NeedleError.inUse(directory: directory, pid: pid))
             }
+        }
+        do {
+            for volume in self { try volume.checkNoWriter() }
+        } catch {
+            throw CommandFailure(error)
         }
     }
 }
@@ -240,6 +250,7 @@ extension VolumeSelection {
             guard let lock = locks[volume.directory] else {
                 preconditionFailure("the directory of every volume is locked")
             }
+            try volume.checkNoWriter()
             return try body(volume, lock)
         }
     }

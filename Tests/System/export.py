@@ -222,8 +222,10 @@ class Export(unittest.TestCase):
         self.stop()
         data = self.data / f"{self.volume}.dat"
         with open(data, "r+b"):
-            self.weed("fix", data, code=1)
-            self.assertIn("in use by another process", self.errors)
+            for command, code in [(["fix", data], 1), (["compact", self.dir], 1), (["compact", self.dir, "-dryRun"], 78),
+                                  (["index", "export", self.dir, "-offsetBytes=4"], 78)]:
+                self.weed(*command, code=code)
+                self.assertIn("in use by another process", self.errors)
         self.remove_indexes()
         self.assertIn(b"5 files indexed, .idx written", self.weed("fix", "-offsetBytes=4", data))
         self.assertEqual(data.with_suffix(".idx").stat().st_size, 7 * 16)

@@ -229,17 +229,3 @@ public struct IndexInspector {
         }
     }
 }
-
-/// A lock that keeps servers out of a volume directory until this value is released.
-public struct OfflineDirectory: Sendable {
-    private let lock: DirectoryLock
-    let path: String
-
-    /// Locks `path`; throws ``NeedleError/inUse(directory:pid:)`` while a server runs.
-    public init(_ path: String) throws(NeedleError) {
-        let isNew = !PosixDisk().exists(path + "/volume.lock")
-        lock = try DirectoryLock.engine(path)
-        self.path = path
-        if isNew { FileOwner.ofVolumes(in: path)?.give(path + "/volume.lock") }
-    }
-}

@@ -1,4 +1,3 @@
-internal import Glibc
 internal import Log
 package import Model
 internal import Platform
@@ -40,9 +39,6 @@ package struct OfflineReindex {
         let paths = VolumePaths(
             directory: directory.path, indexDirectory: indexDirectory ?? directory.path, name: name)
         try OfflineCompaction.checkOwner(paths)
-        guard !isOpenForWriting(paths.data) else {
-            throw .inUse(directory: directory.path, pid: nil)
-        }
         let owners = OwnershipKeeper(
             directories: [directory.path], indexDirectory: indexDirectory, prefix: "\(name).")
         defer { owners.restore() }
@@ -50,22 +46,6 @@ package struct OfflineReindex {
         var report = try reindex.replaceIndex(acceptsLoss: acceptsLoss)
         if report.isRebuilt { report.hasLegacyIndex = try reindex.replaceLegacyIndex(width) }
         return report
-    }
-
-    /// Returns whether any process has the file open for writing.
-    ///
-    /// This detects a running SeaweedFS server, which ignores weed's directory lock. The check
-    /// requests a read lease, which the kernel refuses while the file has a writer. Returns `false`
-    /// where leases are not supported.
-    private static func isOpenForWriting(_ path: String) -> Bool {
-        guard PosixDisk().networkFileSystem(at: path) == nil,
-            let file = try? PosixDisk().open(path, .read), let descriptor = file.systemDescriptor
-        else { return false }
-        defer { withExtendedLifetime(file) {} }
-        let (setSignal, setLease): (CInt, CInt) = (10, 1024)
-        // A lease break sends SIGIO by default, which would kill the process.
-        _ = fcntl(descriptor, setSignal, SIGURG)
-        return fcntl(descriptor, setLease, F_RDLCK) != 0 && errno == EAGAIN
     }
 
     private init(_ paths: VolumePaths) throws(NeedleError) {
