@@ -103,6 +103,26 @@ import Testing
         }
     }
 
+    @Test func theTargetOfAMoveWithinAServerIsNotSafeToRemove() {
+        World.play(disks: [[Self.both]]) { world in
+            let id = try world.makeVolume(0, on: [0])
+            try world.setRule([.moveAfter: "10s", .moveTo: "hdd"])
+            try world.wait(for: "the move") {
+                world.leader?.scheduler.running[id]?.kind == .migrate
+            }
+            let leader = try #require(world.leader)
+            let target = leader.connectedServers[0].directories[1]
+            world.setDrains([DrainKey.directory(target.name)])
+            func verdicts(_ scheduler: Scheduler) -> [Bool] {
+                DrainHealth.all(leader, scheduler, leader.conditions).map(\.isSafeToRemove)
+            }
+            try world.expect(verdicts(leader.scheduler) == [false], "a drain that waits")
+            // The planted bug: the drain does not see the running job.
+            try world.expect(verdicts(Scheduler(world.settings)) == [true], "no other obstacle")
+            world.setDrains([])
+        }
+    }
+
     @Test func anOverwriteDoesNotStopAMoveThatHasBegun() {
         World.play(disks: [[Self.both, Self.both]], seeds: 1...1) { world in
             let id = try world.makeVolume(1, on: [0, 1])

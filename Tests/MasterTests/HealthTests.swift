@@ -127,6 +127,16 @@ private struct FixedMap: ClusterMap {
         #expect(map.health.isHealthy && map.health.absentServers.map(\.url) == ["a:1", "b:1"])
     }
 
+    @Test func filesUnderTheIDOfADeletedVolumeAreNotCalledStale() throws {
+        var map = try FixedMap()
+        try map.edit { $0.force(.deleted) }
+        #expect(map.issues == [.stale])
+        try map.edit { row in
+            for name in ["a", "b"] { row.force(.retired, for: DirectoryID(name)) }
+        }
+        #expect(map.issues == [.orphan] && !map.health.isHealthy)
+    }
+
     @Test func whatIsUnknownIsNotHealthy() throws {
         let changes: [(VolumeIssue.Kind, (inout FixedMap.Report) -> Void)] = [
             (.inactive, { $0.status?.phase = .suspended }), (.inactive, { $0.status?.epoch = 7 }),

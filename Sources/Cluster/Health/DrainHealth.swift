@@ -67,16 +67,21 @@ package struct DrainHealth: Sendable {
                 ?? []
             let ids = Set(
                 drains[index].directories.flatMap { listed[$0] ?? [] } + open + encodedWithIssues)
-            let address = drains[index].server?.address
             drains[index].isBusy =
                 conditions.isWarmingUp
-                || scheduler.running.values.contains { $0.shards.contains { $0.server == address } }
+                || scheduler.running.values.contains(where: drains[index].isFilled)
             for id in ids.sorted() {
                 guard let set = ReplicaSet(includingShards: id, in: map) else { continue }
                 drains[index].assess(VolumeHealth(set, map, scheduler, conditions), conditions)
             }
         }
         return drains
+    }
+
+    /// Returns whether a job may put data here that neither the catalog nor heartbeats show yet.
+    private func isFilled(by job: Job) -> Bool {
+        job.shards.contains { $0.server == server?.address }
+            || job.claims.compactMap(\.directory).contains(where: directories.contains)
     }
 
     /// Describes the ratios that survive fewer losses on the servers that are not drained.

@@ -192,7 +192,9 @@ package struct VolumeHealth: Sendable {
     private mutating func checkDeleted() {
         for replica in set.replicas {
             guard let observed = replica.observed else { continue }
-            add(replica.role == nil && observed.info.files > 0 ? .orphan : .stale, observed)
+            // A retired replica was already removed, so this one may be another volume with its id.
+            let isUnexpected = replica.role == nil || replica.role == .retired && job == nil
+            add(isUnexpected && observed.info.files > 0 ? .orphan : .stale, observed)
         }
     }
 }
