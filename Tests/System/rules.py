@@ -3,11 +3,14 @@
 
     drain      steps by age while a server is drained, and the leader is killed
     full_disk  a move to a disk that is full, and later has room
+    unmounted  the target disk of a move is unmounted, during the move and before the next
+    filling    the target disk of a running move is drained
+    unplaced   no server fits the defaults of a collection
     secure     rules, quotas and steps with TLS and tokens
     backup     rules.json after rules, or all masters, were lost
     seaweedfs  SeaweedFS's S3 gateway and shell
 
-The binary is WEED_BINARY. The servers use free ports on loopback. Only `full_disk` needs root.
+The binary is WEED_BINARY. The servers use free ports on loopback. Only `full_disk` and `unmounted` need root.
 """
 
 import contextlib
@@ -36,8 +39,8 @@ MOVE = ("-moveAfter=1s", "-moveTo=hdd")
 class Lab(Cluster):
     """A cluster whose servers have a directory for each of their disk types."""
 
-    def server_with(self, types):
-        server = self.new_server(f"-disk={types}")
+    def server_with(self, types, *flags):
+        server = self.new_server(f"-disk={types}", *flags)
         paths = [server.directory / name for name in types.split(",")]
         for path in paths:
             path.mkdir()
@@ -47,6 +50,16 @@ class Lab(Cluster):
     def begin(self, *disks, masters=1, flags=()):
         self.start(0, masters, flags)
         self.join(*map(self.server_with, disks))
+
+    def begin_with_mounted_hdd(self, *flags):
+        """Starts one server whose HDD is a small file system of its own, and returns it and the mount point."""
+        self.begin(flags=["-volumeSizeLimitMB=8"])
+        server = self.server_with("ssd,hdd", *flags)
+        mount, point = 'mount -t tmpfs -o size=128m none "$0" && exec "$@"', str(server.directory / "hdd")
+        server.words = ["unshare", "--mount", "sh", "-c", mount, point, *server.words]
+        self.join(server)
+        server.directory = Path(f"/proc/{server.pid}/root{server.directory}")
+        return server, point
 
     def set(self, name, *flags, **expected):
         return self.run("collection set", *flags, name, **expected)
@@ -94,12 +107,7 @@ def drain(lab, files):
 def full_disk(lab, files):
     if subprocess.run(["unshare", "--mount", "true"], capture_output=True).returncode:
         return skip("a move onto a full disk", "it needs a mount namespace")
-    lab.begin(flags=["-volumeSizeLimitMB=8"])
-    server = lab.server_with("ssd,hdd")
-    mount = 'mount -t tmpfs -o size=128m none "$0" && exec "$@"'
-    server.words = ["unshare", "--mount", "sh", "-c", mount, str(server.directory / "hdd"), *server.words]
-    lab.join(server)
-    server.directory = Path(f"/proc/{server.pid}/root{server.directory}")
+    server, _ = lab.begin_with_mounted_hdd()
     lab.set("pics", "-disk=ssd")
     fill(lab, files, "pics")
     with open(ballast := server.directory / "hdd/ballast", "wb") as file:
@@ -112,6 +120,48 @@ def full_disk(lab, files):
     lab.wait("the move", lambda: lab.disks("pics_*.dat") == ["hdd"])
     lab.settle(0)
     files.read_all()
+
+
+def begin_slow_move(lab, files):
+    lab.set("pics", "-disk=ssd")
+    lab.grow("pics", "-count=1")
+    for _ in range(12):
+        files.add("collection=pics", files.random.randbytes(500_000))
+    lab.set("pics", *MOVE)
+    lab.wait("the copy", lambda: lab.disks("pics_*.move.incoming"))
+
+
+def unmounted(lab, files):
+    if subprocess.run(["unshare", "--mount", "true"], capture_output=True).returncode:
+        return skip("a move onto an unmounted disk", "it needs a mount namespace")
+    server, point = lab.begin_with_mounted_hdd("-maintenanceMBps=1")
+    begin_slow_move(lab, files)
+    subprocess.run(["nsenter", f"--target={server.pid}", "--mount", "umount", "--lazy", point], check=True)
+    lab.wait("the end of the move", lambda: "failed" in lab.run("jobs"))
+    files.read_all()
+    lab.run("status", code=1, says="its disk was unmounted")
+    lab.run("volume grow -count=1 -disk=hdd", code=1)
+    check(set(lab.disks("*.dat")) == {"ssd"}, "a volume is below the mount point")
+
+
+def filling(lab, files):
+    lab.begin()
+    lab.join(server := lab.server_with("ssd,hdd", "-maintenanceMBps=1"))
+    begin_slow_move(lab, files)
+    lab.run("drain", f"{server.address}:{server.directory}/hdd", says="safe to remove")
+    check("hdd" not in lab.disks("pics_*"), "the drained disk has files of the volume")
+    files.read_all()
+
+
+def unplaced(lab, files):
+    lab.begin("hdd", "hdd,ssd")
+    lab.set("pics", "-replication=001", "-disk=ssd", "-force")
+    for query, code, text in ("replication=100", 0, "healthy"), ("collection=pics", 1, "pics: replication 001 cannot be placed"):
+        check(lab.request(lab.leader().port, f"/dir/assign?{query}").status != 200, f"{query} got a file id")
+        lab.run("status", code=code, says=text)
+    lab.set("pics", "-disk=none")
+    lab.run("status", says="healthy")
+    files.add("collection=pics", b"content")
 
 
 def secure(lab, files):
@@ -192,7 +242,7 @@ def seaweedfs(lab, files):
 
 
 def main():
-    scenarios = {scenario.__name__: scenario for scenario in (drain, full_disk, secure, backup, seaweedfs)}
+    scenarios = {scenario.__name__: scenario for scenario in (drain, full_disk, unmounted, filling, unplaced, secure, backup, seaweedfs)}
     parser = base_parser(__doc__.splitlines()[0])
     parser.add_argument("--only", default=",".join(scenarios), help="scenarios, with commas")
     options = parser.parse_args()

@@ -112,7 +112,7 @@ def full() -> list[Step]:
             "cluster-check": "tools/cluster-check --only placement,loss,wipe --limit 300",
             "move-check": "tools/move-check --only move,crash --moves 4 --crashes 3",
             "erasure": "Tests/System/erasure.py --only three_servers,growth --megabytes 2 --repair-now",
-            "rules": "Tests/System/rules.py --only secure,backup",
+            "rules": "Tests/System/rules.py --only secure,backup,unplaced",
             "cache-check": "tools/cache-check",
             "metrics-check": "tools/metrics-check",
             "docs": "Tests/System/docs.py",

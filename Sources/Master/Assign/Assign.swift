@@ -292,6 +292,10 @@ extension MasterCore {
                 let layout = layout(for: request.layout)
                 guard waits < MasterCore.growthWaitLimit else { throw .growing(layout, why: why) }
                 waits += 1
+                shared.withLock { shared in
+                    let (topology, now) = (shared.topology, shared.conditions.now)
+                    shared.leader?.unplacedUploads.note(request.layout, in: topology, now: now)
+                }
                 switch try await growth.awaitVolume(in: layout, for: request) {
                 case .progressed: break
                 case .failed(let reason):

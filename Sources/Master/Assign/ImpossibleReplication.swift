@@ -28,4 +28,15 @@ extension Topology {
             servers with a suitable -dataCenter and -rack
             """
     }
+
+    /// Returns why the connected servers cannot hold a replication on a disk type, or on any if
+    /// that is `nil`, however much room they have.
+    func lackOfServers(for replication: ReplicaPlacement, diskType: String?) -> String? {
+        let servers = connectedServers.filter { diskType.map($0.diskTypes.contains) ?? true }
+        guard replication.fit(servers.map(\.location)) < replication.copies else { return nil }
+        let disks = diskType.map { " with a disk of type \(DiskTypeName.shown($0))" } ?? ""
+        guard !servers.isEmpty else { return "no volume server\(disks) is connected" }
+        return "replication \(replication) cannot be placed on the "
+            + "\(Quantity.count(servers.count, "connected volume server"))\(disks)"
+    }
 }

@@ -8,6 +8,9 @@ struct RequestedLayout: Sendable {
     /// Which settings the request has left open.
     private var lacks = (replication: false, ttl: false, diskType: false)
 
+    /// Whether the request leaves both the replication and the disk type to the cluster.
+    var usesDefaultPlacement: Bool { lacks.replication && lacks.diskType }
+
     /// Creates a request that names every setting.
     init(_ key: LayoutKey) { self.key = key }
 

@@ -24,6 +24,7 @@ struct LeaderView {
     let awaited: [String]
     /// The notes about what outside tools have paused.
     let pauses: [HealthIssue]
+    let unplacedUploads: UnplacedUploads
 
     /// Returns `nil` unless this master is the leader.
     init?(_ shared: MasterShared, keyHash: UInt32) {
@@ -31,6 +32,7 @@ struct LeaderView {
         self.keyHash = keyHash
         topology = shared.topology
         scheduler = leader.scheduler
+        unplacedUploads = leader.unplacedUploads
         conditions = shared.conditions
         pauses = shared.toolPauses.issues(leader.adminLocks, now: AdminLocks.now)
         foreignClusterRefusal = shared.foreignClusterRefusal

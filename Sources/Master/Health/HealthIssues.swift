@@ -56,8 +56,10 @@ extension MasterCore {
         let first =
             silentMasters(view.masters)
             + (leader.view.topology.servers.isEmpty ? [noServer(leader.view)] : [])
+        let unplaced = leader.view.unplacedUploads.issues(
+            in: leader.view.topology, now: leader.view.conditions.now)
         let all =
-            first + advice.volumes + leader.view.unknownServers + told
+            first + advice.volumes + leader.view.unknownServers + told + unplaced
             + RuleSurvey(leader.view).issues(advice)
         return all.filter { $0.effect != .note } + all.filter { $0.effect == .note }
     }

@@ -30,6 +30,7 @@ struct LeaderState {
     var adminLocks = AdminLocks()
     /// The start time and total work of each drain, for progress reports.
     var drainProgress: [DirectoryID: DrainProgress] = [:]
+    var unplacedUploads = UnplacedUploads()
     /// Whether volume ids were allocated in this term.
     var hasAllocatedIDs = false
     /// Whether a new list of active drains is being committed; other updates of the list must wait.

@@ -82,26 +82,18 @@ struct RuleRoutes {
         throws(Refusal)
     {
         let replication = rule.replication ?? core.configuration.defaultReplication
-        func servers(with diskType: String) -> [ConnectedServer] {
-            topology.connectedServers.filter { $0.diskTypes.contains(diskType) }
-        }
         func require(_ diskType: String?, for field: CollectionRule.Field) throws(Refusal) {
-            guard rule[field] != old[field] else { return }
+            guard rule[field] != old[field],
+                let reason = topology.lackOfServers(for: replication, diskType: diskType)
+            else { return }
             let value = rule[field] ?? "none"
-            let servers = diskType.map(servers) ?? topology.connectedServers
-            guard replication.fit(servers.map(\.location)) < replication.copies else { return }
-            let disks = diskType.map { " with a disk of type \(DiskTypeName.shown($0))" } ?? ""
-            let reason =
-                servers.isEmpty
-                ? "no volume server\(disks) is connected"
-                : "replication \(replication) cannot be placed on the "
-                    + "\(Quantity.count(servers.count, "connected volume server"))\(disks)"
             throw Refusal(
                 406, "\(field.rawValue)=\(value): \(reason); add servers, or use force",
                 cause: .refused)
         }
         // Uploads that name no disk type go to hdd. In a cluster without one, they all name theirs.
-        let usual = rule.diskType ?? (servers(with: "").isEmpty ? nil : "")
+        let hasHDD = topology.connectedServers.contains { $0.diskTypes.contains("") }
+        let usual = rule.diskType ?? (hasHDD ? "" : nil)
         if rule.diskType != nil || rule.replication != nil { try require(usual, for: .disk) }
         if rule.replication != nil { try require(usual, for: .replication) }
         if rule.moveTo != nil { try require(rule.moveTo, for: .moveTo) }
