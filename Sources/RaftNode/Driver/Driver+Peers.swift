@@ -204,8 +204,8 @@ extension AdminRequest {
     fileprivate var description: String {
         switch self {
         case .add(let address): "add \(address)"
-        case .remove(let id): "remove \(id)"
-        case .transfer(let id): "transfer to \(id.map { "\($0)" } ?? "any voter")"
+        case .remove(let id): "remove \(Hexadecimal.text(id))"
+        case .transfer(let id): "transfer to \(id.map { Hexadecimal.text($0) } ?? "any voter")"
         case .list: "list"
         }
     }
