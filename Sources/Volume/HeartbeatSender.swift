@@ -227,6 +227,7 @@ extension VolumeService {
             state.volumeSizeLimit = reply.volumeSizeLimit
             state.masters = reply.masters
             state.heartbeatFailure = nil
+            state.hasJoined = true
         }
         if reply.closedDirectories != store.closedDirectories {
             store.closedDirectories = reply.closedDirectories

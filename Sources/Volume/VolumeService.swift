@@ -68,6 +68,8 @@ public final class VolumeService: Sendable {
         var isDraining = false
         var volumeSizeLimit: UInt64 = 0
         var masters: [String] = []
+        /// Whether a leader has accepted a heartbeat of this process.
+        var hasJoined = false
         /// When heartbeats began to fail, and the last error.
         var heartbeatFailure: (since: ContinuousClock.Instant, why: String)?
     }

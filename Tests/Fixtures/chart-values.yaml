@@ -11,6 +11,7 @@ volume:
   rackFromZone: true
 spread: {nodes: preferred, zones: required}
 tokens: {secret: weed-tokens}
+extraEnv: [{name: WEED_LOG_JSON, value: "true"}]
 tls: {secret: weed-tls}
 metrics: {enabled: true}
 backup: {enabled: true}

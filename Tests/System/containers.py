@@ -77,7 +77,7 @@ def build_image(scratch):
 
 
 def check_api(scratch):
-    for values in [], ["-f", ALL_OPTIONS]:
+    for values in [], ["-f", ALL_OPTIONS], ["--set", "master.stopped=true"]:
         run("helm", "lint", "--strict", CHART, *values)
     for wrong, reason in [("volume.replica=4", "replica"), ("master.replicas=2", "replicas"), ("volume.replicas=1", "needs 2 volume")]:
         done = subprocess.run(["helm", "template", CHART, "--set", wrong], capture_output=True, text=True)
@@ -148,7 +148,7 @@ class Release:
     def create_secret(self, files):
         """Follows "Turn on TLS and tokens" in docs/operations/containers.md."""
         names = [f"weed-{role}-{number}.weed-{role}.test.svc" for role in ["master", "volume"] for number in range(3)]
-        run(WEED, "certs", f"-dir={self.lab.directory}/certs", "+".join(["localhost", "weed-master.test.svc", *names]))
+        run(WEED, "certs", f"-dir={self.lab.directory}/certs", "+".join(["localhost", "weed.test.svc", *names]))
         self.security = self.lab.directory / "certs/hosts/localhost"
         for name, text in files.items():
             (self.security / name).write_text(text)
@@ -159,9 +159,10 @@ class Release:
         pod = host.name.split(".")[0]
         fields = {"metadata.name": pod, "metadata.namespace": "test", "spec.nodeName": f"node-{pod[-1]}",
                   "metadata.labels['topology.kubernetes.io/zone']": "zone-a"}
-        sources = {one["name"]: one["valueFrom"] for one in container["env"]}
+        sources = {one["name"]: one["valueFrom"] for one in container["env"] if "valueFrom" in one}
         environment = {name: self.token_key if "secretKeyRef" in source else fields[source["fieldRef"]["fieldPath"]]
                        for name, source in sources.items()}
+        environment |= {one["name"]: one["value"] for one in container["env"] if "value" in one}
         arguments = [re.sub(r"\$\((\w+)\)", lambda found: environment[found[1]], word) for word in container["args"]]
         mounts = {one["mountPath"]: self.security if one["name"] == "security" else host.directory / one["name"]
                   for one in container["volumeMounts"]}
@@ -222,6 +223,14 @@ def check_chart(lab):
     assert '"method":"GET"' in volume.log.read_text(), "the access log is not on standard output"
     for command in release.backup, ["backup", "verify", "-dir=/data/backup"]:
         assert (done := release.weed(*command)).returncode == 0, done.stdout + done.stderr
+
+    for master in release.servers["weed-master"]:
+        master.kill()
+    assert volume.probes[-1](), "a volume server needs a leader to stay ready"
+    volume.kill()
+    volume.start()
+    lab.wait("the volume server", lambda: curl("-k", f"https://{volume.host.address}:8080/readyz") is not None)
+    assert not volume.probes[-1](), "a volume server is ready although it has not joined"
 
 
 def run_isolated(part):

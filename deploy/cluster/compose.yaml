@@ -32,7 +32,7 @@ x-volume: &volume
     WEED_READDELETED: writers
     WEED_MSERVER: master1:9333,master2:9333,master3:9333
   healthcheck:
-    test: [CMD, curl, -fsS, "http://127.0.0.1:8080/readyz"]
+    test: [CMD, curl, -fsS, "http://127.0.0.1:8080/readyz?joined=true"]
     interval: 5s
     start_period: 30m
 

@@ -27,6 +27,18 @@ spec:
   selector:
     matchLabels: {app: weed-volume}
 ---
+# Applications use this name, which leads only to masters that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: "weed"
+spec:
+  clusterIP: None
+  selector: {app: weed-master}
+  ports:
+    - {name: http, port: 9333}
+    - {name: grpc, port: 19333}
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -101,7 +113,7 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: temporary, mountPath: /tmp}
-            - {name: data, mountPath: /data}
+            - {name: "data", mountPath: /data}
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -128,14 +140,15 @@ spec:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
             timeoutSeconds: 5
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: HTTP}
+            # An update stops at the first server that cannot join the cluster.
+            httpGet: {path: "/readyz", port: http, scheme: HTTP}
             # Updates and evictions both wait for this, so the others can resolve this pod before the next one stops.
             initialDelaySeconds: 40
             periodSeconds: 5
             timeoutSeconds: 5
   volumeClaimTemplates:
     - metadata:
-        name: data
+        name: "data"
       spec:
         accessModes: [ReadWriteOnce]
         resources:
@@ -189,7 +202,7 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: temporary, mountPath: /tmp}
-            - {name: data, mountPath: /data}
+            - {name: "data", mountPath: /data}
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -215,14 +228,15 @@ spec:
             tcpSocket: {port: http}
             timeoutSeconds: 5
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: HTTP}
+            # An update stops at the first server that cannot join the cluster.
+            httpGet: {path: "/readyz?joined=true", port: http, scheme: HTTP}
             # Updates and evictions both wait for this, so the others can resolve this pod before the next one stops.
             initialDelaySeconds: 40
             periodSeconds: 5
             timeoutSeconds: 5
   volumeClaimTemplates:
     - metadata:
-        name: data
+        name: "data"
       spec:
         accessModes: [ReadWriteOnce]
         resources:

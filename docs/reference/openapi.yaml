@@ -577,6 +577,11 @@ paths:
       description: A volume server responds as to `/healthz`.
       x-permission: {master: anyone, volume: anyone}
       servers: [{url: http://127.0.0.1:9333}, {url: http://127.0.0.1:8080}]
+      parameters:
+        - name: joined
+          in: query
+          description: Whether a volume server is ready only once a leader has accepted it since its start. Masters ignore this.
+          schema: {type: boolean}
       responses:
         "200": {description: The server is ready.}
         "503": {description: The server is not ready. A master gives the reason in `NotReady` of `/cluster/status`.}
@@ -1039,7 +1044,7 @@ paths:
           description: The rules, sorted by name.
           content:
             application/json:
-              schema: {type: object, required: [rules], properties: {rules: {type: array, items: {$ref: "#/components/schemas/Rule"}}}}
+              schema: {$ref: "#/components/schemas/RuleList"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/NeedsAdmin"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -1074,7 +1079,7 @@ paths:
           description: The rule afterwards, which has no fields if it was removed.
           content:
             application/json:
-              schema: {type: object, required: [rule], properties: {rule: {$ref: "#/components/schemas/Rule"}}}
+              schema: {$ref: "#/components/schemas/RuleResponse"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/NeedsAdmin"}
         "406": {$ref: "#/components/responses/Refused"}
@@ -2747,16 +2752,30 @@ components:
         collections:
           type: array
           description: The collections with volumes to which the rule applies. Absent from the file of a backup.
-          items:
-            type: object
-            required: [name, bytes, overQuota, dueVolumes, dueBytes]
-            properties:
-              name: {type: string}
-              bytes: {type: integer, format: int64, description: The live bytes that count towards the quota.}
-              overQuota: {type: boolean}
-              dueVolumes: {type: integer, description: The volumes that are old enough for a step.}
-              dueBytes: {type: integer, format: int64, description: The size of one replica of each.}
-              obstacle: {type: string, description: Why one of those volumes cannot take its step.}
+          items: {$ref: "#/components/schemas/RuleCollection"}
+
+    RuleCollection:
+      type: object
+      required: [name, bytes, overQuota, dueVolumes, dueBytes]
+      properties:
+        name: {type: string}
+        bytes: {type: integer, format: int64, description: The live bytes that count towards the quota.}
+        overQuota: {type: boolean}
+        dueVolumes: {type: integer, description: The volumes that are old enough for a step.}
+        dueBytes: {type: integer, format: int64, description: The size of one replica of each.}
+        obstacle: {type: string, description: Why one of those volumes cannot take its step.}
+
+    RuleList:
+      type: object
+      required: [rules]
+      properties:
+        rules: {type: array, items: {$ref: "#/components/schemas/Rule"}}
+
+    RuleResponse:
+      type: object
+      required: [rule]
+      properties:
+        rule: {$ref: "#/components/schemas/Rule"}
 
     ForgottenServer:
       type: object

@@ -50,8 +50,10 @@ extension VolumeService {
         guard authorize(route.permission, request, exchange, fileID: fileID) else { return true }
         switch route {
         case .status: status(request, exchange)
-        case .health, .ready:
-            respondEmpty(exchange, to: request, isHealthy ? 200 : 503)
+        case .health: respondEmpty(exchange, to: request, isHealthy ? 200 : 503)
+        case .ready:
+            let isWaiting = request.query["joined"] == "true" && !state.withLock { $0.hasJoined }
+            respondEmpty(exchange, to: request, isHealthy && !isWaiting ? 200 : 503)
         case .overview: overview(request, exchange)
         case .favicon:
             respond(

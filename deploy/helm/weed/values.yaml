@@ -27,6 +27,8 @@ master:
   extraArgs: []
   nodeSelector: {}
   tolerations: []
+  # Runs the pods without their masters, so that `weed raft recover` can use /data. No file ids are assigned meanwhile.
+  stopped: false
 
 volume:
   # Before you lower it, empty the last servers with `weed drain`.
@@ -55,6 +57,11 @@ readyAfterSeconds: 40
 tokens:
   # A Secret whose entry `key` signs write tokens. Uploads and deletes then need one.
   secret: ""
+  # A running cluster gets the key with false first.
+  enforce: true
+
+# Further environment variables of all pods, such as WEED_JWT_SIGNING_READ_KEY, in the form of a container's `env`.
+extraEnv: []
 
 tls:
   # A Secret with ca.crt, tls.crt and tls.key. All ports but the one for metrics then use TLS.

@@ -59,6 +59,10 @@ volumeMounts:
 {{- with .Values.tokens.secret }}
 - name: WEED_JWT_SIGNING_KEY
   valueFrom: {secretKeyRef: {name: {{ quote . }}, key: key}}
+- {name: WEED_JWT_SIGNING_ENFORCE, value: {{ quote $.Values.tokens.enforce }}}
+{{- end }}
+{{- range .Values.extraEnv }}
+- {{ toJson . }}
 {{- end }}
 {{- end }}
 

@@ -3,6 +3,20 @@
 {{- if gt (int $copies) (int .Values.volume.replicas) }}
 {{- fail (printf "replication %s needs %d volume servers: raise volume.replicas, or choose another replication" .Values.replication $copies) }}
 {{- end }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,44}$" .Release.Name) }}
+{{- fail "the release name becomes part of host names: use at most 45 letters, digits and hyphens, beginning with a letter" }}
+{{- end }}
+# Applications use this name, which leads only to masters that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ quote .Release.Name }}
+spec:
+  clusterIP: None
+  selector: {app: {{ .Release.Name }}-master}
+  ports:
+    - {name: http, port: 9333}
+    - {name: grpc, port: 19333}
 {{- range $role, $port := dict "master" 9333 "volume" 8080 }}
 {{- $name := printf "%s-%s" $.Release.Name $role }}
 {{- $own := index $.Values $role }}
@@ -89,7 +103,7 @@ spec:
         - name: {{ $role }}
           {{- include "weed.container" $ | nindent 10 }}
             {{- range $index, $disk := $disks }}
-            - {name: {{ $disk.name }}, mountPath: {{ index $paths $index }}}
+            - {name: {{ quote $disk.name }}, mountPath: {{ index $paths $index }}}
             {{- end }}
           env:
             {{- include "weed.environment" $ | nindent 12 }}
@@ -139,6 +153,9 @@ spec:
             - {name: metrics, containerPort: 9327}
             {{- end }}
           resources: {{ toJson $own.resources }}
+          {{- if $own.stopped }}
+          command: [sh, -c, "trap exit TERM; sleep infinity & wait"]
+          {{- else }}
           {{- $alive := ternary (printf "httpGet: {path: /healthz, port: http, scheme: %s}" $scheme) "tcpSocket: {port: http}" $isMaster }}
           startupProbe:
             {{ $alive }}
@@ -149,15 +166,17 @@ spec:
             {{ $alive }}
             timeoutSeconds: 5
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
+            # An update stops at the first server that cannot join the cluster.
+            httpGet: {path: {{ ternary "/readyz" "/readyz?joined=true" $isMaster | quote }}, port: http, scheme: {{ $scheme }}}
             # Updates and evictions both wait for this, so the others can resolve this pod before the next one stops.
             initialDelaySeconds: {{ $.Values.readyAfterSeconds }}
             periodSeconds: 5
             timeoutSeconds: 5
+          {{- end }}
   volumeClaimTemplates:
     {{- range $disks }}
     - metadata:
-        name: {{ .name }}
+        name: {{ quote .name }}
       spec:
         {{- include "weed.claim" . | nindent 8 }}
     {{- end }}
