@@ -258,6 +258,8 @@ class ReadmeListings(unittest.TestCase):
         request(f"http://{target['url']}/{target['fid']}", b"hello")
         for port in (8080, 8081):
             self.assertEqual(request(f"http://localhost:{port}/{target['fid']}?proxied=true"), b"hello")
+        os.killpg(shell.processes[0].pid, signal.SIGKILL)
+        eventually(lambda: request(assign), lambda: "no file id after the failover" + shell.logs())
 
 
 if __name__ == "__main__":
