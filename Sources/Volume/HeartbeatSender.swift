@@ -227,7 +227,6 @@ extension VolumeService {
             state.volumeSizeLimit = reply.volumeSizeLimit
             state.masters = reply.masters
             state.heartbeatFailure = nil
-            state.hasJoined = true
         }
         if reply.closedDirectories != store.closedDirectories {
             store.closedDirectories = reply.closedDirectories

@@ -67,9 +67,8 @@ public final class VolumeService: Sendable {
         /// Whether health checks fail on purpose, to divert new clients.
         var isDraining = false
         var volumeSizeLimit: UInt64 = 0
+        /// The cluster's masters; empty until a leader has accepted a heartbeat of this process.
         var masters: [String] = []
-        /// Whether a leader has accepted a heartbeat of this process.
-        var hasJoined = false
         /// When heartbeats began to fail, and the last error.
         var heartbeatFailure: (since: ContinuousClock.Instant, why: String)?
     }

@@ -52,7 +52,8 @@ extension VolumeService {
         case .status: status(request, exchange)
         case .health: respondEmpty(exchange, to: request, isHealthy ? 200 : 503)
         case .ready:
-            let isWaiting = request.query["joined"] == "true" && !state.withLock { $0.hasJoined }
+            let isWaiting =
+                request.query["joined"] == "true" && state.withLock { $0.masters.isEmpty }
             respondEmpty(exchange, to: request, isHealthy && !isWaiting ? 200 : 503)
         case .overview: overview(request, exchange)
         case .favicon:
