@@ -82,6 +82,9 @@ private struct ClockSimulation {
                 machine.advance(ClockTrust.wait / 2)
                 if let loss = try vacuum(volume) { return "step \(step): \(loss)" }
                 machine.setError(error)
+                // A server must see the correction. Otherwise a later jump continues the wrong
+                // time of the reboot, which no rule can tell from a long downtime.
+                clock.update { _ in }
             default: if let loss = try vacuum(volume) { return "step \(step): \(loss)" }
             }
         }
@@ -126,6 +129,11 @@ private struct ClockSimulation {
             let violation = try simulation.run()
             try #require(violation == nil)
         }
+    }
+
+    @Test func aJumpToTheWrongTimeOfAnEarlierRebootDropsNothing() throws {
+        var simulation = ClockSimulation(seed: 11_455_684_660_279_394_373, bug: nil)
+        #expect(try simulation.run() == nil)
     }
 
     @Test func plantedBugsAreCaught() throws {
