@@ -18,6 +18,8 @@ final class AccessRecorder {
     private static let batchBytes = 32 << 10
     /// The number of bytes at which a path is cut off.
     private static let pathLimit = 1024
+    /// An upper bound for the field names and numbers of a line, in bytes.
+    private static let fixedBytes = 256
 
     private let log: AccessLog
     private var lines = ByteBuffer()
@@ -30,37 +32,40 @@ final class AccessRecorder {
 
     /// Adds the line of a request; `isComplete` says whether the whole response was sent or queued.
     func add(_ entry: Entry, of connection: ConnectionHandler, isComplete: Bool) {
-        var line = ByteBuffer()
-        swap(&line, &lines)
         let (now, fraction) = (WallClock.nanoseconds / 1_000_000).quotientAndRemainder(
             dividingBy: 1000)
         if now != second { open(now) }
-        line.writeImmutableBuffer(opening)
-        AccessRecorder.write(fraction, digits: 3, to: &line)
-        line.writeImmutableBuffer(connection.loggedClient)
-        if let request = entry.request {
-            // The parser admits only token characters in a method, and none of them needs an escape.
-            let head = request.head.readableBytesUInt8Span
-            line.writeBytes(unsafe head.extracting(request.layout.methodRange).bytes)
-            line.writeStaticString(#"","path":""#)
-            AccessRecorder.write(path: head.extracting(request.pathRange), to: &line)
-        } else {
-            line.writeStaticString(#"","path":""#)
-        }
-        line.writeStaticString(#"","status":"#)
-        line.writeDecimal(UInt64(clamping: connection.status))
-        line.writeStaticString(#","bytes":"#)
-        line.writeDecimal(connection.responseBytes)
-        line.writeStaticString(#","received":"#)
-        line.writeDecimal(connection.bodyReceived)
-        line.writeStaticString(#","seconds":"#)
         let (seconds, rest) = (entry.start.nanoseconds / 1000).quotientAndRemainder(
             dividingBy: 1_000_000)
-        line.writeDecimal(seconds)
-        line.writeStaticString(".")
-        AccessRecorder.write(rest, digits: 6, to: &line)
-        line.writeStaticString(isComplete ? "}\n" : ",\"aborted\":true}\n")
-        swap(&line, &lines)
+        let (opening, client) = (opening, connection.loggedClient)
+        let size =
+            Self.fixedBytes + opening.readableBytes + client.readableBytes
+            + (entry.request?.layout.methodRange.count ?? 0) + 3 * Self.pathLimit
+        unsafe lines.writeWithUnsafeMutableBytes(minimumWritableBytes: size) { memory in
+            var line = unsafe LineWriter(memory)
+            line.write(opening.readableBytesUInt8Span)
+            line.write(fraction, digits: 3)
+            line.write(client.readableBytesUInt8Span)
+            if let request = entry.request {
+                // The parser admits only token characters in a method, which need no escape.
+                let head = request.head.readableBytesUInt8Span
+                line.write(head.extracting(request.layout.methodRange))
+                line.write(#"","path":""#)
+                line.write(
+                    path: head.extracting(request.pathRange).extracting(first: Self.pathLimit))
+            } else {
+                line.write(#"","path":""#)
+            }
+            line.write(#"","status":"#, UInt64(clamping: connection.status))
+            line.write(#","bytes":"#, connection.responseBytes)
+            line.write(#","received":"#, connection.bodyReceived)
+            line.write(#","seconds":"#, seconds)
+            line.write(byte: UInt8(ascii: "."))
+            line.write(rest, digits: 6)
+            if !isComplete { line.write(#","aborted":true"#) }
+            line.write("}\n")
+            return line.count
+        }
         count += 1
         if lines.readableBytes >= AccessRecorder.batchBytes { flush() }
     }
@@ -82,26 +87,68 @@ final class AccessRecorder {
         second = now
         opening = ByteBuffer(string: #"{"ts":"\#(Logger.universalSecond(Int(clamping: now)))."#)
     }
+}
 
-    private static func write(_ number: UInt64, digits: Int, to line: inout ByteBuffer) {
-        unsafe line.writeWithUnsafeMutableBytes(minimumWritableBytes: digits) { bytes in
-            // In bounds: at least `digits` bytes were reserved.
-            if let start = bytes.baseAddress { unsafe Decimal.write(number, digits, to: start) }
-            return digits
+/// Writes the parts of a line into memory that was reserved once, and traps at its end.
+@safe private struct LineWriter {
+    private let memory: UnsafeMutableRawBufferPointer
+    private(set) var count = 0
+
+    /// Creates a writer that must not outlive `memory`.
+    init(_ memory: UnsafeMutableRawBufferPointer) { unsafe self.memory = memory }
+
+    @inline(__always)
+    mutating func write(byte: UInt8) { unsafe take(1).storeBytes(of: byte, as: UInt8.self) }
+
+    @inline(__always)
+    mutating func write(_ text: StaticString) {
+        let size = text.utf8CodeUnitCount
+        unsafe take(size).copyMemory(from: text.utf8Start, byteCount: size)
+    }
+
+    @inline(__always)
+    mutating func write(_ bytes: Span<UInt8>) {
+        let target = unsafe take(bytes.count)
+        unsafe bytes.withUnsafeBytes {
+            if let start = $0.baseAddress {
+                unsafe target.copyMemory(from: start, byteCount: $0.count)
+            }
         }
     }
 
+    @inline(__always)
+    mutating func write(_ number: UInt64, digits: Int) {
+        unsafe Decimal.write(number, digits, to: take(digits))
+    }
+
+    @inline(__always)
+    mutating func write(_ label: StaticString, _ number: UInt64) {
+        write(label)
+        write(number, digits: Decimal.digits(number))
+    }
+
     /// Writes a path, with a percent escape for each byte that JSON or a terminal would not keep.
-    private static func write(path: Span<UInt8>, to line: inout ByteBuffer) {
-        let path = path.extracting(first: pathLimit)
-        var start = 0
+    @inline(__always)
+    mutating func write(path: Span<UInt8>) {
         for index in path.indices {
             let byte = path[index]
-            guard !(0x23..<0x7f).contains(byte) && byte != 0x21 || byte == 0x5c else { continue }
-            line.writeBytes(unsafe path.extracting(start..<index).bytes)
-            line.writeString((byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true))
-            start = index + 1
+            if (0x23..<0x7f).contains(byte) && byte != 0x5c || byte == 0x21 {
+                write(byte: byte)
+            } else {
+                write(byte: UInt8(ascii: "%"))
+                for digit in [byte >> 4, byte & 15] {
+                    write(byte: digit + (digit < 10 ? 0x30 : 0x37))
+                }
+            }
         }
-        line.writeBytes(unsafe path.extracting(droppingFirst: start).bytes)
+    }
+
+    @inline(__always)
+    private mutating func take(_ size: Int) -> UnsafeMutableRawPointer {
+        guard let start = unsafe memory.baseAddress, unsafe size <= memory.count &- count else {
+            preconditionFailure("a line is longer than its reserved memory")
+        }
+        defer { count &+= size }
+        return unsafe start + count
     }
 }
