@@ -112,15 +112,16 @@ extension MasterShared {
         if topology.catalog.rules.isEmpty {
             found = topology.layouts.find(request.layout.key)
         } else {
-            let collection = topology.collections.state(
-                of: request.layout.key.collection, topology.catalog.rules)
-            if let quota = collection.rule?.quotaBytes {
-                if collection.isOverQuota {
-                    return .overQuota(bytes: collection.bytes, quota: quota)
-                }
+            let (key, bytes, quota, isOverQuota) = topology.collections.withState(
+                of: request.layout.key.collection, topology.catalog.rules
+            ) {
+                (request.layout.key(under: $0.rule), $0.bytes, $0.rule?.quotaBytes, $0.isOverQuota)
+            }
+            if let quota {
+                if isOverQuota { return .overQuota(bytes: bytes, quota: quota) }
                 guard hasCountedCollections() else { return .notCounted }
             }
-            found = topology.layouts.find(request.layout.key(under: collection.rule))
+            found = topology.layouts.find(key)
         }
         guard let layout = found,
             let (position, target) = pickConnected(layout, request.constraint, time)

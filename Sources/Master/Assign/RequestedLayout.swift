@@ -43,6 +43,7 @@ struct RequestedLayout: Sendable {
     }
 
     /// Returns the settings under the collection's rule.
+    @inline(__always)
     func key(under rule: CollectionRule?) -> LayoutKey {
         guard let rule else { return key }
         var key = key

@@ -164,9 +164,9 @@ final class GrowthCoordinator: Sendable {
     /// Returns the number of volumes to create; `asked` is 0 or less if the request names none.
     private func volumeCount(for layout: LayoutKey, asked: Int) -> Int {
         shared.withLock { state in
-            let left = state.topology.collections.state(
+            let left = state.topology.collections.withState(
                 of: layout.collection, state.topology.catalog.rules
-            ).bytesLeft
+            ) { $0.bytesLeft }
             let limit = GrowthRule.volumes(toHold: left, each: state.topology.volumeSizeLimit)
             guard asked <= 0 else { return min(limit, asked) }
             let others = state.topology.layouts.count { $0.volumeCount > 0 && $0.key != layout }

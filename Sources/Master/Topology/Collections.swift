@@ -19,10 +19,20 @@ struct Collections {
         var state = CollectionState()
         /// The ``ruleVersion`` at which the rule was looked up.
         var ruleVersion: UInt64 = 0
+
+        @inline(__always)
+        mutating func withState<Result>(
+            at version: UInt64, rule: () -> CollectionRule?, _ body: (CollectionState) -> Result
+        ) -> Result {
+            if ruleVersion != version { (state.rule, ruleVersion) = (rule(), version) }
+            return body(state)
+        }
     }
 
     private var entries: [ExactName: Entry] = [:]
     private var ruleVersion: UInt64 = 1
+    /// The entry of the last lookup, which spares a series of assigns the hashing of its name.
+    private var lastUsed: [ExactName: Entry].Index?
 
     /// Adds or subtracts a volume with its live bytes.
     mutating func count(_ bytes: UInt64, in collection: String, isAdded: Bool) {
@@ -35,20 +45,23 @@ struct Collections {
             entry.volumes > 0 || entry.volumes == 0 && entry.state.bytes == 0,
             "a volume was not counted")
         entries[name] = entry.volumes == 0 ? nil : entry
+        lastUsed = nil
     }
 
     /// Has every collection's rule looked up again, because the rules may have changed.
     mutating func forgetRules() { ruleVersion += 1 }
 
-    mutating func state(of collection: String, _ rules: RuleTable) -> CollectionState {
-        guard let index = entries.index(forKey: ExactName(collection)) else {
-            return CollectionState(rule: rules.rule(for: collection))
+    /// Lends a collection's state to `body`, because a copy of the rule would slow every assign.
+    @inline(__always)
+    mutating func withState<Result>(
+        of collection: String, _ rules: RuleTable, _ body: (CollectionState) -> Result
+    ) -> Result {
+        if lastUsed.map({ entries.keys[$0].text.isExactly(collection) }) != true {
+            lastUsed = entries.index(forKey: ExactName(collection))
         }
-        if entries.values[index].ruleVersion != ruleVersion {
-            entries.values[index].state.rule = rules.rule(for: collection)
-            entries.values[index].ruleVersion = ruleVersion
-        }
-        return entries.values[index].state
+        guard let lastUsed else { return body(CollectionState(rule: rules.rule(for: collection))) }
+        return entries.values[lastUsed].withState(
+            at: ruleVersion, rule: { rules.rule(for: collection) }, body)
     }
 
     /// Returns the selected collections that have volumes, sorted by name.
