@@ -141,6 +141,7 @@ def unmounted(lab, files):
     files.read_all()
     lab.run("status", code=1, says="its disk was unmounted")
     lab.run("volume grow -count=1 -disk=hdd", code=1)
+    lab.wait("the obstacle", lambda: "has failed" in lab.obstacle("pics"))
     check(set(lab.disks("*.dat")) == {"ssd"}, "a volume is below the mount point")
 
 

@@ -57,7 +57,7 @@ struct EncodingPlanner<Map: ClusterMap> {
             (
                 member.status?.damagedFiles ?? 0, member.base == nil ? 0 : 1,
                 note?.failedTargets.firstIndex(of: member.server.key) ?? -1,
-                planner.fill(member.server.key, row.diskType)
+                planner.targets.fill(member.server.key, row.diskType)
             )
         }
         let members = set.members.sorted { rank($0) < rank($1) }

@@ -184,14 +184,14 @@ struct ExtractionPlanner<Map: ClusterMap> {
         func rank(_ server: ConnectedServer) -> (Int, Int, Double) {
             (
                 failed.firstIndex(of: server.key) ?? -1, near.contains(server.key) ? 0 : 1,
-                planner.fill(server.key, type)
+                planner.targets.fill(server.key, type)
             )
         }
         // SeaweedFS may have left an empty data file behind, which only a holder knows to replace.
         let servers = kind == .convert ? holders.map(\.server) : map.connectedServers
         func objection(to server: ConnectedServer) -> String? {
             guard server.supports(.shards) else { return server.lacksErasureCoding }
-            return planner.whyIneligible(server, for: set)
+            return planner.targets.whyIneligible(server, for: set)
                 ?? planner.room(on: server, for: set).shortage(of: bytes, needsSlot: true)
         }
         let pool = servers.filter { objection(to: $0) == nil }

@@ -71,7 +71,7 @@ struct ShardPlanner<Map: ClusterMap> {
             guard held + free > 0 else { return nil }
             return ShardPlacement.Candidate(
                 server: server, room: held + free, held: held,
-                fill: planner.fill(server.key, set.row.diskType),
+                fill: planner.targets.fill(server.key, set.row.diskType),
                 isRemote: !centers.contains(server.groups.dataCenter))
         }
     }

@@ -51,7 +51,7 @@ struct MigrationPlanner<Map: ClusterMap> {
         planned: [ConnectedServer]
     ) throws(Obstacle) -> ConnectedServer {
         do {
-            return try planner.target(
+            return try planner.targets.choose(
                 for: set, staying: staying, near: leaving[0].server.location.dataCenter,
                 mustComplete: true, level: .directives,
                 within: set.members.map(\.server.location.dataCenter), planned: planned)

@@ -15,10 +15,12 @@ struct HostPlanner<Map: ClusterMap> {
             let targets = planner.map.connectedServers.filter {
                 $0.groups.rack == member.server.groups.rack
                     && set.members.count(onHostOf: $0) < crowd - 1 && $0.supports(.directives)
-                    && planner.whyIneligible($0, for: set) == nil
+                    && planner.targets.whyIneligible($0, for: set) == nil
             }
             let others = set.members.filter { $0.directory != member.directory }
-            let ranked = targets.map { ($0, planner.rank(of: $0, for: set, beside: others)) }
+            let ranked = targets.map {
+                ($0, planner.targets.rank(of: $0, for: set, beside: others))
+            }
             guard let target = ranked.min(by: { $0.1 < $1.1 })?.0 else { continue }
             guard (try? planner.checkMovable(set)) != nil else { return nil }
             return planner.move(.placement, member, of: set, to: target)

@@ -19,7 +19,7 @@ struct ThinReplicaPlanner<Map: ClusterMap> {
         let planner = planner.afterOtherJobs
         return planner.map.connectedServers.filter { server in
             centers.contains(server.groups.dataCenter) && server.supports(.shards)
-                && planner.canHoldMember(server, of: set, asThin: true)
+                && planner.targets.canHoldMember(server, of: set, asThin: true)
         }.map(\.location)
     }
 
@@ -48,7 +48,9 @@ struct ThinReplicaPlanner<Map: ClusterMap> {
     /// Throws if the leader would at once undo an operator's setting.
     func requireLasting(_ wanted: ReplicaPlacement) throws(Obstacle) {
         guard let base = set.base, base.isComplete else { return }
-        if wanted.copies > set.members.count { try planner.requirePlaces(for: set, as: wanted) }
+        if wanted.copies > set.members.count {
+            try planner.targets.requirePlaces(for: set, as: wanted)
+        }
         var row = set.row
         row.configure(wanted)
         let choice = ThinSetting(row, shards: base.protection)
@@ -84,7 +86,7 @@ struct ThinReplicaPlanner<Map: ClusterMap> {
     private func hasFullHolder(of base: ShardSet) -> Bool {
         let (planner, staying) = (planner.afterOtherJobs, staying.map(\.server.key))
         return base.intact.map(\.server).contains {
-            !staying.contains($0.key) && !planner.canHoldMember($0, of: set, asThin: true)
+            !staying.contains($0.key) && !planner.targets.canHoldMember($0, of: set, asThin: true)
         }
     }
 }

@@ -64,11 +64,12 @@ struct RewritePlanner<Map: ClusterMap> {
         guard set.isThin, (try? planner.checkMovable(set)) != nil else { return [] }
         let bytes = totalSize
         return planner.map.connectedServers.filter {
-            planner.whyIneligible($0, for: set) == nil
+            planner.targets.whyIneligible($0, for: set) == nil
                 && planner.room(on: $0, for: set).shortage(of: bytes, needsSlot: false) == nil
         }
         .sorted {
-            planner.rank(of: $0, for: set, beside: []) < planner.rank(of: $1, for: set, beside: [])
+            planner.targets.rank(of: $0, for: set, beside: [])
+                < planner.targets.rank(of: $1, for: set, beside: [])
         }
         .map { RewriteSite(server: $0, member: nil, claim: RoomClaim(bytes, on: $0.key, for: set)) }
     }

@@ -22,10 +22,11 @@ package struct DiskRoom: Sendable, Hashable {
 /// What a server can still store on one type of disk; every planner asks this type.
 struct Room {
     let server: ConnectedServer
+    private let diskType: String
     private(set) var disks: [DiskRoom]
 
     init(of server: ConnectedServer, for set: ReplicaSet, _ planner: Planner<some ClusterMap>) {
-        let diskType = set.diskType
+        diskType = set.diskType
         (self.server, disks) = (server, planner.map.disks(of: server.key, diskType: diskType))
         for (index, disk) in disks.enumerated() {
             // The server learns of a drain only with the next response to a heartbeat.
@@ -88,8 +89,20 @@ struct Room {
         if needsSlot, shortage(of: bytes, needsSlot: false) == nil {
             return "\(server.url) has no free slot on a disk with enough space: raise its -max"
         }
+        if disks.isEmpty { return server.lacksDisk(diskType) }
+        guard disks.contains(where: \.space.isOpen) else {
+            return
+                "every \(DiskTypeName.shown(diskType)) directory of \(server.url) has too little "
+                + "free space, has failed or is being drained: see weed status"
+        }
         return "\(server.url) has too little free space: \(Quantity.size(bytes)) needed, "
             + "\(Quantity.size(found)) found above its -minFreeSpace"
+    }
+}
+
+extension ConnectedServer {
+    func lacksDisk(_ type: String) -> String {
+        "\(url) has no disk of type \(DiskTypeName.shown(type))"
     }
 }
 

@@ -334,7 +334,7 @@ extension Planner {
         _ set: ReplicaSet, from source: ConnectedServer, to target: ConnectedServer
     ) throws(Obstacle) -> Job {
         guard let member = set.members.first(where: { $0.server.key == source.key }),
-            whyIneligible(target, for: set) == nil
+            targets.whyIneligible(target, for: set) == nil
         else { throw Obstacle(.refused, "it cannot go there") }
         let others = set.members.filter { $0.server.key != source.key }
         guard others.count(onHostOf: target) <= others.count(onHostOf: source) else {
@@ -343,7 +343,7 @@ extension Planner {
         guard
             set.row.replication.fit(others.map(\.server.location) + [target.location]) == set.wanted
         else {
-            throw Obstacle(.refused, Planner.misplaced(target))
+            throw Obstacle(.refused, Targets<Map>.misplaced(target))
         }
         try checkMovable(set)
         return move(.balance, member, of: set, to: target)

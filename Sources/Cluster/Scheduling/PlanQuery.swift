@@ -27,7 +27,7 @@ package enum PlanQuery: Sendable {
                 replicas().id, on: server.key, scheduler, conditions)
         case .placement(let replication):
             let set = try replicas()
-            try planner.requirePlaces(for: set, as: replication)
+            try planner.targets.requirePlaces(for: set, as: replication)
             return Job(.placement, set, [])
         }
     }

@@ -200,7 +200,7 @@ extension Planner {
         let set = set.targeting(member.diskType)
         let others = set.members.filter { $0.server.key != key }
         guard let wanted else {
-            let target = try target(
+            let target = try targets.choose(
                 for: set, staying: others, near: member.server.location.dataCenter,
                 mustComplete: false, level: .directives)
             return move(.move, member, of: set, to: target)
@@ -209,13 +209,13 @@ extension Planner {
         guard target.supports(.directives) else {
             throw Obstacle(.refused, Planner.cannotMove(target))
         }
-        if let why = whyIneligible(target, for: set) { throw Obstacle(.refused, why) }
+        if let why = targets.whyIneligible(target, for: set) { throw Obstacle(.refused, why) }
         let replication = set.row.replication
         let staying = others.filter { !map.isDrained($0) }.map(\.server.location)
         guard replication.fit(staying + [target.location]) > replication.fit(staying) else {
             throw Obstacle(
                 .refused,
-                "replication \(replication) does not allow it: \(Planner.misplaced(target))")
+                "replication \(replication) does not allow it: \(Targets<Map>.misplaced(target))")
         }
         return move(.move, member, of: set, to: target)
     }
