@@ -104,6 +104,14 @@ private struct ShownSettings: Runnable {
         } catch {
             throw CommandFailure.state(error.description)
         }
+        do {
+            if let path = task.process.accessLog, path != "-" {
+                try OutputPath.checkWritable(file: path)
+            }
+        } catch {
+            // This is no failure, because the service may run as another user.
+            warnings.append("-accessLog: \(error.description)")
+        }
         for line in warnings { Terminal.error("weed: warning: \(line)") }
         // A flag that is also a security setting is shown once, with its effective value.
         let given = Set(self.settings.filter { $0.value != nil }.map(\.name))

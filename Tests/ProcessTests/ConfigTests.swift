@@ -60,6 +60,8 @@ struct ConfigTests {
         let check = try run(["config", "volume", "-max=1,2"])
         #expect(
             check.code == 2 && check.errors.hasPrefix("weed: -max has 2 values for 1 directories"))
+        let log = try run(["config", "volume", "-accessLog=/no/such/access.log"])
+        #expect(log.code == 0 && log.errors.contains("-accessLog: cannot write to /no/such"))
     }
 
     @Test("the sample is right for every server when its remarks become settings")
