@@ -170,6 +170,16 @@ private struct ClockSimulation {
         #expect(try compact().needlesAfter == 0)
     }
 
+    @Test func theFirstFormatOfTheClockFileStaysReadable() throws {
+        let (bench, machine) = (Bench(), Machine())
+        let clock = TrustedClock { machine.reading }
+        let line = "1 77 1699990000 500 1699989500 1699989500 1699989500 1699989500 1699980000 90\n"
+        try bench.scratch.write("clock.state", Array(line.utf8))
+        ClockFile.resume(clock, from: [bench.scratch.path], on: PosixDisk(), newest: nil)
+        #expect(clock.state.doubt == 10_000)
+        #expect(clock.state.memory.numbers.suffix(2) == [1_699_980_000, 90])
+    }
+
     @Test func aCopyIncludesAFileThatOnlyAWrongClockHasExpired() throws {
         let machine = Machine()
         let bench = Bench(clock: { UInt64(machine.reading.wall) * 1_000_000_000 })

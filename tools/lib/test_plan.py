@@ -113,6 +113,7 @@ def full() -> list[Step]:
             "move-check": "tools/move-check --only move,crash --moves 4 --crashes 3",
             "erasure": "Tests/System/erasure.py --only three_servers,growth --megabytes 2 --repair-now",
             "rules": "Tests/System/rules.py --only secure,backup,unplaced",
+            "stored-formats": "Tests/System/stored_formats.py",
             "cache-check": "tools/cache-check",
             "metrics-check": "tools/metrics-check",
             "docs": "Tests/System/docs.py",
