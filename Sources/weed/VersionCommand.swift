@@ -20,7 +20,7 @@ struct VersionCommand: Runnable {
 
 /// The version and platform of this build.
 enum Version {
-    static let text = "0.3.0"
+    static let text = "0.4.0"
 
     /// Operating system and processor.
     static var platform: String {

@@ -105,7 +105,7 @@ spec:
             matchLabels: {app: weed-master}
       containers:
         - name: master
-          image: "weed:0.3.0"
+          image: "weed:0.4.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -194,7 +194,7 @@ spec:
             matchLabels: {app: weed-volume}
       containers:
         - name: volume
-          image: "weed:0.3.0"
+          image: "weed:0.4.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
