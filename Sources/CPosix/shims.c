@@ -3,12 +3,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
+#include <time.h>
 #include <unistd.h>
 
 ssize_t weed_pread_nowait(int fd, void *buffer, size_t length, off_t offset) {
@@ -90,3 +92,15 @@ static _Thread_local int is_request_thread;
 void weed_mark_request_thread(void) { is_request_thread = 1; }
 
 int weed_is_request_thread(void) { return is_request_thread; }
+
+int weed_semaphore_wait(void *semaphore, int64_t nanoseconds) {
+    struct timespec deadline;
+    clock_gettime(CLOCK_MONOTONIC, &deadline);
+    nanoseconds += deadline.tv_nsec;
+    deadline.tv_sec += nanoseconds / 1000000000;
+    deadline.tv_nsec = nanoseconds % 1000000000;
+    int result;
+    do result = sem_clockwait(semaphore, CLOCK_MONOTONIC, &deadline);
+    while (result != 0 && errno == EINTR);
+    return result;
+}

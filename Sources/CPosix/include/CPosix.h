@@ -76,4 +76,8 @@ void weed_block_signals(void);
 void weed_mark_request_thread(void);
 int weed_is_request_thread(void);
 
+/// Waits for a sem_t by the monotonic clock, since a step of the wall clock would end or prolong sem_timedwait.
+/// Returns 0, or -1 after the timeout.
+int weed_semaphore_wait(void *semaphore, int64_t nanoseconds);
+
 #endif

@@ -1,4 +1,3 @@
-internal import Glibc
 internal import Platform
 internal import Synchronization
 
@@ -21,37 +20,5 @@ final class Completion<Value: Sendable>: Sendable {
             semaphore.wait()
             if let result = value.withLock({ $0 }) { return result }
         }
-    }
-}
-
-/// A POSIX semaphore.
-@safe package final class Semaphore: @unchecked Sendable {
-    // `@unchecked`: a POSIX semaphore may be used by any thread; the pointer never changes.
-    private let raw: UnsafeMutablePointer<sem_t>
-
-    package init() {
-        unsafe raw = .allocate(capacity: 1)
-        unsafe sem_init(raw, 0, 0)
-    }
-
-    deinit {
-        unsafe sem_destroy(raw)
-        unsafe raw.deallocate()
-    }
-
-    package func signal() { unsafe sem_post(raw) }
-
-    func wait() {
-        while unsafe sem_wait(raw) != 0 {}
-    }
-
-    /// Blocks for at most `limit`, and returns whether the semaphore was signaled.
-    package func wait(_ limit: Duration) -> Bool {
-        let (seconds, attoseconds) = (.nanoseconds(WallClock.nanoseconds) + limit).components
-        var deadline = timespec(tv_sec: Int(seconds), tv_nsec: Int(attoseconds / 1_000_000_000))
-        while unsafe sem_timedwait(raw, &deadline) != 0 {
-            guard errno == EINTR else { return false }
-        }
-        return true
     }
 }

@@ -1,4 +1,4 @@
-import Needles
+import Platform
 import Synchronization
 
 /// Results that a worker thread waits for while event loops, tasks or other threads produce them.

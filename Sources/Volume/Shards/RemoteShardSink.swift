@@ -1,5 +1,5 @@
 import Model
-import Needles
+import Platform
 import RPC
 import ReplicaControl
 import Shards
