@@ -161,6 +161,21 @@ import Testing
         }
     }
 
+    @Test func aForcedDecodeReportsNoLossBesideAnIntactFullReplica() {
+        play(copies: 2) { world, id in
+            let wanted = world.contents(id, on: 0)
+            world.submit(Self.encode, id)
+            try world.wait(for: "one thin member") { world.shards.basesInUse(of: id).count == 1 }
+            for file in world.shards[id].files { world.erasure.lose(file) }
+            world.elect(after: second)
+            try world.wait(for: "the leader") { world.leader?.conditions.isWarmingUp == false }
+            let job = try world.perform(.decode(force: true), for: id)
+            try world.expect(job.lostFiles == 0, "no loss, not \(job.lostFiles) files")
+            try world.waitForOrder(id)
+            try world.expect(world.servers(with: id).first?.contents(id) == wanted, "the files")
+        }
+    }
+
     @Test(arguments: [false, true])
     func aReplicaOnARetiredBaseHealsTheMemberBeforeItIsDeleted(losesShards: Bool) {
         play { world, id in

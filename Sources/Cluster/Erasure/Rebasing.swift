@@ -50,7 +50,11 @@ struct Rebasing {
         }
         let reply = try await job.direct(
             member, .rebase(rebase), epoch: max(set.row.memberEpoch, status.epoch))
-        if acceptsLoss { job.reportLoss(of: reply.files, on: member.server) }
+        // An intact full member supplies the files that the shards could not.
+        let canHeal = set.responsive.contains {
+            $0.base == nil && $0.isWitness && $0.status?.damagedFiles == 0
+        }
+        if acceptsLoss, !canHeal { job.reportLoss(of: reply.files, on: member.server) }
         let isShown = try await job.awaitReport { now in
             now.replica(in: directory).map { $0.base?.id == target } ?? false
         }
