@@ -89,6 +89,37 @@ import Testing
         }
     }
 
+    @Test func aConditionalDeleteThatLosesToAnUploadKeepsTheChunks() async throws {
+        try await ServiceFixture.run { server async throws in
+            for round in 10..<30 {
+                let (chunk, file) = ("3,\(round)01637037d6", "/3,\(round)02637037d6")
+                let list = #"{"size":1,"chunks":[{"fid":"\#(chunk)","offset":0,"size":1}]}"#
+                _ = try await server.post("/" + chunk, [65])
+                _ = try await server.post(file + "?cm=true", Array(list.utf8))
+                let tag = try #require(try await server.send("GET", file)["etag"])
+                async let delete = server.send("DELETE", file, [("If-Match", tag)])
+                let upload = try await server.post(
+                    file + "?cm=true", Array((list + " ").utf8), headers: [("If-Match", tag)])
+                let statuses = try await [
+                    upload.status, delete.status, server.send("GET", "/" + chunk).status,
+                ]
+                // The loser is asked to retry if both changes reach the same commit.
+                let outcomes = [412, 503].flatMap { [[201, $0, 200], [$0, 202, 404]] }
+                #expect(outcomes.contains(statuses))
+            }
+        }
+    }
+
+    @Test func aConditionalDeleteReportsTheChunksThatItLeaves() async throws {
+        try await ServiceFixture.run { server async throws in
+            let elsewhere = #"{"size":1,"chunks":[{"fid":"77,01637037d6","offset":0,"size":1}]}"#
+            _ = try await server.post("/3,02637037d6?cm=true", Array(elsewhere.utf8))
+            let response = try await server.send("DELETE", "/3,02637037d6", [("If-Match", "*")])
+            #expect(response.status == 500 && response.text.contains("some chunks remain"))
+            #expect(try await server.send("GET", "/3,02637037d6").status == 404)
+        }
+    }
+
     @Test func aBatchLeavesManifestsAlone() async throws {
         try await ServiceFixture.run { server async throws in
             _ = try await server.post("/3,01637037d6", [65])

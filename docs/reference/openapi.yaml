@@ -344,7 +344,10 @@ paths:
       tags: [files]
       summary: Delete a file
       description: >-
-        The chunks of a manifest are deleted first, on whichever servers they are. To remove a manifest whose chunks are in a lost
+        The chunks of a manifest are deleted first, on whichever servers they are. With a condition they are deleted last, so a
+        failure can leave some behind; undelete the file and delete it again to free them.
+
+        To remove a manifest whose chunks are in a lost
         volume, overwrite it with a plain file and delete that. The server forwards the request if it lacks the volume.
       x-permission: {volume: write}
       servers: [{url: http://127.0.0.1:8080}]
@@ -2004,7 +2007,7 @@ components:
         chunks:
           type: array
           items: {$ref: "#/components/schemas/Chunk"}
-          description: Chunks must not overlap. Holes read as zeros.
+          description: Chunks must not overlap. Holes before a chunk read as zeros, and the file ends with the last one.
 
     Chunk:
       type: object

@@ -10,11 +10,16 @@ import Platform
 enum ChunkDeletionError: Error, Sendable, Equatable, CustomStringConvertible {
     case manifest(String)
     case chunk(String)
+    /// The manifest is deleted, but some of its chunks are not.
+    case orphaned(FileID, reason: String)
 
     var description: String {
         switch self {
         case .manifest(let text): "Load chunks manifest error: \(text)"
         case .chunk(let text): "Delete chunks error: \(text)"
+        case .orphaned(let id, let reason):
+            "\(reason); \(id) is deleted, but some chunks remain: to free their space, undelete it "
+                + "and delete it again"
         }
     }
 }

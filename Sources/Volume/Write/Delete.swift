@@ -11,7 +11,7 @@ extension WriteHandler {
     /// Handles DELETE of a file.
     ///
     /// If the file is a chunk manifest (the list of a large file's chunks), the chunks are deleted
-    /// first.
+    /// too.
     func delete(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         guard let volume = store.volume(id.volume) else {
             return path.unconverted.host.volume(id.volume) == nil
@@ -86,7 +86,7 @@ extension WriteHandler {
         }
     }
 
-    /// Deletes a file, first deleting its chunks if it is a manifest.
+    /// Deletes a file, and its chunks if it is a manifest.
     ///
     /// All members must first confirm that they would accept the delete. Otherwise the manifest
     /// could outlive its chunks, or a stale manifest could name chunks that are still in use.
@@ -114,10 +114,8 @@ extension WriteHandler {
         }
         guard !mutation.isAbandoned else { return .success(.failure(ChangeClient.refusal)) }
         guard let needle = manifest else { return .success(await path.submit(mutation)) }
-        // Check the conditions now: once the chunks are deleted, it is too late to refuse.
-        guard mutation.conditions?.allowChange(of: needle) != false else {
-            return .success(.failure(.local(.conditionFailed(id.volume, id.key))))
-        }
+        if mutation.conditions != nil { return await deleteBeforeChunks(mutation, needle, pool) }
+        // The chunks go first, so that a repeated request finds those that a failure has left.
         let chunks = WritePathChunkDeleter(path: path)
         let deleted = await ManifestDeletion.run(needle, pool: pool, chunks: chunks)
         // Once the chunks are gone, delete the manifest even if the client has given up. `If-Match`
@@ -135,6 +133,25 @@ extension WriteHandler {
             return .success(
                 outcome.map { ChangeReceipt(deletedSize: $0.deletedSize == nil ? nil : size) })
         }
+    }
+
+    /// Deletes a manifest on a condition, and only then its chunks.
+    ///
+    /// A concurrent upload can still make the condition fail, and may list the same chunks.
+    private func deleteBeforeChunks(
+        _ mutation: Mutation, _ manifest: StoredNeedle, _ pool: WorkerPool
+    ) async -> Result<Mutation.Outcome, ChunkDeletionError> {
+        let id = mutation.id
+        guard mutation.conditions?.allowChange(of: manifest) != false else {
+            return .success(.failure(.local(.conditionFailed(id.volume, id.key))))
+        }
+        let outcome = await path.submit(mutation)
+        guard case .success(let receipt) = outcome else { return .success(outcome) }
+        return await ManifestDeletion.run(
+            manifest, pool: pool, chunks: WritePathChunkDeleter(path: path)
+        )
+        .map { .success(ChangeReceipt(deletedSize: $0 ?? receipt.deletedSize)) }
+        .mapError { .orphaned(id, reason: $0.description) }
     }
 
     /// Responds with the deleted size, or with the error.
