@@ -62,6 +62,7 @@ import ReplicaControl
                 master.port, "POST", "/submit?ts=1400000000&ttl=3m&pretty=",
                 headers: [
                     ("Content-Type", "text/plain"), ("Seaweed-Foo", "bar"), ("X-Other", "y"),
+                    ("Content-Range", "bytes 0-10/11"),
                 ],
                 body: "hello world")
             #expect(response.status == 201)
@@ -78,6 +79,7 @@ import ReplicaControl
             #expect(sent.headers["content-length"] == "11")
             #expect(sent.headers["content-disposition"] == #"inline; filename="submit""#)
             #expect(sent.headers["seaweed-foo"] == "bar")
+            #expect(sent.headers["content-range"] == "bytes 0-10/11")
             #expect(sent.headers["x-other"] == nil)
         }
     }

@@ -6,6 +6,7 @@ The binary is WEED_BINARY. A preloaded library moves the clocks of single proces
 
 import contextlib
 import os
+import random
 import subprocess
 import sys
 import tempfile
@@ -17,6 +18,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tools/lib"))
 from cells import Fault, check
+from checked_files import Files
 from erasure_cluster import Cluster, Node
 from harness import LOOPBACK, fail, find_weed, say
 
@@ -134,6 +136,30 @@ def rules_wait(lab):
     check(is_served(), "the file is gone")
 
 
+def shard_timeouts(lab):
+    """The wait for a shard must not depend on the wall clock."""
+    lab.begin()
+    lab.clock = "volume"
+    lab.add(2)
+    files = Files(lab, random.Random(0))
+    files.fill(lab.grow("cold", "-count=1")[0], 30, size=100_000)
+    lab.run("volume encode -shards=2+1 1")
+    lab.shift("volume", -JUMP)
+    files.read_all()
+    lab.run("volume decode 1")
+
+
+def upload_outlasts_ttl(lab):
+    lab.begin()
+    os.mkfifo(lab.base / "pipe")
+    upload = lab.spawn("upload", lab.master_flag, "-ttl=1d", "-maxMB=1", "pipe")
+    with open(lab.base / "pipe", "wb", buffering=0) as pipe:
+        pipe.write(b"precious" + os.urandom(3 << 20))
+        lab.wait("the first chunk", lab.stored)
+        lab.shift("volume", JUMP)
+    lab.finish(upload, code=1, says="use a longer TTL")
+
+
 def lone_server(lab):
     lab.begin_alone()
     lab.store()
@@ -176,7 +202,7 @@ def backup_ahead(lab):
 
 SCENARIOS = {scenario.__name__: scenario for scenario in (
     ahead_at_start, behind_during_uploads, behind_for_one_upload, master_ahead, rules_wait, lone_server, offline_compaction,
-    backup_ahead)}
+    backup_ahead, shard_timeouts, upload_outlasts_ttl)}
 
 
 def main():

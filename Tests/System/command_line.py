@@ -127,6 +127,15 @@ class CommandLine(unittest.TestCase):
                 output = self.succeed("cat result && rm result")
                 self.assertEqual("name a subcommand" in output, is_typed, f"{line}: {output}")
 
+    def test_a_file_that_reports_no_size_is_not_stored_empty(self) -> None:
+        port = free_port()
+        self.start([BINARY, "server", "-ip=127.0.0.1", f"-master.port={port}", "-volume.port=0", "-dir=data"])
+        upload = f"weed upload -master=127.0.0.1:{port}"
+        self.succeed(f"touch empty; {upload} empty - </proc/version")
+        done = self.shell(f"{upload} /proc/version")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("standard input", done.stdout)
+
     def test_only_the_journal_gets_priorities(self) -> None:
         self.succeed("touch log other")
         for flag in "", "-log_json":

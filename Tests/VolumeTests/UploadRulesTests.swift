@@ -108,8 +108,17 @@ import Testing
                 ("Seaweed-Zeta", "second"), ("Seaweed-", "nameless"), ("Seaweedx", "no"),
             ]) == #"{"Foo-Bar":"\u003ca\u0026b\u003e\"\\","Zeta":"1"}"#)
         #expect(Pairs.json(of: [("Host", "x")]) == nil)
-        let long = String(repeating: "v", count: Pairs.limit)
-        #expect(Pairs.json(of: [("Seaweed-A", long)]) == nil)
+    }
+
+    @Test func pairsThatCannotBeStoredAreRefused() async throws {
+        try await ServiceFixture.run { server async throws in
+            // Each of these characters takes six bytes as JSON.
+            let long = String(repeating: "<", count: Pairs.limit / 6)
+            let response = try await server.post(
+                "/3,01637037d6", [1], headers: [("Seaweed-A", long)])
+            #expect(response.status == 400 && response.text.contains("Seaweed- headers"))
+            #expect(try await server.send("GET", "/3,01637037d6").status == 404)
+        }
     }
 }
 

@@ -33,6 +33,11 @@ package struct SourceFile: Sendable {
         } catch {
             throw .local(path, code: error.code)
         }
+        // The files of /proc, and of some FUSE file systems, would be stored empty.
+        guard size > 0 || (try? read(0..<1)) == nil else {
+            throw .local(
+                path: path, why: "has content, but a size of 0; upload it from standard input")
+        }
     }
 
     /// Returns the result of `stat`, or throws if `path` is a directory.

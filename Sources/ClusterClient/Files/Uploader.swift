@@ -138,6 +138,7 @@ package struct Uploader: Sendable {
         let (chunks, failure) = await storeChunks(&file, read: read)
         do throws(ClusterError) {
             if let failure { throw failure }
+            if let oldest = chunks.first { try await requireUnexpired(oldest, of: file.path) }
             let manifest = ByteBuffer(bytes: Uploader.manifest(of: file, chunks))
             let body = UploadBody(
                 .bytes(manifest), name: file.name, mime: "application/json")
@@ -147,6 +148,19 @@ package struct Uploader: Sendable {
         } catch {
             await discard(chunks)
             throw error
+        }
+    }
+
+    /// Throws if the upload has taken longer than its TTL, which may come from the collection's rule.
+    private func requireUnexpired(_ chunk: Chunk, of path: String) async throws(ClusterError) {
+        do {
+            _ = try await cluster.head(chunk.fid)
+        } catch {
+            // Other errors prove nothing, and an uploader need not be allowed to read.
+            guard case .refused(_, _, 404, _) = error else { return }
+            throw .local(
+                path: path,
+                why: "its first chunk expired or was deleted during the upload; use a longer TTL")
         }
     }
 

@@ -156,7 +156,8 @@ extension MasterHandler {
         for (name, value) in request.headers {
             let lower = name.lowercased()
             switch lower {
-            case "content-type", "content-encoding", "content-md5": headers.append((name, value))
+            case "content-type", "content-encoding", "content-md5", "content-range":
+                headers.append((name, value))
             case "content-disposition":
                 headers.append((name, value))
                 isNamed = true

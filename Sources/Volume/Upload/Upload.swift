@@ -24,6 +24,7 @@ struct UploadedFile: Sendable {
 enum UploadError: Error, Sendable, Equatable, CustomStringConvertible {
     case tooLarge(limit: UInt64)
     case wrongMD5(expected: String, found: String, size: UInt64)
+    case pairsTooLong(bytes: Int)
     case multipart(MultipartError)
 
     /// The error message; clients depend on its text.
@@ -33,6 +34,8 @@ enum UploadError: Error, Sendable, Equatable, CustomStringConvertible {
         case .wrongMD5(let expected, let found, let size):
             "Content-MD5 did not match md5 of file data expected [\(expected)] received [\(found)] "
                 + "size \(size)"
+        case .pairsTooLong(let bytes):
+            "the Seaweed- headers take \(bytes) bytes as JSON: keep them below \(Pairs.limit)"
         case .multipart(let error): error.description
         }
     }
@@ -87,6 +90,9 @@ final class PreparedUpload: Sendable {
         content.pairs =
             headers.coding.other.isEmpty
             ? head.pairs : Pairs.json(head.pairs, adding: "Content-Encoding", headers.coding.other)
+        if let bytes = content.pairs?.utf8.count, bytes >= Pairs.limit {
+            throw .pairsTooLong(bytes: bytes)
+        }
         self.content = content
         self.name = content.name ?? ""
         self.mime = content.mime ?? ""

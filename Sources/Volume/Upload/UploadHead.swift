@@ -150,7 +150,7 @@ final class UploadHead: Sendable {
 
 /// Encodes pairs: the custom `Seaweed-Name: value` request headers that are stored with a file.
 enum Pairs {
-    /// The JSON size, in bytes, at which all pairs are dropped.
+    /// The JSON size, in bytes, that a record can no longer hold.
     static let limit = 64 << 10
     private static let prefix = "seaweed-"
 
@@ -160,7 +160,7 @@ enum Pairs {
         request.hasHeader(prefix: "seaweed-") ? json(of: request.headers) : nil
     }
 
-    /// Returns the pairs in `headers` as JSON, or `nil` if there are none or they are too long.
+    /// Returns the pairs in `headers` as JSON, or `nil` if there are none.
     ///
     /// Names are stripped of the prefix, canonicalized and sorted. The first value of a name wins.
     static func json(of headers: [(name: String, value: String)]) -> String? {
@@ -178,7 +178,7 @@ enum Pairs {
         json.object { json in
             for key in pairs.keys.sorted() { json.field(key, pairs[key] ?? "") }
         }
-        return json.bytes.count < limit ? json.text : nil
+        return json.text
     }
 
     /// Returns `pairs` with a pair added, unless its name is already present.
