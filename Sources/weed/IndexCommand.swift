@@ -20,7 +20,7 @@ enum IndexCommand {
         return CommandFailure(
             "\(count) problems in volume \(volume.name); run `weed volume verify` to find the damaged "
                 + "files, and keep the index: only it knows what damaged records held. If the data "
-                + "file is intact, stop the server and remove the volume's .lmdb files to rebuild it"
+                + "file is intact, stop the server and rebuild the index with `weed fix`"
         )
     }
 

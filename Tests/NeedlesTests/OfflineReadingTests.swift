@@ -70,6 +70,25 @@ private struct ClosedVolume {
         }
     }
 
+    @Test func `a rebuild keeps the fingerprints that reveal a damaged cookie`() throws {
+        let bench = Bench()
+        let written = try bench.createReplicated()
+        // Eight consecutive sizes have every length of the seal.
+        for key in NeedleKey(1)...9 { try written.put(key, pattern(key, 100 + Int(key))) }
+        let digest = try #require(written.digest)
+        written.close()
+        let offsets = try records(bench).prefix(8).map { Int($0.offset) }
+        try bench.scratch.edit("\(bench.name).dat") { for offset in offsets { $0[offset] ^= 1 } }
+        let report = try OfflineReindex.run(
+            in: OfflineDirectory(bench.scratch.path), indexDirectory: nil, name: bench.name,
+            acceptsLoss: false, width: .four)
+        let volume = try bench.open().volume
+        defer { volume.close() }
+        try volume.prepareFingerprints()
+        #expect(report.isRebuilt && volume.digest?.sum == digest.sum)
+        for key in NeedleKey(1)...8 { #expect(throws: NeedleError.self) { try volume.get(key) } }
+    }
+
     @Test func `a scan needs no index and changes nothing`() throws {
         let sample = try ClosedVolume()
         sample.bench.removeIndexes()

@@ -7,6 +7,27 @@ import Testing
 @testable import Needles
 
 @Suite struct ScrubTests {
+    @Test func aCookieThatAReadHasProvenDamagedStaysListedUntilItIsUploadedAgain() throws {
+        let bench = Bench()
+        let written = try bench.create()
+        for key in NeedleKey(1)...8 { try written.put(key, pattern(key, 100 + Int(key))) }
+        written.close()
+        let record = try #require(
+            try records(bench).first { Record.padding(size: $0.header.size, version: 3) >= 4 })
+        try bench.scratch.edit("\(bench.name).dat") { bytes in
+            for place in 0..<2 { bytes[Int(record.offset) + place] ^= 0x55 }
+        }
+        let (volume, key) = (try bench.open().volume, record.header.id)
+        defer { volume.close() }
+        #expect(throws: NeedleError.self) { try volume.get(key) }
+        _ = try volume.scrub(isReading: true)
+        #expect(volume.damagedKeys == [key])
+        #expect(throws: NeedleError.self) { try volume.get(key, cookie: 0xc0ffee ^ 0x5555_0000) }
+        let content = pattern(key, 100 + Int(key))
+        try volume.put(key, content)
+        #expect(try volume.get(key) == content && volume.damagedKeys.isEmpty)
+    }
+
     @Test func aSoundVolumeHasItsFilesAndNoDamage() throws {
         let bench = Bench()
         let volume = try bench.create()

@@ -77,14 +77,24 @@ extension Volume {
         var found = Volume.fingerprintFault
         do throws(NeedleError) {
             let verdict = try (view ?? data).verify(key, entry)
-            guard case .intact(let needle) = verdict,
-                !matchesIndex(key, entry, in: data, data.summary(of: needle))
-            else { return verdict }
+            guard case .intact(let needle) = verdict else { return verdict }
+            if let file = provenCookieDamage(needle, entry) { return .damaged(file) }
+            if matchesIndex(key, entry, in: data, data.summary(of: needle)) { return verdict }
         } catch .io(let reason) {
             found = reason
         }
         let cookie = try? (view ?? data).cookie(key, entry)
         return .damaged(Recovery.DamagedFile(cookie: cookie, offset: entry.offset, found: found))
+    }
+
+    /// Returns the listed damage if a client has asked for the file with the cookie that its seal has.
+    ///
+    /// Some change of the cookie explains every wrong seal, so the record alone proves nothing.
+    func provenCookieDamage(_ needle: StoredNeedle, _ entry: IndexEntry) -> Recovery.DamagedFile? {
+        guard let sealed = needle.sealedCookie,
+            let file = state.withLock({ $0.damagedFiles[needle.id] })
+        else { return nil }
+        return file.offset == entry.offset && file.cookie == sealed ? file : nil
     }
 
     /// The message for a record that fails ``matchesIndex(_:_:in:_:)``.

@@ -86,7 +86,9 @@ extension Volume {
     private func isReadable(
         _ needle: StoredNeedle, _ cookie: UInt32, _ entry: IndexEntry, in data: DataFile
     ) throws(NeedleError) -> Bool {
-        if needle.sealedCookie == cookie {
+        if let sealed = needle.sealedCookie,
+            sealed == cookie || provenCookieDamage(needle, entry) != nil
+        {
             throw .damaged(
                 id, offset: entry.offset, expected: "needle \(hex(needle.id))",
                 found: SealFault.text)

@@ -87,11 +87,29 @@ package struct OfflineReindex {
         // The index must never be durable ahead of the data.
         try disk { () throws(DiskError) in try data.file.sync() }
         try builder.flush(checkpoint, damaged: try walk.stillDamaged(builder))
+        if let old { try keepFingerprints(of: old.index, at: old.checkpoint, in: index) }
         try index.forEach { (_, entry) throws(NeedleError) in
             if entry?.isDeleted == false { report.files += 1 }
         }
         report.isRebuilt = true
         return report
+    }
+
+    /// Carries fingerprints over, because new ones would make damaged metadata look intact.
+    private func keepFingerprints(
+        of old: NeedleIndex, at checkpoint: Checkpoint, in index: NeedleIndex
+    ) throws(NeedleError) {
+        // The data file of another replica can have the same offsets, but other append times.
+        guard try Volume.fingerprint(data, record: checkpoint.lastRecord) == checkpoint.fingerprint
+        else { return }
+        var pages = KeyPages(size: NeedleIndex.buildBatch)
+        // Damage to the old index must not prevent its replacement.
+        while let page = try? pages.next(old.summarizedPage) {
+            let known = page.filter { file in
+                file.entry.summary.map { $0.fingerprint != KeyState.unknownFingerprint } == true
+            }
+            if !known.isEmpty { try index.storeSummaries(known) }
+        }
     }
 
     /// The newest index that verifies and belongs to this revision of the data file.

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Model
+internal import Synchronization
 
 /// Checks of a change against the existing needle of its key.
 extension CommitBatch {
@@ -57,7 +58,8 @@ extension CommitBatch {
 
     /// Returns a receipt if the write is identical to the stored needle and can be skipped.
     ///
-    /// A write with a TTL is never skipped, because it restarts the TTL.
+    /// A write with a TTL is never skipped, because it restarts the TTL. Nor is one that replaces
+    /// a damaged record.
     func unchanged(
         _ write: Operation.Write, _ entry: IndexEntry
     ) throws(NeedleError) -> WriteReceipt? {
@@ -67,7 +69,8 @@ extension CommitBatch {
             Int(entry.size) - bytes.readableBytes <= Record.longestFields + 4,
             entry.size <= CommitBatch.comparedBytes,
             let old = try? data.read(write.key, entry, inMemory: true),
-            old.checksum == write.checksum,
+            old.checksum == write.checksum, old.cookie == write.cookie,
+            volume.state.withLock({ $0.damagedFiles[write.key] == nil }),
             case .bytes(let stored) = old.body, stored == bytes, old.ttl.isNone,
             old.isCompressed == write.content.isCompressed,
             old.isChunkManifest == write.content.isChunkManifest,
