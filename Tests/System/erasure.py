@@ -655,6 +655,14 @@ def disasters(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     cluster.run("restore -dir=backup -missing -overwrite")
     files.read_all()
 
+    cluster.settle(0)
+    encode(cluster, volume)
+    lose("cold_*", cluster.servers)
+    cluster.run("restore -dir=backup -replaceLost")
+    cluster.settle(0)
+    check_plain(cluster)
+    files.read_all()
+
 
 def unconverted(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     """No command overlooks a volume in SeaweedFS's shards, and encode and decode convert it."""

@@ -107,7 +107,7 @@ struct VolumeInstaller {
         defer { meter.finish() }
         var (row, attempts) = (row, VolumeInstaller.attempts)
         // Without `accept`, the leader would wait for the missing replicas to return.
-        while !row.hasMembers || row.stage == .adopting && row.members.count < row.wanted {
+        while awaitsMissingReplicas(row, isInstalled: node != nil) {
             do {
                 try await target.accept(id, on: node)
                 break
@@ -120,6 +120,13 @@ struct VolumeInstaller {
             row = try await target.requireVolume(id)
         }
         try await target.replicate(id, as: replication)
+    }
+
+    private func awaitsMissingReplicas(_ row: CatalogVolume, isInstalled: Bool) -> Bool {
+        if !row.hasMembers { return true }
+        // A replica that was installed in the directory of a lost member takes that member's place.
+        if isInstalled, options.replacesLost, !row.missing.isEmpty { return true }
+        return row.stage == .adopting && row.members.count < row.wanted
     }
 
     /// The parts of the data file to send.
