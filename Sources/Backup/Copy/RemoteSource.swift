@@ -10,9 +10,10 @@ internal import WireMessages
 package struct RemoteSource: BackupSource {
     private let cluster: AdminSession
     private let access: CatalogAccess
+    private let console: any Console
 
-    package init(_ cluster: AdminSession) async throws(ClientFailure) {
-        self.cluster = cluster
+    package init(_ cluster: AdminSession, console: any Console) async throws(ClientFailure) {
+        (self.cluster, self.console) = (cluster, console)
         access = try await cluster.catalogAccess()
     }
 
@@ -36,7 +37,11 @@ package struct RemoteSource: BackupSource {
     }
 
     package func rules() async throws -> [CollectionRule]? {
-        try await cluster.rules()?.map(\.rule)
+        if access == .disabled {
+            console.notice(
+                "the rules of collections are not saved, because the leader runs with -disableHttp")
+        }
+        return try await cluster.rules()?.map(\.rule)
     }
 
     package func leaderTime() async -> StatedTime? {

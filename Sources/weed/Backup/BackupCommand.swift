@@ -93,7 +93,8 @@ struct BackupCommand: Previewable {
         let (options, directory) = (try options(), BackupDirectory(directory, console: .terminal))
         try AdminSession.reading(masters) { cluster in
             try await BackupRun.preview(
-                from: RemoteSource(cluster), to: directory, options, report: preview.report)
+                from: RemoteSource(cluster, console: .terminal), to: directory, options,
+                report: preview.report)
         }
     }
 
@@ -142,7 +143,8 @@ struct BackupCommand: Previewable {
         let generation = try AdminSession.with(masters) { cluster async throws(CommandFailure) in
             try await CommandFailure.catching {
                 try await BackupRun.perform(
-                    from: RemoteSource(cluster), to: directory, options, report: outcomes.report)
+                    from: RemoteSource(cluster, console: .terminal), to: directory, options,
+                    report: outcomes.report)
             }
         }
         let incomplete = generation.gap.map {
