@@ -72,7 +72,7 @@ groups:
         # Volumes that were moved or encoded by age are in settings that nobody uploads to.
         expr: >-
           min by (collection, rp, disk, ttl) (min_over_time(SeaweedFS_master_volume_layout_writable[2m])) == 0
-          and on () sum(increase(SeaweedFS_master_pick_for_write_error[10m])) > 0
+          and on () sum(increase(weed_assigns_without_volume_total[10m])) > 0
         for: 15m
         annotations:
           summary: "Collection \"{{ $labels.collection }}\" has no writable volume"

@@ -47,7 +47,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'SeaweedFS_master_volume_layout_writable{collection="old"}', values: 0x60}
-      - {series: 'SeaweedFS_master_pick_for_write_error{instance="a"}', values: 0x30 1+1x30}
+      - {series: 'weed_assigns_without_volume_total{instance="a"}', values: 0x30 1+1x30}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="WeedNothingWritable"})', eval_time: 29m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="WeedNothingWritable", alertstate="firing"})', eval_time: 50m, exp_samples: [{value: 1}]}

@@ -249,7 +249,6 @@ extension MasterCore {
     /// Assigns file ids, creating volumes and reserving keys as needed.
     func assign(_ request: AssignRequest) async throws(AssignRefusal) -> Assigned {
         var keys: (window: Range<NeedleKey>, term: LeaderTerm?)?
-        var why: String?
         var waits = 0
         let warmDeadline = ContinuousClock.now + configuration.warmUpTimeout
         while true {
@@ -290,24 +289,40 @@ extension MasterCore {
             case .noVolume:
                 counters.failedPicks.add()
                 if try await awaitHeartbeat(after: stateVersion, until: warmDeadline) { continue }
-                let layout = layout(for: request.layout)
-                guard waits < MasterCore.growthWaitLimit else { throw .growing(layout, why: why) }
-                waits += 1
-                shared.withLock { shared in
-                    let (topology, now) = (shared.topology, shared.conditions.now)
-                    shared.leader?.unplacedUploads.note(request.layout, in: topology, now: now)
-                }
-                switch try await growth.awaitVolume(in: layout, for: request) {
-                case .progressed: break
-                case .failed(let reason):
-                    if let cause = topology.whyImpossible(layout.replication) {
-                        throw .impossible(layout, why: cause)
-                    }
-                    why = reason
-                    throw .growing(layout, why: reason)
-                case .timedOut: throw .growing(layout, why: nil)
+                do {
+                    try await awaitVolume(for: request, earlierWaits: waits)
+                    waits += 1
+                } catch {
+                    noteRefusal(of: request.layout)
+                    throw error
                 }
             }
+        }
+    }
+
+    /// Waits until the creation of volumes has made progress, or throws why it has not.
+    private func awaitVolume(for request: AssignRequest, earlierWaits: Int)
+        async throws(AssignRefusal)
+    {
+        let layout = layout(for: request.layout)
+        guard earlierWaits < MasterCore.growthWaitLimit else { throw .growing(layout, why: nil) }
+        switch try await growth.awaitVolume(in: layout, for: request) {
+        case .progressed: break
+        case .failed(let reason):
+            if let cause = topology.whyImpossible(layout.replication) {
+                throw .impossible(layout, why: cause)
+            }
+            throw .growing(layout, why: reason)
+        case .timedOut: throw .growing(layout, why: nil)
+        }
+    }
+
+    /// Tells metrics and status that an assign has failed for lack of a volume.
+    private func noteRefusal(of request: RequestedLayout) {
+        counters.assignsWithoutVolume.add()
+        shared.withLock { shared in
+            let (topology, now) = (shared.topology, shared.conditions.now)
+            shared.leader?.unplacedUploads.note(request, in: topology, now: now)
         }
     }
 

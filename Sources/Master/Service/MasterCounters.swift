@@ -8,6 +8,8 @@ struct MasterCounters: Sendable {
     let volumeCreations = EventCounter("result", starting: ["success"], ["failure"])
     /// Assigns that found no writable volume at first.
     let failedPicks = EventCounter(starting: [])
+    /// Assigns that were refused, because no volume could be created either.
+    let assignsWithoutVolume = EventCounter(starting: [])
 
     func count(_ heartbeat: Heartbeat, isNew: Bool) {
         let kinds = [
@@ -29,6 +31,9 @@ struct MasterCounters: Sendable {
         ]
         for (name, help, counter) in counters {
             text.counter("SeaweedFS_master_" + name, help) { $0.add(counter) }
+        }
+        text.counter("weed_assigns_without_volume_total", "Assigns refused for lack of a volume.") {
+            $0.add(assignsWithoutVolume)
         }
     }
 }
