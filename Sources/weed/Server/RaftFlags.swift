@@ -20,7 +20,8 @@ struct RaftFlags {
         holdsUpgrade = flags.isOn(
             "holdUpgrade",
             "Keep the masters' state in its present format, so that the earlier release can be "
-                + "installed again: do not turn on the catalog, or start to use erasure coding.")
+                + "installed again: do not turn on the catalog, or start to use erasure coding or rules."
+        )
     }
 }
 
