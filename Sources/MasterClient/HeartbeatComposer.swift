@@ -23,7 +23,7 @@ struct HeartbeatComposer {
     private var sentSlots: [DirectorySlots] = []
     private var sentProblems: [DirectoryProblem] = []
     private var sentPeerFailures: [String: String] = [:]
-    private var sentKeyHashes: [UInt32] = []
+    private var sentKeyHashes = KeyHashes()
     private var sentFailedReload = false
     private var sentClock = ClockStatus()
     private var sentHeld: [VolumeID] = []
@@ -119,7 +119,7 @@ struct HeartbeatComposer {
         message.topologyID = topologyID
         message.reportedProblems = report.problems
         message.peerFailures = report.peerFailures
-        message.keyMarks = report.keyHashes
+        (message.keyMarks, message.readKeyMarks) = (report.keyHashes.write, report.keyHashes.read)
         message.isReloadFailing = report.hasFailedReload
         (message.clockLeadSeconds, message.clockJumpSeconds) = (sentClock.lead, sentClock.jump)
         message.isClockIndependent = sentClock.isIndependent

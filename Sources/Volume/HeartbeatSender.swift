@@ -139,7 +139,8 @@ extension VolumeService {
         (report.level, report.shards) = (.current, storedShards)
         report.unconvertedShards = unconverted.host.entries
         report.peerFailures = replicas.peerFailures
-        report.keyHashes = policy.writeTokens.hashes
+        report.keyHashes = KeyHashes(
+            write: policy.writeTokens.hashes, read: policy.readTokens.hashes)
         report.hasFailedReload = configuration.access.hasFailedReload
         report.clock = clockWatch.status
         return report

@@ -155,7 +155,7 @@ def filling(lab, files):
 
 
 def unplaced(lab, files):
-    lab.begin("hdd", "hdd,ssd")
+    lab.begin("hdd", "hdd,ssd", flags=[f"-metricsPort={(port := lab.free_port())}"])
     lab.set("pics", "-replication=001", "-disk=ssd", "-force")
     for query, code, text in ("replication=100", 0, "healthy"), ("collection=pics", 1, "pics: replication 001 cannot be placed"):
         check(lab.request(lab.leader().port, f"/dir/assign?{query}").status != 200, f"{query} got a file id")
@@ -163,6 +163,7 @@ def unplaced(lab, files):
     lab.set("pics", "-disk=none")
     lab.run("status", says="healthy")
     files.add("collection=pics", b"content")
+    check(b"\nweed_assigns_without_volume_total 2\n" in lab.request(port, "/metrics").body, "the refused assigns are miscounted")
 
 
 def secure(lab, files):
@@ -177,6 +178,12 @@ def secure(lab, files):
     answer = lab.request(lab.leader().port, "/dir/assign?collection=pics")
     check((answer.status, answer.json().get("cause")) == (406, "quota"), f"assign: {answer.status} {answer.body}")
     lab.run("status", says="1 collection has reached the quota")
+    other = Path(shutil.copytree(lab.base / f"certs/hosts/{LOOPBACK}", lab.base / "certs/other")) / "security.toml"
+    other.write_text(other.read_text().replace('[jwt.signing.read]\nkey = "', '[jwt.signing.read]\nkey = "other'))
+    server = lab.new_server()
+    server.words[:2] = lab.program("other")
+    lab.join(server)
+    lab.run("status", code=1, says=f"{server.address} needs read tokens")
 
 
 def backup(lab, files):
@@ -202,6 +209,10 @@ def backup(lab, files):
     check(lab.run("collection rules") == rules, "the restored rules differ")
     (lab.base / "typo.json").write_text('[{"collection": "a", "quotaBytes": 1}, {"collection": "b", "quota": 5}]')
     lab.run("collection set -from=typo.json", code=1, says='typo.json, rule 2: "quota" is no field')
+    lab.masters[0].kill()
+    lab.masters[0].words.append("-disableHttp")
+    lab.masters[0].start()
+    lab.wait("the warning", lambda: lab.run("backup -dir=backup", says="rules of collections are not saved"))
 
 
 def seaweedfs(lab, files):

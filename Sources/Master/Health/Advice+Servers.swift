@@ -8,7 +8,8 @@ import ReplicaControl
 extension Advice {
     var servers: [HealthIssue] {
         [
-            identityConflicts, keyMismatches, peerFailures, duplicates, silentServers, damage,
+            identityConflicts, writeKeyMismatches, readKeyMismatches, peerFailures, duplicates,
+            silentServers, damage,
             directories,
             fullDisks, absentServers,
         ].compactMap(\.self)
@@ -36,14 +37,24 @@ extension Advice {
         )
     }
 
-    private var keyMismatches: HealthIssue? {
-        let lines = KeyMismatch.all(in: view.topology, leaderHash: view.keyHash)
+    private var writeKeyMismatches: HealthIssue? {
+        let lines = KeyMismatch.ofWrites(in: view.topology, leaderHash: view.keyHashes.write[0])
         guard !lines.isEmpty else { return nil }
         return HealthIssue(
             .unwritable, "The keys for write tokens differ", reasons: lines.limited,
             remedy:
                 "Writes to these servers fail. Give all masters and volume servers the same `key` under "
                 + "`[jwt.signing]` in security.toml, and send them SIGHUP.")
+    }
+
+    private var readKeyMismatches: HealthIssue? {
+        let lines = KeyMismatch.ofReads(in: view.topology, leaderHash: view.keyHashes.read[0])
+        guard !lines.isEmpty else { return nil }
+        return HealthIssue(
+            .unreadable, "The keys for read tokens differ", reasons: lines.limited,
+            remedy:
+                "Reads from these servers fail. Give all masters and volume servers the same `key` under "
+                + "`[jwt.signing.read]` in security.toml, and send them SIGHUP.")
     }
 
     private var peerFailures: HealthIssue? {

@@ -15,8 +15,8 @@ struct LeaderView {
     let foreignClusterRefusal: String?
     /// The rejection messages for servers that claim another server's id or directory.
     let identityConflicts: [String]
-    /// A short hash of the key with which this master signs write tokens; 0 if there is no key.
-    let keyHash: UInt32
+    /// The hashes of this master's own token keys.
+    let keyHashes: KeyHashes
     /// How many more seconds a new leader waits for known servers to reconnect; `nil` once the wait
     /// is over.
     let secondsLeft: Int?
@@ -27,9 +27,9 @@ struct LeaderView {
     let unplacedUploads: UnplacedUploads
 
     /// Returns `nil` unless this master is the leader.
-    init?(_ shared: MasterShared, keyHash: UInt32) {
+    init?(_ shared: MasterShared, keyHashes: KeyHashes) {
         guard let leader = shared.leader else { return nil }
-        self.keyHash = keyHash
+        self.keyHashes = keyHashes
         topology = shared.topology
         scheduler = leader.scheduler
         unplacedUploads = leader.unplacedUploads
@@ -80,8 +80,8 @@ struct ClusterView {
 
 extension MasterCore {
     var leaderView: LeaderView? {
-        let hash = policy.writeTokens.hashes[0]
-        return shared.withLock { LeaderView($0, keyHash: hash) }
+        let hashes = KeyHashes(write: policy.writeTokens.hashes, read: policy.readTokens.hashes)
+        return shared.withLock { LeaderView($0, keyHashes: hashes) }
     }
 
     /// Returns a snapshot of the cluster's health, and calls `visit` for each volume with an issue.

@@ -100,8 +100,7 @@ struct Heartbeat: Sendable {
     var problems: [DirectoryProblem]?
     /// The errors in replicating to other servers, by peer address.
     var peerFailures: [String: String]?
-    /// Short hashes of the server's write token keys (`TokenKeys.hashes`).
-    var keyHashes: [UInt32]?
+    var keyHashes: KeyHashes?
     /// Whether the server's last reload of its security settings failed.
     var hasFailedReload: Bool?
     var clock: ClockStatus?
@@ -211,7 +210,8 @@ extension Topology {
             ("volumes", heartbeat.volumes?.count ?? 0, Topology.serverVolumeLimit),
             ("changed volumes", changes, Topology.serverVolumeLimit),
             ("absent volumes", heartbeat.absences.count, Topology.serverVolumeLimit),
-            ("token keys", heartbeat.keyHashes?.count ?? 0, Topology.serverLimit),
+            ("token keys", heartbeat.keyHashes?.write.count ?? 0, Topology.serverLimit),
+            ("read token keys", heartbeat.keyHashes?.read.count ?? 0, Topology.serverLimit),
             ("failing peers", heartbeat.peerFailures?.count ?? 0, Topology.serverLimit),
             ("directories", server.disks.count, Topology.directoryLimit),
             ("directory sizes", heartbeat.directorySlots.count, Topology.directoryLimit),

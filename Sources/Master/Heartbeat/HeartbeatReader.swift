@@ -56,7 +56,7 @@ struct HeartbeatReader {
             (heartbeat.problems, heartbeat.peerFailures) = (
                 message.reportedProblems, message.peerFailures
             )
-            heartbeat.keyHashes = message.keyMarks
+            heartbeat.keyHashes = KeyHashes(write: message.keyMarks, read: message.readKeyMarks)
             heartbeat.hasFailedReload = message.isReloadFailing
             heartbeat.clock = ClockStatus(message)
         }

@@ -1,6 +1,7 @@
 import Model
+import ReplicaControl
 
-/// Finds volume servers that would reject write tokens because their keys differ from the signer's.
+/// Finds volume servers that would reject tokens because their keys differ from the signer's.
 ///
 /// A server must accept tokens signed by the leader, and by every server with which it shares a
 /// volume. The check compares *key marks*, which are short hashes of the token keys. A server
@@ -8,14 +9,14 @@ import Model
 /// mismatch is therefore found before a write fails, even in compatibility mode, where volume
 /// servers do not test each other's tokens.
 enum KeyMismatch {
-    /// Returns one message for each server that would reject tokens.
+    /// Returns one message for each server that would reject write tokens.
     ///
     /// `leaderHash` is the mark of the leader's signing key, or 0 if the leader has no key.
-    static func all(in topology: Topology, leaderHash: UInt32) -> [String] {
-        let servers = topology.sortedServers.filter { !$0.keyHashes.isEmpty }
-        let signers = Dictionary(grouping: servers) { $0.keyHashes[0] }
-        return servers.filter { $0.keyHashes.count > 1 }.compactMap { server in
-            let accepted = server.keyHashes.dropFirst()
+    static func ofWrites(in topology: Topology, leaderHash: UInt32) -> [String] {
+        let servers = topology.sortedServers.filter { !$0.keyHashes.write.isEmpty }
+        let signers = Dictionary(grouping: servers) { $0.keyHashes.write[0] }
+        return servers.filter { $0.keyHashes.write.count > 1 }.compactMap { server in
+            let accepted = server.keyHashes.write.dropFirst()
             guard accepted.contains(leaderHash) else {
                 return "\(server.url) needs write tokens, and the leader has "
                     + describe(leaderHash)
@@ -27,6 +28,17 @@ enum KeyMismatch {
             }
             return nil
         }
+    }
+
+    /// Returns one message for each server that would reject the leader's read tokens.
+    ///
+    /// A leader without a key is no fault, because applications may sign these tokens themselves.
+    static func ofReads(in topology: Topology, leaderHash: UInt32) -> [String] {
+        guard leaderHash != 0 else { return [] }
+        return topology.sortedServers.filter {
+            let accepted = $0.keyHashes.read.dropFirst()
+            return !accepted.isEmpty && !accepted.contains(leaderHash)
+        }.map { "\($0.url) needs read tokens, and the leader has another key" }
     }
 
     private static func describe(_ mark: UInt32) -> String { mark == 0 ? "no key" : "another key" }

@@ -73,8 +73,7 @@ struct ServerNode: ProtocolPeer {
     private(set) var problems: [DirectoryProblem] = []
     /// The errors in replicating to other servers, by peer address.
     private(set) var peerFailures: [String: String] = [:]
-    /// Short hashes of the server's write token keys (`TokenKeys.hashes`); empty if not reported.
-    private(set) var keyHashes: [UInt32] = []
+    private(set) var keyHashes = KeyHashes()
     /// Whether the server's last reload of its security settings failed.
     private(set) var hasFailedReload = false
     private(set) var clock = ClockStatus()

@@ -54,8 +54,7 @@ public struct ServerReport: Sendable, Equatable {
     package var absences: [VolumeID: Absence] = [:]
     /// Why the server cannot replicate writes to other servers, by their `host:port`.
     package var peerFailures: [String: String] = [:]
-    /// Short hashes of the server's write-token keys, by which the leader detects mismatched keys.
-    package var keyHashes: [UInt32] = []
+    package var keyHashes = KeyHashes()
     /// Whether the server's last reload of its security settings failed.
     package var hasFailedReload = false
     package var clock = ClockStatus()

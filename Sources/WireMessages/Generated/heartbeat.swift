@@ -69,6 +69,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var isClockIndependent = false
     public var protocolLevel: UInt32 = 0
     public var hostID = ""
+    public var readKeyMarks: [UInt32] = []
     public var problems: [MasterPb_DirectoryProblem] = []
     public var unknownFields: [UInt8] = []
     public init() {}
@@ -121,6 +122,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1020: try reader.read(&isClockIndependent)
         case 1021: try reader.read(&protocolLevel)
         case 1022: try reader.read(&hostID)
+        case 1023: try reader.read(&readKeyMarks)
         case 1040: try reader.read(&problems)
         default: reader.keep()
         }
@@ -173,6 +175,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1020, isClockIndependent)
         writer.write(1021, protocolLevel)
         writer.write(1022, hostID)
+        writer.write(1023, readKeyMarks)
         writer.write(1040, problems)
     }
 }
