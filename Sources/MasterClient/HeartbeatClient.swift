@@ -24,6 +24,8 @@ public struct HeartbeatConfiguration: Sendable {
     public var refuse: (@Sendable (ForeignMaster) -> Void)?
     /// Persists a changed ``memory``; may block, and is never called concurrently.
     public var remember: @Sendable (ClusterMemory) -> Void
+    /// Whether ``memory`` is stored everywhere; if not, it is persisted once a leader has confirmed it.
+    package var isMemorySaved = true
 
     /// Creates a configuration.
     public init(
@@ -108,6 +110,7 @@ public final class HeartbeatClient: Sendable {
         var memory: ClusterMemory
         /// Whether a task is persisting `memory`; that task also picks up later changes.
         var isRemembering = false
+        var isMemorySaved: Bool
         var membership: Membership?
         /// The reason why `membership` is `nil`.
         var problem = "not connected to a master yet"
@@ -141,7 +144,8 @@ public final class HeartbeatClient: Sendable {
         self.channels = channels
         self.logger = logger
         retryLogger = logger.countingRepeats()
-        state = Mutex(State(memory: configuration.memory))
+        state = Mutex(
+            State(memory: configuration.memory, isMemorySaved: configuration.isMemorySaved))
     }
 
     /// Replaces the reported state, and sends any changes immediately.
@@ -245,8 +249,8 @@ public final class HeartbeatClient: Sendable {
                 memory.topologyID = topologyID
             }
             if memory.topologyID == topologyID { memory.epoch = max(memory.epoch, epoch) }
-            guard memory != state.memory else { return nil }
-            state.memory = memory
+            guard memory != state.memory || isLeading && !state.isMemorySaved else { return nil }
+            (state.memory, state.isMemorySaved) = (memory, true)
             guard !state.isRemembering else { return nil }
             state.isRemembering = true
             return memory

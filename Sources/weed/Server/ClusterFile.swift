@@ -27,6 +27,11 @@ struct ClusterFile: Sendable {
         var epoch: UInt64?
     }
 
+    /// Whether no directory was added since the file was last written.
+    var isInEveryDirectory: Bool {
+        directories.allSatisfy { PosixDisk().exists("\($0)/\(ClusterFile.name)") }
+    }
+
     /// Reads and merges the files of all directories, skipping those with I/O errors.
     ///
     /// - Throws: If the directories belong to different clusters, or if a file is malformed and no

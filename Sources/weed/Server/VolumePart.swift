@@ -107,6 +107,7 @@ struct VolumePart: Sendable {
         var heartbeat = HeartbeatConfiguration(
             masters: settings.masters.masters, memory: try file.load(),
             remember: file.makeWriter())
+        heartbeat.isMemorySaved = file.isInEveryDirectory
         heartbeat.id = settings.id ?? ""
         if settings.masters.isGiven {
             heartbeat.refuse = { context.fail(.state(file.refusal(of: $0))) }
