@@ -35,7 +35,7 @@ package enum MoveReports {
         package var directory: String
         package var state: Reported<DrainState>
         package var safeToRemove: Bool
-        /// Says that encoded volumes survive fewer losses without the server.
+        /// What the operator should know even if removal is safe.
         package var remark: String?
         package var volumes: Int
         package var volumesLeft: Int

@@ -112,6 +112,13 @@ struct SetRuleCommand: Previewable {
                 to: "let them expire", otherwise: "nothing was changed", isGiven: isConfirmed)
         }
         Terminal.out(output(try send(changes, isDryRun: false)))
+        if planned.contains(where: {
+            ["", "*"].contains($0.rule.name.text) && $0.rule.quotaBytes != nil
+        }) {
+            Terminal.error(
+                "weed: warning: filers keep their logs in the default collection, and hang once it "
+                    + "has reached a quota; if you run one, give '' a rule without a quota")
+        }
     }
 
     private func send(_ changes: [Change], isDryRun: Bool) throws -> [RuleReport] {

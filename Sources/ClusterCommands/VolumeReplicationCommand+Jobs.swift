@@ -94,6 +94,9 @@ extension VolumeAdmin.Replication {
         if case let missing = after.wanted - new.count, missing > 0 {
             text += ", \(Quantity.count(missing, "replica")) to be created"
         }
-        return after.has(.misplaced) ? text + ", replicas to be moved" : text
+        if after.has(.misplaced) { text += ", replicas to be moved" }
+        guard after.ratio != nil else { return text }
+        return text
+            + "; these are thin replicas, and `weed volume encode -survive` spreads the shards"
     }
 }

@@ -136,6 +136,30 @@ class CommandLine(unittest.TestCase):
         self.assertEqual(done.returncode, 1)
         self.assertIn("standard input", done.stdout)
 
+    def test_an_added_directory_knows_its_cluster_and_a_drain_names_the_master_state(self) -> None:
+        master, volume = free_port(), free_port()
+        server = f"weed server -ip=127.0.0.1 -master.port={master} -volume.port={volume}"
+        self.environment["WEED_MASTER"] = f"127.0.0.1:{master}"
+
+        @contextlib.contextmanager
+        def running(directories: str):
+            with subprocess.Popen([*server.split(), f"-dir={directories}"], cwd=self.base, env={"PATH": str(self.base)},
+                                  stderr=subprocess.DEVNULL) as process:
+                try:
+                    yield self.succeed(f"weed status && test -e {directories[-1]}/cluster.json")
+                finally:
+                    process.terminate()
+
+        with running("a"):
+            self.succeed("weed upload photo.jpg")
+            self.assertIn("filers", self.succeed("weed collection set '*' -quota=1GB 2>&1"))
+        with running(f"{self.base}/a,{self.base}/b"):
+            self.assertIn("a/raft", self.succeed(f"weed drain 127.0.0.1:{volume}:{self.base}/a"))
+        self.assertEqual(self.shell(f"env -u WEED_MASTER {server} -dir=b").returncode, 78)
+        (self.base / "a/raft").rename(self.base / "b/raft")
+        with running("b"):
+            self.assertIn("-quota=1GB", self.succeed("weed collection rules"))
+
     def test_only_the_journal_gets_priorities(self) -> None:
         self.succeed("touch log other")
         for flag in "", "-log_json":

@@ -196,7 +196,7 @@ def reads(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     before = contents()
     cluster.stop(cluster.fullest())
     compare(50)
-    cluster.run("volume replication -yes 001", volume)
+    cluster.run("volume replication -yes 001", volume, says="encode -survive")
     cluster.run("volume repair", volume, says="too many in one place")
 
 

@@ -2929,7 +2929,7 @@ components:
           type: string
           enum: [running, stuck, done, away, stopped]
           description: "`away` means that the server or directory is not connected."
-        remark: {type: string, description: Present if encoded volumes survive fewer losses on the remaining servers.}
+        remark: {type: string, description: Present if encoded volumes survive fewer losses afterwards or the directory has the leader's state.}
         safeToRemove:
           type: boolean
           description: >-

@@ -27,7 +27,7 @@ package struct DrainHealth: Sendable {
     package private(set) var isBusy = false
 
     /// What the operator should know even if removal is safe.
-    package private(set) var remarks: [String] = []
+    package var remarks: [String] = []
 
     private let directories: [DirectoryID]
     /// Whether a drained directory is disconnected, so that no heartbeat tells which shards it has.

@@ -228,7 +228,7 @@ extension Advice {
                 : "Remove the directory from `-dir` and restart its server"
             return HealthIssue(
                 .note, "\(place) is empty: safe to remove", seconds: seconds,
-                reasons: report.remarks,
+                reasons: report.remarks + drain.remarks,
                 remedy: "\(next). To cancel the drain: \(stop)")
         case .stuck, .away:
             return HealthIssue(

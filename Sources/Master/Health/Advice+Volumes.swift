@@ -134,8 +134,9 @@ extension Advice {
         }
         if let blocked, let commands = self.remedy(.underReplicated, of: blocked) {
             remedy +=
-                " No server can take a replica of volume \(blocked.set.id). Add one, or go on with the "
-                + "servers that are there: " + commands
+                " No server can take a replica of volume \(blocked.set.id) as "
+                + "\(blocked.set.row.replication) requires. Add one, or choose a replication that fits "
+                + "the other servers. To go on with fewer replicas: " + commands
         }
         return HealthIssue(
             .atRisk, title(.underReplicated, "is", "are", "under-replicated"),

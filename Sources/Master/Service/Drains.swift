@@ -177,6 +177,11 @@ extension MasterCore {
             }
         }
         var reports: [DrainReport?] = zip(drains, progress).map { DrainReport($0, $1, view) }
+        for (index, drain) in drains.enumerated() where holdsOwnState(drain) {
+            reports[index]?.drain.remarks.append(
+                "it still has the master's state: stop the server, and move "
+                    + "\(configuration.directory)/raft to a directory that stays")
+        }
         // A path has one report, so that an empty mount point cannot answer for its disk.
         for (index, away) in drains.enumerated() where away.server == nil {
             let connected = drains.firstIndex {
@@ -187,6 +192,12 @@ extension MasterCore {
             reports[index] = nil
         }
         return reports.compactMap(\.self)
+    }
+
+    /// Returns whether a drained directory is also this master's, which no drain moves.
+    private func holdsOwnState(_ drain: DrainHealth) -> Bool {
+        drain.directory != nil && PeerAddress(drain.url)?.host == PeerAddress(advertised)?.host
+            && drain.path.withoutTrailingSlash == configuration.directory.withoutTrailingSlash
     }
 
     /// Begins to drain the directory `path` of a server, or the whole server if `path` is empty.

@@ -210,6 +210,11 @@ extension Undelete.Failure {
             case .local(.overloaded), .local(.moving), .busy, .notMember: 503
             default: 500
             }
-        self.init(status: status, text: error.description)
+        var text = error.description
+        // The usual remedy for a full disk would destroy the file.
+        if case .local(.readOnly(let id, _)) = error {
+            text += "; do not vacuum volume \(id), which would remove the file for good"
+        }
+        self.init(status: status, text: text)
     }
 }

@@ -8,8 +8,8 @@ struct ServerCommand: Runnable, ServerRunnable {
             weed server -dir=./data -ip=127.0.0.1
 
             Volume servers on other machines can join with `weed volume -dir=./data -master=<this \
-            machine>:9333`. The first SIGTERM or SIGINT stops the server gracefully, a second one \
-            immediately.
+            machine>:9333`; give them and this server the same -whiteList. The first SIGTERM or \
+            SIGINT stops the server gracefully, a second one immediately.
             """, ServerCommand.init)
 
     let process: ProcessFlags
