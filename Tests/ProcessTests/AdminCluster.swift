@@ -34,7 +34,7 @@ final class AdminCluster {
                 "volume", "-dir=\(directory(number ?? servers.count))", "-mserver=\(address)",
                 "-ip=127.0.0.1", "-port=0", "-preStopSeconds=0", "-max=20",
             ] + flags)
-        try server.waitUntil("it joined") { $0.contains("sending heartbeats to master") }
+        try server.waitUntilJoined()
         servers.append(server)
         return server
     }

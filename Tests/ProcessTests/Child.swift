@@ -77,6 +77,13 @@ final class Child {
         return process.terminationStatus
     }
 
+    /// Waits until a volume server has joined and printed its address, which happen in either order.
+    func waitUntilJoined() throws {
+        try waitUntil("it joined") {
+            $0.contains("sending heartbeats to master") && address("volume server") != nil
+        }
+    }
+
     /// Waits for something the process does.
     func waitUntil(
         _ what: String, seconds: Double = 30, _ isTrue: (String) throws -> Bool

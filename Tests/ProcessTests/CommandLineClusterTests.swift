@@ -43,7 +43,7 @@ struct CommandLineClusterTests {
     }
 
     private func joined(_ child: Child) throws {
-        try child.waitUntil("it joined the master") { $0.contains("sending heartbeats to master") }
+        try child.waitUntilJoined()
     }
 
     private func run(_ arguments: [String]) throws -> (code: Int32, output: String, errors: String)
