@@ -133,6 +133,8 @@ def rules_wait(lab):
     lab.shift("volume", JUMP)
     time.sleep(ROUNDS)
     lab.run("collection rules", says="no volume is due")
+    # Reads hide the file while the clock is beyond its TTL.
+    lab.shift("volume", 0)
     check(is_served(), "the file is gone")
 
 
