@@ -1,3 +1,4 @@
+import Bytes
 import Glibc
 import Model
 import Platform
@@ -88,6 +89,35 @@ import Testing
         #expect(store.directoryStatuses[0].problem == nil)
         #expect(try volume.get(stored) == content)
         try volume.put(1000, content)
+    }
+
+    @Test func deletingTinyFilesLeavesRoomToVacuum() throws {
+        let scratch = Scratch()
+        let disk = SmallDisk([(scratch.path, 8 << 20)])
+        var configuration = StoreConfiguration.server([scratch.path], disk: disk)
+        configuration.sync = .none
+        let store = try VolumeStore(configuration, logger: quiet)
+        defer { store.close() }
+        let volumes = try (1...8).map { try store.createPlain($0) }
+        let content = NeedleContent(body: .bytes(ByteBuffer(bytes: [1])))
+        var stored: NeedleKey = 0
+        while store.directoryStatuses[0].problem == nil {
+            let writes = (stored + 1...stored + 50).map {
+                ReconciledChange.write($0, cookie: 1, content: content, stamp: 0)
+            }
+            for volume in volumes { try volume.reconcile(writes) }
+            stored += 50
+        }
+        for volume in volumes {
+            try volume.checkpoint()
+            try volume.reconcile(stride(from: 1, to: stored, by: 2).map(ReconciledChange.delete))
+            try volume.checkpoint()
+        }
+        for volume in volumes {
+            try volume.compact()
+            try volume.commitCompaction()
+        }
+        #expect(store.directoryStatuses[0].problem == nil)
     }
 
     @Test(arguments: [true, false])

@@ -33,7 +33,7 @@ final class SpaceGate: Sendable {
         let enough = max(least, min(least.addingReportingOverflow(least / 10).partialValue, total))
         let setting =
             vacuumBytes.map {
-                " (default: \(floor) plus \(shown($0)) to vacuum the largest volume)"
+                " (default: \(floor) plus \(shown($0)) to delete files and vacuum)"
             }
             ?? "=\(floor)"
         return text.withLock { text in
@@ -116,6 +116,8 @@ struct DirectorySpace: Sendable {
         /// `largest` is the space needed to compact the largest volume. `reserved` is the space
         /// that running compactions have already reserved.
         var vacuum: (largest: UInt64, reserved: UInt64) = (0, 0)
+        /// The space for the deletes that precede a compaction; see ``SpaceNeeds/Deletes``.
+        var deletes: UInt64 = 0
         /// The bytes needed to restore the reserve file.
         var missingReserve: UInt64 = 0
     }
@@ -226,7 +228,9 @@ struct DirectorySpace: Sendable {
             }
             let vacuums = members.compactMap { state.samples[$0]?.vacuum }
             let largest = vacuums.map(\.largest).max() ?? 0
-            let vacuumBytes = largest - min(largest, vacuums.reduce(0) { $0 + $1.reserved })
+            let vacuumBytes =
+                largest - min(largest, vacuums.reduce(0) { $0 + $1.reserved })
+                + members.reduce(0) { $0 + (state.samples[$1]?.deletes ?? 0) }
             var isChanged = false
             for other in members {
                 guard let sample = state.samples[other] else { continue }
@@ -252,7 +256,9 @@ struct DirectorySpace: Sendable {
         var sample = Sample()
         if members.contains(where: { configuration.directories[$0].keepsRoomToVacuum }) {
             let totals = usage.totals()[number]
-            sample.vacuum.largest = totals.largestCompaction
+            (sample.vacuum.largest, sample.deletes) = (
+                totals.largestCompaction, totals.deletes.bytes
+            )
             for volume in table.volumes(totals.compacting, in: number)
             where disk.exists(volume.paths.compaction) {
                 sample.vacuum.reserved += volume.compactedBytes
@@ -337,27 +343,5 @@ struct DirectorySpace: Sendable {
         let status = latest.state.withLock { $0.readings[number].status }
         guard status.problem == nil else { return }
         gates[number].reserve?.allocate(total: status.all, free: status.free)
-    }
-}
-
-extension Volume {
-    /// The approximate overhead of a file in the data file and the index, in bytes.
-    static let recordOverhead: UInt64 = 128
-    /// The index bytes per file, allowing for partly filled pages.
-    private static let indexBytesPerFile: UInt64 = 48
-    /// The additional index bytes per file if the index stores content hashes (fingerprints).
-    private static let fingerprintBytesPerFile: UInt64 = 56
-
-    /// About how many bytes a compaction writes: the live records and their index.
-    var compactedBytes: UInt64 {
-        state.withLock { state in
-            let files = state.counts.files - min(state.counts.deletes, state.counts.files)
-            let perFile =
-                Volume.indexBytesPerFile + (state.tally == nil ? 0 : Volume.fingerprintBytesPerFile)
-            let records =
-                state.generation.data.thin?.localOffset(state.end)
-                ?? state.end - min(state.counts.deletedBytes, state.end)
-            return records + files * perFile
-        }
     }
 }

@@ -18,6 +18,7 @@ final class DirectoryUsage: Sendable {
         var claimed: UInt64 = 0
         /// The space needed to compact the largest volume.
         var largestCompaction: UInt64 = 0
+        var deletes = SpaceNeeds.Deletes()
         var compacting: Set<VolumeID> = []
     }
 
@@ -27,7 +28,7 @@ final class DirectoryUsage: Sendable {
         var isUnusable = false
         var isThin = false
         var claimed: UInt64 = 0
-        var compactedBytes: UInt64 = 0
+        var needs = SpaceNeeds()
         var isCompacting = false
 
         init(_ slot: VolumeStore.Slot, fullSize: UInt64) {
@@ -39,7 +40,7 @@ final class DirectoryUsage: Sendable {
                 if !volume.isReadOnly, !isThin {
                     size = volume.state.withLock { $0.end }
                 }
-                compactedBytes = volume.compactedBytes
+                needs = SpaceNeeds(of: volume)
                 isCompacting = volume.state.withLock { $0.isCompacting }
             case .opening: size = 0
             case .failed, .unmounted: isUnusable = true
@@ -70,11 +71,13 @@ final class DirectoryUsage: Sendable {
             if share.claimed > 0 { totals[number].growing += step }
             if isAdded {
                 totals[number].claimed += share.claimed
-                compactedBytes[number].insert(share.compactedBytes)
+                totals[number].deletes += share.needs.deletes
+                compactedBytes[number].insert(share.needs.compaction)
                 if share.isCompacting { totals[number].compacting.insert(id) }
             } else {
                 totals[number].claimed -= share.claimed
-                compactedBytes[number].remove(share.compactedBytes)
+                totals[number].deletes -= share.needs.deletes
+                compactedBytes[number].remove(share.needs.compaction)
                 totals[number].compacting.remove(id)
             }
             totals[number].largestCompaction = compactedBytes[number].elements.last ?? 0
