@@ -132,16 +132,14 @@ public final class Volume: Sendable {
         /// The last file, if it failed verification at startup; see ``Volume/damagedLastFile``.
         var damagedLast: Recovery.DamagedLast? { didSet { signal?.raise() } }
         /// The files that are known to be damaged; see ``Volume/damagedFiles``.
-        var damagedFiles: [NeedleKey: Recovery.DamagedFile] = [:] { didSet { signal?.raise() } }
-        /// The offsets of ``damagedFiles`` at the last checkpoint.
-        var savedDamage: [NeedleKey: UInt64] = [:]
+        var damage = DamageList() { didSet { signal?.raise() } }
+        /// The ``damage`` at the last checkpoint.
+        var savedDamage = DamageList.Saved()
         /// The running total of the files' fingerprints; `nil` if the volume maintains no digest.
         var tally: DigestTally? { didSet { signal?.raise() } }
 
         /// Whether the index on disk is out of date.
-        var needsCheckpoint: Bool {
-            end > watermark || damagedFiles.mapValues(\.offset) != savedDamage
-        }
+        var needsCheckpoint: Bool { end > watermark || damage.saved != savedDamage }
 
         /// All entries that are not in the index yet: `flushing` merged with `recent`.
         var unindexed: RecentMap {
@@ -189,7 +187,7 @@ public final class Volume: Sendable {
         let signal = ChangeSignal(paths.name.id, in: Int(diskID), to: environment.changes)
         changeSignal = signal
         state.signal = signal
-        mayListDamage = Atomic(!state.damagedFiles.isEmpty)
+        mayListDamage = Atomic(!state.damage.files.isEmpty)
         id = paths.name.id
         collection = paths.name.collection
         self.paths = paths

@@ -155,12 +155,13 @@ import Testing
         #expect(volume.readsAsDamaged(1) && volume.readsAsDamaged(2))
         #expect(volume.damagedKeys == [1, 2])
         try volume.put(2, pattern(20, 100))
-        let replaced = try states.prefix(2).map { state in
-            try volume.replaceDamaged(
+        let copies = states.prefix(2).map { state in
+            let change = ReconciledChange.write(
                 state.key, cookie: 0xc0ffee, content: NeedleContent(seed: state.key),
-                stamp: state.stamp, ifState: state)
+                stamp: state.stamp)
+            return (change: change, ifState: state)
         }
-        #expect(replaced == [true, false])
+        #expect(try volume.replaceDamaged(copies) == 1)
         #expect(volume.damagedFileCount == 0)
         volume.abandonWithoutClosing()
         let report: RecoveryReport

@@ -88,12 +88,12 @@ extension Volume {
             bytes[place] ^= 1
             try bench.scratch.write("1.dat", bytes)
             #expect(
-                try volume.countDamagedFiles() == 1 && volume.damagedKeys == [2], "byte \(place)")
+                try volume.verifyRecords().count == 1 && volume.damagedKeys == [2], "byte \(place)")
             #expect(throws: NeedleError.self, "byte \(place)") { try volume.get(2) }
             var buffer = ByteBuffer()
             #expect(volume.readRanges(2, cookie: 0xc0ffee, into: &buffer, headroom: 0) == nil)
             try bench.scratch.write("1.dat", original)
-            #expect(try volume.countDamagedFiles() == 0 && volume.damagedKeys == [])
+            #expect(try volume.verifyRecords().count == 0 && volume.damagedKeys == [])
         }
     }
 
@@ -130,7 +130,7 @@ extension Volume {
             $0.removeLast($0.count - cut)
         }
         // the cookie of the eighth begins with a zero, and has one byte changed
-        #expect(try volume.countDamagedFiles() == 6)
+        #expect(try volume.verifyRecords().count == 6)
         #expect(volume.damagedKeys == [5, 6, 7, 8, 20, 41])
         try volume.put(42, [42])
         try volume.verifyRecords()
@@ -144,7 +144,7 @@ extension Volume {
         for key in NeedleKey(1)...3 { try volume.put(key, pattern(key, 100)) }
         let (first, last) = (try volume.extent(of: 1), try volume.extent(of: 3))
         try bench.scratch.edit("1.dat") { $0.replaceSubrange(first, with: Array($0[last])) }
-        #expect(try volume.countDamagedFiles() == 1 && volume.damagedKeys == [1])
+        #expect(try volume.verifyRecords().count == 1 && volume.damagedKeys == [1])
     }
 
     @Test func aDamagedTombstoneIsWrittenAgainOnce() throws {
@@ -160,7 +160,7 @@ extension Volume {
         }
         let size = volume.info.size
         for _ in 0..<2 {
-            #expect(try volume.countDamagedFiles() == 0 && volume.info.size == size + 32)
+            #expect(try volume.verifyRecords().count == 0 && volume.info.size == size + 32)
         }
         volume.abandonWithoutClosing()
         bench.removeIndexes()
@@ -177,7 +177,7 @@ extension Volume {
         try volume.put(1, [1])
         let original = try bench.scratch.bytes("1.dat")
         try bench.scratch.edit("1.dat") { $0[place] ^= 2 }
-        #expect(try volume.countDamagedFiles() == 0 && bench.scratch.bytes("1.dat") == original)
+        #expect(try volume.verifyRecords().count == 0 && bench.scratch.bytes("1.dat") == original)
     }
 
     @Test(arguments: [false, true])
@@ -204,7 +204,7 @@ extension Volume {
         defer { volume.close() }
         for key in NeedleKey(1)...3 { try volume.put(key, [UInt8](repeating: 0, count: 20_000)) }
         volume.replaceFile { LayeredFile($0, unreadable: 30_000..<30_001) }
-        #expect(try volume.countDamagedFiles() == 1 && volume.damagedKeys == [2])
+        #expect(try volume.verifyRecords().count == 1 && volume.damagedKeys == [2])
     }
 
     @Test func nothingEntersThePageCache() throws {
@@ -231,9 +231,9 @@ extension Volume {
         for key in NeedleKey(1)...3 { try volume.put(key, pattern(key, 100)) }
         try bench.overwriteRecord(of: 1, in: volume)
         try bench.overwriteRecord(of: 2, in: volume, at: 8)
-        #expect(try volume.countDamagedFiles() == 2)
+        #expect(try volume.verifyRecords().count == 2)
         now.withLock { $0 += 120_000_000_000 }
-        #expect(try volume.countDamagedFiles() == 0 && volume.damagedKeys == [])
+        #expect(try volume.verifyRecords().count == 0 && volume.damagedKeys == [])
     }
 }
 

@@ -77,7 +77,17 @@ final class PeerGroup: ReplicaEnvironment {
         var bytes = Files.read(paths.data) ?? []
         try change(&bytes)
         try Files.write(bytes, to: paths.data)
-        let volume = try Volume.open(paths: paths, environment: engine, diskID: 0, diskType: "").0
+        try open(number)
+    }
+
+    func reopen(_ number: Int) throws {
+        self[number].close()
+        try open(number)
+    }
+
+    private func open(_ number: Int) throws {
+        let (volume, _) = try Volume.open(
+            paths: paths(number), environment: engine, diskID: 0, diskType: "")
         volumes.withLock { $0[number] = volume }
     }
 

@@ -66,9 +66,8 @@ struct CompactionCopier {
     private var writebackStart: UInt64
     /// The number of needles that failed verification but were copied anyway.
     private(set) var damagedNeedles = 0
-    /// The damaged needles with their new offsets, limited to ``Volume/listedDamagedFiles``
-    /// entries.
-    private var damagedFiles: [NeedleKey: Recovery.DamagedFile] = [:]
+    /// The damaged needles with their new offsets.
+    private var damagedFiles = DamageList()
     /// Whether the last record so far is damaged.
     private var endsDamaged = false
     /// The number of files that ``giveUp(_:_:cookie:)`` has recorded as lost.
@@ -201,9 +200,7 @@ struct CompactionCopier {
     {
         var summary = entry.summary ?? .init(fingerprint: KeyState.unknownFingerprint, stamp: 0)
         summary.stamp = max(summary.stamp, Self.expiredTime)
-        if damagedFiles.count < Volume.listedDamagedFiles {
-            damagedFiles[key] = .init(cookie: cookie, offset: end, found: Recovery.DamagedFile.lost)
-        }
+        damagedFiles.add(key, .init(cookie: cookie, offset: end, found: Recovery.DamagedFile.lost))
         let size = Record.encodeLost(
             key: key, cookie: cookie ?? Record.replayedCookie, fingerprint: summary.fingerprint,
             version: target.version, now: summary.stamp, into: &buffer)
@@ -238,15 +235,12 @@ struct CompactionCopier {
     private mutating func noteDamage(
         _ key: NeedleKey, _ entry: IndexEntry, _ found: String
     ) throws(NeedleError) {
-        guard damagedFiles.count < Volume.listedDamagedFiles else { return }
-        damagedFiles[key] = Recovery.DamagedFile(
-            cookie: try source.cookie(key, entry), offset: end, found: found)
+        let cookie = try source.cookie(key, entry)
+        damagedFiles.add(key, Recovery.DamagedFile(cookie: cookie, offset: end, found: found))
     }
 
     /// The damaged files of the copy that were not overwritten or deleted later.
-    func stillDamaged() throws(NeedleError) -> [NeedleKey: Recovery.DamagedFile] {
-        try builder.current(damagedFiles)
-    }
+    func stillDamaged() throws(NeedleError) -> DamageList { try builder.current(damagedFiles) }
 
     /// Adds summaries to the new index if the volume began to keep them during the compaction.
     mutating func catchUpSummaries() throws(NeedleError) {

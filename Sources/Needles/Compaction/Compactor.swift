@@ -314,8 +314,9 @@ struct Compactor: ~Copyable, Sendable {
         var damaged = try progress.copier.stillDamaged()
         if progress.rebase?.isCompaction == true {
             // The base was not read, so its known damage remains.
-            let known = volume.state.withLock { $0.damagedFiles }
-            damaged.merge(known.filter { $1.offset < target.data.baseSize }) { own, _ in own }
+            damaged.add(contentsOf: volume.state.withLock { $0.damage }) { [damaged] key, file in
+                file.offset < target.data.baseSize && damaged[key] == nil
+            }
         }
         try progress.copier.builder.flush(checkpoint, damaged: damaged)
         let tally = progress.copier.builder.digest.map(DigestTally.init(complete:))
@@ -335,8 +336,8 @@ struct Compactor: ~Copyable, Sendable {
             state.counts = final.counts
             state.isDirty = false
             state.isDamaged = false
-            state.damagedFiles = damaged
-            state.savedDamage = damaged.mapValues(\.offset)
+            state.damage = damaged
+            state.savedDamage = damaged.saved
             if let tally { state.tally = tally } else { state.resetTally() }
             state.restrictions[.damage] = nil
             return replaced

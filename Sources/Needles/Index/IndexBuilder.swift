@@ -50,15 +50,13 @@ struct IndexBuilder {
     }
 
     /// Returns the files in `damaged` that have not been overwritten or deleted since.
-    func current(
-        _ damaged: [NeedleKey: Recovery.DamagedFile]
-    ) throws(NeedleError) -> [NeedleKey: Recovery.DamagedFile] {
-        var files: [NeedleKey: Recovery.DamagedFile] = [:]
-        for (key, file) in damaged {
-            guard let entry = try entry(key), entry.offset == file.offset else { continue }
-            if !entry.isDeleted { files[key] = file }
+    func current(_ damaged: DamageList) throws(NeedleError) -> DamageList {
+        var list = damaged
+        for (key, file) in damaged.files {
+            let entry = try entry(key)
+            if entry?.offset != file.offset || entry?.isDeleted == true { list.remove(key) }
         }
-        return files
+        return list
     }
 
     mutating func apply(
@@ -155,12 +153,9 @@ struct IndexBuilder {
 
     /// Commits the pending entries to the index, along with `checkpoint` and the list of `damaged`
     /// files if they are given.
-    mutating func flush(
-        _ checkpoint: Checkpoint?, damaged: [NeedleKey: Recovery.DamagedFile]? = nil
-    ) throws(NeedleError) {
+    mutating func flush(_ checkpoint: Checkpoint?, damaged: DamageList? = nil) throws(NeedleError) {
         let sorted = pending.ascending
-        try index.commit(
-            sorted, checkpoint, volumeDigest: digest, damaged: damaged?.mapValues(\.offset))
+        try index.commit(sorted, checkpoint, volumeDigest: digest, damaged: damaged?.saved)
         flushedMaxKey = counts.maxKey
         pending = checkpoint == nil ? pending.successor : RecentMap()
     }

@@ -190,7 +190,7 @@ extension NeedleIndex {
     }
 
     /// Keys and offsets of the records that were known to be damaged at the last checkpoint.
-    func damagedRecords() throws(NeedleError) -> [NeedleKey: UInt64] {
+    func damagedRecords() throws(NeedleError) -> DamageList.Saved {
         let bytes = try attempt { () throws(LMDBError) in
             try environment.read { transaction throws(LMDBError) in
                 try transaction.value(for: NeedleIndex.damagedKey, in: meta)
@@ -203,20 +203,24 @@ extension NeedleIndex {
         {
             records[key] = offset
         }
-        return records
+        // Release 0.3 does not mark a truncated list, so a full one counts as such.
+        return DamageList.Saved(
+            offsets: records,
+            isTruncated: value.readableBytes > 0 || records.count == Volume.listedDamagedFiles)
     }
 
     func putDamagedRecords(
-        _ records: [NeedleKey: UInt64], _ transaction: borrowing WriteTransaction
+        _ list: DamageList.Saved, _ transaction: borrowing WriteTransaction
     ) throws(LMDBError) {
-        guard !records.isEmpty else {
+        guard list != DamageList.Saved() else {
             try transaction.delete(NeedleIndex.damagedKey, in: meta)
             return
         }
         var value = ByteBuffer()
-        for (key, offset) in records.sorted(by: { $0.key < $1.key }) {
+        for (key, offset) in list.offsets.sorted(by: { $0.key < $1.key }) {
             value.writeMultipleIntegers(key, offset)
         }
+        if list.isTruncated { value.writeInteger(UInt8(1)) }
         try transaction.put(value.readableBytesSpan, for: NeedleIndex.damagedKey, in: meta)
     }
 }

@@ -156,10 +156,10 @@ final class NeedleIndex: Sendable {
     /// descriptors.
     /// - Parameters:
     ///   - volumeDigest: the sum of the live files' fingerprints after the changes, if it is known.
-    ///   - damaged: the offsets of damaged records by key; `nil` keeps the stored list.
+    ///   - damaged: the damage list; `nil` keeps the stored list.
     func commit(
         _ changes: [KeyedEntry], _ checkpoint: Checkpoint?, volumeDigest: Digest? = nil,
-        damaged: [NeedleKey: UInt64]? = nil
+        damaged: DamageList.Saved? = nil
     ) throws(NeedleError) {
         defer {
             noteChanged(changes)

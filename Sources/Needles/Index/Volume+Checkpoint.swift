@@ -53,7 +53,7 @@ extension Volume {
             let flushing = state.unindexed
             state.flushing = flushing
             state.recent = state.recent.successor
-            state.savedDamage = state.damagedFiles.mapValues(\.offset)
+            state.savedDamage = state.damage.saved
             return (state, flushing)
         }
         let generation = snapshot.generation

@@ -41,10 +41,10 @@ extension Volume {
         builder.counts.gapEnd = gapEnd
         var checkpoint = try builder.checkpoint(at: end)
         checkpoint.isDamaged = state.withLock { $0.isDamaged }
-        let damagedFiles = try walk.stillDamaged(builder)
+        let stillDamaged = try walk.stillDamaged(builder)
         // The index must never be durable before the data.
         if environment.sync != .always { try sync(current.data) }
-        try builder.flush(checkpoint, damaged: damagedFiles)
+        try builder.flush(checkpoint, damaged: stillDamaged)
         let generation = Generation(number: number, data: current.data, index: index)
         let watermark = checkpoint.watermark
         let isCurrent = state.withLock { state in
@@ -55,9 +55,9 @@ extension Volume {
             state.counts.damagedBytes = lost
             (state.counts.wasRebuiltOverGap, state.counts.gapEnd) = (isIncomplete, gapEnd)
             state.resetTally()
-            state.savedDamage = damagedFiles.mapValues(\.offset)
-            for (key, file) in damagedFiles where state.recent[key] == nil {
-                state.damagedFiles[key] = file
+            state.savedDamage = stillDamaged.saved
+            state.damage.add(contentsOf: stillDamaged) { [recent = state.recent] key, _ in
+                recent[key] == nil
             }
             return true
         }

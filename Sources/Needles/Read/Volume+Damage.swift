@@ -11,7 +11,7 @@ extension Volume {
     /// deleted or read intact. If the damage destroyed the cookie, the file id has cookie 0.
     package var damagedFiles: [FileID: String] {
         var files: [FileID: String] = [:]
-        for (key, file) in state.withLock({ $0.damagedFiles }) {
+        for (key, file) in state.withLock({ $0.damage.files }) {
             files[FileID(volume: id, key: key, cookie: file.cookie ?? 0)] =
                 "at offset \(file.offset) expected a needle, found \(file.found)"
                 + (file.cookie == nil ? "; its cookie is not known" : "")
@@ -20,17 +20,23 @@ extension Volume {
     }
 
     /// The keys of ``damagedFiles``, ascending; at most ``listedDamagedFiles``.
-    package var damagedKeys: [NeedleKey] { state.withLock { Array($0.damagedFiles.keys) }.sorted() }
+    package var damagedKeys: [NeedleKey] { state.withLock { Array($0.damage.files.keys) }.sorted() }
 
-    package var damagedFileCount: Int { state.withLock { $0.damagedFiles.count } }
+    /// The number of ``damagedFiles``, but at least one while the volume ``hasUnlistedDamage``.
+    package var damagedFileCount: Int {
+        state.withLock { max($0.damage.files.count, $0.damage.isTruncated ? 1 : 0) }
+    }
 
-    /// Adds a file to the damage list, unless the list is full or the file's record has been
-    /// replaced meanwhile.
+    /// Whether the damage list has left out files, which only a whole pass finds again.
+    package var hasUnlistedDamage: Bool { state.withLock { $0.damage.isTruncated } }
+
+    /// Adds a file to the damage list, unless the file's record has been replaced meanwhile.
     func noteDamage(_ key: NeedleKey, _ file: Recovery.DamagedFile, in data: DataFile) {
         while true {
             let (watermark, isListable) = state.withLock { state in
-                let hasRoom = state.damagedFiles.count < Volume.listedDamagedFiles
-                return (state.watermark, hasRoom && state.damagedFiles[key] == nil)
+                let hasRoom = state.damage.hasRoom(for: key)
+                if !hasRoom { state.damage.markTruncated() }
+                return (state.watermark, hasRoom && state.damage[key] == nil)
             }
             guard isListable, let (generation, entry) = try? locate(key),
                 generation.data === data, entry.offset == file.offset, !entry.isDeleted
@@ -43,7 +49,7 @@ extension Volume {
                     return false
                 }
                 let newest = state.recent[key] ?? state.flushing?[key] ?? entry
-                if newest.isSameRecord(as: entry) { state.damagedFiles[key] = file }
+                if newest.isSameRecord(as: entry) { state.damage.add(key, file) }
                 return true
             }
             guard isSettled else { continue }
@@ -58,11 +64,10 @@ extension Volume {
     /// be intact only in the cache stays on the list.
     func noteIntact(_ key: NeedleKey, at offset: UInt64, isFromDisk: Bool = false) {
         let wasListed = state.withLock { state in
-            guard let file = state.damagedFiles[key], file.offset == offset,
+            guard let file = state.damage[key], file.offset == offset,
                 isFromDisk || !file.isIntactInCache
             else { return false }
-            state.damagedFiles[key] = nil
-            return true
+            return state.damage.remove(key)
         }
         if wasListed { environment.onChange() }
     }
@@ -92,7 +97,7 @@ extension Volume {
     /// Some change of the cookie explains every wrong seal, so the record alone proves nothing.
     func provenCookieDamage(_ needle: StoredNeedle, _ entry: IndexEntry) -> Recovery.DamagedFile? {
         guard let sealed = needle.sealedCookie,
-            let file = state.withLock({ $0.damagedFiles[needle.id] })
+            let file = state.withLock({ $0.damage[needle.id] })
         else { return nil }
         return file.offset == entry.offset && file.cookie == sealed ? file : nil
     }
@@ -198,14 +203,13 @@ extension Volume.State {
         after changes: CommitBatch.Changes, lost: [NeedleKey: Recovery.DamagedFile]
     ) -> Bool {
         if let key = damagedLast?.file.key, changes[key] != nil { damagedLast = nil }
-        guard !damagedFiles.isEmpty || !lost.isEmpty else { return false }
+        guard !damage.files.isEmpty || !lost.isEmpty else { return false }
         var isChanged = !lost.isEmpty
         changes.forEach { key, needle in
-            if damagedFiles.removeValue(forKey: key) != nil { isChanged = true }
-            guard let file = lost[key], file.offset == needle.entry.offset, !needle.entry.isDeleted,
-                damagedFiles.count < Volume.listedDamagedFiles
+            if damage.remove(key) { isChanged = true }
+            guard let file = lost[key], file.offset == needle.entry.offset, !needle.entry.isDeleted
             else { return }
-            damagedFiles[key] = file
+            damage.add(key, file)
         }
         return isChanged
     }
@@ -214,19 +218,20 @@ extension Volume.State {
     ///
     /// Errors are ignored, because a later read or scrub finds the damage again.
     mutating func restoreDamage(_ builder: IndexBuilder) {
-        savedDamage = (try? builder.index.damagedRecords()) ?? [:]
-        for (key, offset) in savedDamage.sorted(by: { $0.key < $1.key }) {
-            guard damagedFiles.count < Volume.listedDamagedFiles,
-                let entry = try? builder.entry(key), entry.offset == offset, !entry.isDeleted
+        savedDamage = (try? builder.index.damagedRecords()) ?? DamageList.Saved()
+        if savedDamage.isTruncated { damage.markTruncated() }
+        for (key, offset) in savedDamage.offsets.sorted(by: { $0.key < $1.key }) {
+            guard let entry = try? builder.entry(key), entry.offset == offset, !entry.isDeleted
             else { continue }
             let isCheap = entry.size <= Self.reverifiedBytes && !builder.data.isInBase(entry)
             switch isCheap ? try? builder.data.verify(key, entry) : nil {
             case .intact?: break
-            case .damaged(let file)?: damagedFiles[key] = file
+            case .damaged(let file)?: damage.add(key, file)
             case nil:
-                damagedFiles[key] = Recovery.DamagedFile(
+                let file = Recovery.DamagedFile(
                     cookie: try? builder.data.cookie(key, entry), offset: offset,
                     found: "damage before the volume was opened")
+                damage.add(key, file)
             }
         }
     }

@@ -31,7 +31,7 @@ extension Recovery {
         /// The unreadable ranges that cannot be attributed to a file.
         var gaps: [Range<UInt64>] = []
         /// Files whose newest record may be damaged.
-        var damagedFiles: [NeedleKey: DamagedFile] = [:]
+        var damagedFiles = DamageList()
         /// The offset of the last delete, or 0 if there is none.
         var lastDelete: UInt64 = 0
 
@@ -54,9 +54,7 @@ extension Recovery {
             gaps.reduce(0) { $0 + ($1.upperBound > offset ? UInt64($1.count) : 0) }
         }
 
-        mutating func note(_ key: NeedleKey, _ file: DamagedFile) {
-            if damagedFiles.count < Volume.listedDamagedFiles { damagedFiles[key] = file }
-        }
+        mutating func note(_ key: NeedleKey, _ file: DamagedFile) { damagedFiles.add(key, file) }
 
         /// Records a file that is in an index but missing from the data file.
         mutating func noteLost(_ key: NeedleKey, at offset: UInt64) {
@@ -64,7 +62,7 @@ extension Recovery {
         }
 
         /// The damaged files that were not overwritten or deleted later.
-        func stillDamaged(_ builder: IndexBuilder) throws(NeedleError) -> [NeedleKey: DamagedFile] {
+        func stillDamaged(_ builder: IndexBuilder) throws(NeedleError) -> DamageList {
             try builder.current(damagedFiles)
         }
     }

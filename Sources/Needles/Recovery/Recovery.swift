@@ -193,7 +193,7 @@ struct Recovery {
         state.recent = builder.pending
         state.lastRecord = builder.lastRecord
         state.tally = builder.digest.map(DigestTally.init(complete:))
-        state.damagedFiles = try walk.stillDamaged(builder)
+        state.damage = try walk.stillDamaged(builder)
         state.restoreDamage(builder)
         // If the data file has not grown since a complete checkpoint, any `.idx` is weed's own
         // export, and does not count as another program's (foreign) file.
@@ -313,13 +313,13 @@ struct Recovery {
             generation: generation, end: walk.end, watermark: walk.end, counts: builder.counts,
             replication: data.superBlock.replication, nextGeneration: number + 1)
         state.lastRecord = builder.lastRecord
-        state.damagedFiles = try walk.stillDamaged(builder)
-        state.savedDamage = state.damagedFiles.mapValues(\.offset)
+        state.damage = try walk.stillDamaged(builder)
+        state.savedDamage = state.damage.saved
         // An empty replicated volume maintains its ``Digest``, for comparing replicas, from the
         // start.
         if builder.counts.files == 0, state.replication != .single { builder.digest = Digest() }
         state.tally = builder.digest.map(DigestTally.init(complete:))
-        try builder.flush(checkpoint, damaged: state.damagedFiles)
+        try builder.flush(checkpoint, damaged: state.damage)
         if let outdated { paths.removeIndex(outdated.number) }
         // Without an index, a damaged last record cannot be distinguished from a torn write.
         if isWholeFile { state.damagedLast = try damagedLast(data, walk, length) }

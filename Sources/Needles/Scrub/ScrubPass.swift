@@ -38,8 +38,9 @@ struct ScrubPass {
     /// The number of live files verified, or `nil` in a resumed pass.
     private var verifiedFiles: Int?
     private(set) var progress: Progress
-    /// The number of damaged files found, even if the volume's damage list is full.
-    private(set) var damagedFiles = 0
+    /// The ``DamageList/omissions`` at the start, which a resumed pass cannot make up for.
+    private var omissions: UInt64 = 0
+    private(set) var findings = DamageFindings()
 
     /// Starts a pass, or resumes at `saved` if that matches the data file.
     ///
@@ -60,6 +61,7 @@ struct ScrubPass {
         } else {
             progress = Progress(revision: revision, position: first, began: volume.wallSeconds)
             verifiedFiles = 0
+            omissions = volume.state.withLock { $0.damage.omissions }
         }
         cursor = RecordCursor(verifier.view, from: progress.position, to: end, of: volume)
     }
@@ -83,12 +85,23 @@ struct ScrubPass {
             if isOutdated { return false }
             throw error
         }
-        guard !isOutdated else { return false }
+        guard settleOmissions() else { return false }
         volume.scrubState.withLock { [began = progress.began] in
             ($0.completed, $0.progress) = (max(began, $0.completed ?? 0), nil)
         }
         volume.changeSignal.raise()
         return true
+    }
+
+    /// Tells the damage list that the pass is complete; returns `false` if the pass is outdated.
+    private func settleOmissions() -> Bool {
+        let wasTruncated: Bool? = volume.state.withLock { state in
+            guard state.generation.data === verifier.data else { return nil }
+            defer { state.damage.settle(omissions: omissions) }
+            return state.damage.isTruncated
+        }
+        if wasTruncated == true { volume.environment.onChange() }
+        return wasTruncated != nil
     }
 
     private mutating func scan(_ bytes: UInt64) throws(NeedleError) {
@@ -144,9 +157,7 @@ struct ScrubPass {
         guard entry.size == header.size else { return false }
         guard !entry.isDeleted else { return true }
         verifiedFiles? += 1
-        if try !verifier.verify(record, entry, from: cursor) {
-            damagedFiles += 1
-        }
+        if try !verifier.verify(record, entry, from: cursor) { findings.add(header.id) }
         return true
     }
 
@@ -159,7 +170,7 @@ struct ScrubPass {
             }
             for (key, entry) in affected.sorted(by: { $0.entry.offset < $1.entry.offset }) {
                 pass.verifiedFiles? += 1
-                if try !pass.verifier.verify(key, entry) { pass.damagedFiles += 1 }
+                if try !pass.verifier.verify(key, entry) { pass.findings.add(key) }
             }
         }
         suspects = []
@@ -188,7 +199,7 @@ struct ScrubPass {
         try verifier.repairTable()
         volume.repairSections(isOver: verifier.isOver)
         guard let verifiedFiles, verifiedFiles < files else { return }
-        (suspects, damagedFiles) = ([verifier.data.baseSize..<end], 0)
+        (suspects, findings) = ([verifier.data.baseSize..<end], DamageFindings())
         try verifySuspects()
     }
 
@@ -198,7 +209,7 @@ struct ScrubPass {
         let summarized = try volume.summarizedEntry(key).flatMap {
             $0.isSameRecord(as: entry) ? $0 : nil
         }
-        if try !verifier.verify(key, summarized ?? entry) { damagedFiles += 1 }
+        if try !verifier.verify(key, summarized ?? entry) { findings.add(key) }
     }
 
     /// Passes the current index entries to `body` in pages.

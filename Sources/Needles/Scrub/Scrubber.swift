@@ -95,12 +95,12 @@ package final class Scrubber: Sendable {
 
     private func advance(_ state: inout State) {
         guard var pass = state.pass.take() else { return }
-        let (volume, known, start) = (pass.volume, pass.damagedFiles, pass.progress.position)
+        let (volume, known, start) = (pass.volume, pass.findings.count, pass.progress.position)
         do throws(NeedleError) {
             let isDone = try pass.advance(bytes: Scrubber.stepBytes)
             counted.add(pass.progress.position - start, ordering: .relaxed)
-            if pass.damagedFiles > known {
-                let found = Quantity.count(pass.damagedFiles - known, "damaged file")
+            if pass.findings.count > known {
+                let found = Quantity.count(pass.findings.count - known, "damaged file")
                 volume.environment.logger.error("volume \(volume.id): scrub found \(found)")
             }
             guard !isDone else { return }

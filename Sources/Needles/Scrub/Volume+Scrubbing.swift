@@ -41,12 +41,8 @@ extension Volume {
     ///
     /// Blocks, and obeys both the maintenance and the compaction rate limit. Files written during
     /// the call are skipped.
-    package func verifyRecords() throws(NeedleError) { _ = try countDamagedFiles() }
-
-    /// Like ``verifyRecords()``, but returns the number of damaged files.
-    ///
-    /// The number can exceed the count of ``damagedKeys``, because that list has a size limit.
-    func countDamagedFiles() throws(NeedleError) -> Int {
+    @discardableResult
+    package func verifyRecords() throws(NeedleError) -> DamageFindings {
         let meter = meters.verification
         defer { meter.reset() }
         while true {
@@ -55,7 +51,7 @@ extension Volume {
             meter.begin(total: pass.bytesLeft)
             repeat {
                 let before = pass.bytesLeft
-                if try pass.advance(bytes: Self.meteredBytes) { return pass.damagedFiles }
+                if try pass.advance(bytes: Self.meteredBytes) { return pass.findings }
                 meter.advance(by: before - pass.bytesLeft)
             } while !pass.isOutdated
         }
@@ -68,9 +64,9 @@ extension Volume {
     ///
     /// Blocks. Reads and writes continue, and files written during the call are skipped.
     public func scrub(isReading: Bool) throws(NeedleError) -> ScrubResult {
-        let damagedCount = isReading ? try countDamagedFiles() : 0
+        let damagedCount = isReading ? try verifyRecords().count : 0
         let (generation, recent, end, damaged, isClosed) = state.withLock {
-            ($0.generation, $0.unindexed, $0.end, $0.damagedFiles, $0.isClosed)
+            ($0.generation, $0.unindexed, $0.end, $0.damage, $0.isClosed)
         }
         if isClosed { throw .closed(id) }
         var reader = HeaderReader(data: generation.data, length: end)
@@ -112,7 +108,7 @@ extension Volume {
                     + "the next read of that file rebuilds the index")
         }
         for (key, entry) in recent.entries { try check(key, entry) }
-        if damaged.count >= Volume.listedDamagedFiles {
+        if damaged.isTruncated {
             result.problemCount = max(result.problemCount, damagedCount)
         }
         if let last = damagedLastFile {

@@ -95,7 +95,7 @@ extension Volume.State {
         else { return }
         var bytes: UInt64 = 0
         try? table.forEach { row in
-            if row.isDamaged, damagedFiles[row.key] == nil { bytes += row.recordLength }
+            if row.isDamaged, damage[row.key] == nil { bytes += row.recordLength }
         }
         counts.deletedBytes = max(counts.deletedBytes, bytes)
     }

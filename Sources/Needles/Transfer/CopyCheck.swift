@@ -282,7 +282,10 @@ struct CopyCheck {
             let file = Recovery.DamagedFile(
                 cookie: try generation.data.cookie(key, entry), offset: entry.offset,
                 found: "damage copied from the source")
-            volume.state.withLock { $0.damagedFiles[key] = file }
+            volume.state.withLock { $0.damage.add(key, file) }
+        }
+        if damaged.count > Volume.listedDamagedFiles {
+            volume.state.withLock { $0.damage.markTruncated() }
         }
     }
 

@@ -70,7 +70,7 @@ extension CommitBatch {
             entry.size <= CommitBatch.comparedBytes,
             let old = try? data.read(write.key, entry, inMemory: true),
             old.checksum == write.checksum, old.cookie == write.cookie,
-            volume.state.withLock({ $0.damagedFiles[write.key] == nil }),
+            volume.state.withLock({ $0.damage[write.key] == nil }),
             case .bytes(let stored) = old.body, stored == bytes, old.ttl.isNone,
             old.isCompressed == write.content.isCompressed,
             old.isChunkManifest == write.content.isChunkManifest,

@@ -55,25 +55,26 @@ extension Volume {
         if needsCheckpoint { try checkpoint() }
     }
 
-    /// Replaces a damaged record with an intact copy, if the key's state is still `expected`.
+    /// Replaces damaged records with intact copies, each if its key is still in the expected state.
     ///
-    /// Blocks, and bypasses the same checks as ``reconcile(_:)``.
+    /// Blocks, and bypasses the same checks as ``reconcile(_:)``. The copies form one batch.
     ///
-    /// - Returns: Whether the record was replaced.
-    package func replaceDamaged(
-        _ key: NeedleKey, cookie: UInt32, content: NeedleContent, stamp: UInt64,
-        ifState expected: KeyState
-    ) throws(NeedleError) -> Bool {
-        let change = ReconciledChange.write(key, cookie: cookie, content: content, stamp: stamp)
-            .withChecksum
-        let isReplaced = try exclusively { () throws(NeedleError) in
-            guard try self.keyState(key) == expected else { return false }
-            _ = try self.commitReconciled([change])
-            return true
+    /// - Returns: The number of replaced records.
+    package func replaceDamaged(_ copies: [(change: ReconciledChange, ifState: KeyState)])
+        throws(NeedleError) -> Int
+    {
+        let copies = copies.map { (change: $0.change.withChecksum, ifState: $0.ifState) }
+        let count = try exclusively { () throws(NeedleError) in
+            var changes: [ReconciledChange] = []
+            for copy in copies where try self.keyState(copy.change.key) == copy.ifState {
+                changes.append(copy.change)
+            }
+            if !changes.isEmpty { _ = try self.commitReconciled(changes[...]) }
+            return changes.count
         }
-        // Without a checkpoint, recovery would scan the damaged record again.
-        if isReplaced { try checkpoint() }
-        return isReplaced
+        // Without a checkpoint, recovery would scan the damaged records again.
+        if count > 0 { try checkpoint() }
+        return count
     }
 
     /// Commits and syncs one batch of changes, on the commit thread.

@@ -32,20 +32,31 @@ extension Reconciler {
     func heal(
         from peers: [ReplicaPeer], readsAll: Bool
     ) async throws(StepError) -> (files: UInt64, unresolved: UInt64) {
+        let volume = access.volume
         var (files, readsAll) = (UInt64(0), readsAll)
         while true {
-            if readsAll { try await access.run(isLong: true) { try $0.verifyRecords() } }
-            guard !peers.isEmpty, access.volume.damagedFileCount > 0 else { return (files, 0) }
-            try await access.prepareFingerprints()
-            let keys = access.volume.damagedKeys
-            let (repaired, unconfirmedKeys) = try await heal(keys, from: peers)
-            files += repaired
-            guard keys.count >= Volume.listedDamagedFiles, repaired > 0 else {
-                return (
-                    files, UInt64(unconfirmedKeys.intersection(access.volume.damagedKeys).count)
-                )
+            let found =
+                readsAll ? try await access.run(isLong: true) { try $0.verifyRecords() } : nil
+            let keys = peers.isEmpty ? [] : Set(volume.damagedKeys + (found?.keys ?? [])).sorted()
+            if !keys.isEmpty { try await access.prepareFingerprints() }
+            var (repaired, unconfirmedKeys) = (UInt64(0), Set<NeedleKey>())
+            for start in stride(from: 0, to: keys.count, by: PeerRead.keyLimit) {
+                let batch = try await heal(
+                    Array(keys[start...].prefix(PeerRead.keyLimit)), from: peers)
+                repaired += batch.repaired
+                unconfirmedKeys.formUnion(batch.unconfirmedKeys)
             }
-            // The list of damaged keys was at its limit, so scan for more.
+            files += repaired
+            guard volume.hasUnlistedDamage else {
+                return (files, UInt64(unconfirmedKeys.intersection(volume.damagedKeys).count))
+            }
+            // A scan finds the files that the damage list has left out. It is not repeated for a
+            // list that is full of files that no peer has, or it would run for ever.
+            let hasRoom = !readsAll && volume.damagedFileCount < Volume.listedDamagedFiles
+            guard repaired > 0 || hasRoom else {
+                let untried = peers.isEmpty ? 0 : found.map { $0.count - $0.keys.count } ?? 0
+                return (files, UInt64(unconfirmedKeys.count + untried))
+            }
             readsAll = true
         }
     }
@@ -59,14 +70,13 @@ extension Reconciler {
         }
         let result = try await fetch(versions, from: peers) { records throws(StepError) in
             try await write {
-                for record in records {
-                    guard let state = states[record.key],
-                        try volume.replaceDamaged(
-                            record.key, cookie: record.cookie, content: record.content,
-                            stamp: record.stamp, ifState: state)
-                    else { continue }
-                    repaired.value.add(1, ordering: .relaxed)
+                let copies = records.compactMap { record in
+                    let change = ReconciledChange.write(
+                        record.key, cookie: record.cookie, content: record.content,
+                        stamp: record.stamp)
+                    return states[record.key].map { (change: change, ifState: $0) }
                 }
+                repaired.value.add(UInt64(try volume.replaceDamaged(copies)), ordering: .relaxed)
             }
         }
         return (repaired.value.load(ordering: .relaxed), result.unconfirmedKeys)
