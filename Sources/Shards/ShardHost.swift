@@ -85,6 +85,7 @@ package final class ShardHost: Sendable {
                 (reply.shards, reply.encoding) = ([copy.status], copy.header?.encoding)
             case .remove(let id, let token): try store.remove(id, token: token)
             case .extract(let extraction): reply.lostFiles = try extract(extraction, progress)
+            case .locate(let id): _ = try locator.retainedLocations(of: id)?.refresh(environment)
             case .freeze(let volume, _):
                 throw StepError(.notFound, "volume \(volume.id) has no SeaweedFS shards here")
             }

@@ -79,6 +79,12 @@ final class ShardLocator: Sendable {
         }
     }
 
+    /// Returns the locations of a shard's encoding, if a replica uses them.
+    func retainedLocations(of shard: ShardID) -> KnownLocations? {
+        let first = ShardID(volume: shard.volume, encoding: shard.encoding, number: 0)
+        return state.withLock { $0.entries[first]?.locations }
+    }
+
     /// Visits the next encodings, and asks the leader about those that are due.
     func refresh(_ environment: any ShardEnvironment, unless isStopped: () -> Bool) {
         let count = state.withLock { state in

@@ -45,7 +45,8 @@ final class Machine: @unchecked Sendable {
     unowned let world: World
     let number: Int
     let address: PeerAddress
-    let location: Location
+    /// A change takes effect at the next start.
+    var location: Location
     /// The `-hostId` of its servers.
     var hostID = ""
     /// The size of each directory, if they are small enough to matter.

@@ -105,6 +105,19 @@ import Testing
         }
     }
 
+    @Test(arguments: [(200, false), (4000, true)] as [(UInt64, Bool)])
+    func aCopyNeedsRoomForItsIndex(spare: UInt64, fits: Bool) {
+        World.play(racks: [2], seeds: 1...1) { world in
+            let id = try world.makeVolume(0, on: [0])
+            try world.run(for: 6 * second)
+            world.machines[1].sizes = [0]
+            world.machines[1].leave((world.health(of: id)?.set.replicaSize ?? 0) + spare, in: 0)
+            try world.run(for: 6 * second)
+            let job = try? world.perform(.move(from: nil, to: world.key(1)), for: id)
+            try world.expect((job != nil) == fits, "a refusal of what does not fit")
+        }
+    }
+
     @Test func balancingEvensOutTheDisksOfOneServer() {
         World.play(racks: [1], directories: 2, seeds: 1...1) { world in
             let machine = world.machines[0]

@@ -197,7 +197,7 @@ extension ShardOperation {
         case .write(let write): write.volume.id
         case .extract(let extraction): extraction.volume.id
         case .freeze(let name, _): name.id
-        case .verify(let id), .remove(let id, _): id.volume
+        case .verify(let id), .remove(let id, _), .locate(let id): id.volume
         }
     }
 
@@ -210,6 +210,7 @@ extension ShardOperation {
         case .freeze(_, let label): "seal volume \(volume) as \(label.short)"
         case .verify(let id): "verify \(id)"
         case .remove(let id, _): "remove \(id)"
+        case .locate(let id): "locate the shards of volume \(volume) (\(id.encoding.short))"
         }
     }
 }

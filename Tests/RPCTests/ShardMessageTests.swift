@@ -27,6 +27,7 @@ import WireMessages
         }
         operations += [
             .verify(shard(3).id), .remove(shard(3).id, token: 8), .freeze(name, as: 6),
+            .locate(shard(0).id),
             .extract(
                 ShardExtraction(
                     volume: name, diskType: "ssd", encoding: encoding, sources: places,

@@ -21,7 +21,8 @@ struct EncodingPlanner<Map: ClusterMap> {
             throw Obstacle(
                 .refused,
                 "its replication \(plain) survives the loss of a \(FailureDomain(plain).noun), and its "
-                    + "shards must too: leave out -survive, or first lower the replication of the plain volume"
+                    + "shards must too: leave out -survive, or first lower the replication"
+                    + (set.isEncoded ? ", after weed volume decode \(set.id)" : "")
             )
         }
         guard let base = set.base, wanted == nil || wanted == base.encoding.ratio else {

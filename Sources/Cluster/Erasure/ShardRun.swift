@@ -95,8 +95,20 @@ struct ShardRun: Sendable {
             }.map(\.location)
             return targets.allSatisfy { written.contains($0.location) } ? true : nil
         }
-        guard isShown == nil else { return }
-        throw StepError(.failed, "the new shards of volume \(id) were not reported")
+        guard isShown != nil else {
+            throw StepError(.failed, "the new shards of volume \(id) were not reported")
+        }
+        try await announceShards(of: encoding)
+    }
+
+    /// Has the members look up the shards now, while there is a leader that can tell them.
+    ///
+    /// A member that fails, or runs release 0.3, finds them within minutes by itself.
+    private func announceShards(of encoding: EncodingID) async throws(StepError) {
+        let shard = ShardID(volume: id, encoding: encoding, number: 0)
+        _ = await (try job.currentReplicas()).responsive.inParallel { member throws(StepError) in
+            try await perform(.locate(shard), on: member.server)
+        }
     }
 
     // MARK: Verifying

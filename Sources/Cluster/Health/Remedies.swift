@@ -80,7 +80,7 @@ package struct Remedies<Map: ClusterMap> {
     /// Returns the commands for a volume that needs a new replica when no server can take one.
     ///
     /// If an unlisted replica occupies a server, the commands merge or remove that replica.
-    /// Otherwise they lower the replication setting to what the current members satisfy.
+    /// Otherwise they change the replication setting to one that the servers can satisfy.
     private func makeRoom(in volume: VolumeHealth) -> [JobRequest] {
         let set = volume.set
         for issue in volume.issues where [.uniqueFiles, .stale].contains(issue.kind) {
@@ -90,8 +90,7 @@ package struct Remedies<Map: ClusterMap> {
             return commands(for: issue, of: volume)
         }
         guard !volume.has(.uncompared) else { return [] }
-        let provided = ReplicaPlacement(providedBy: set.members.map(\.server.location))
-        return resize(set, to: provided)
+        return resize(set, to: planner.targets.attainableSetting(for: set))
     }
 
     private func resize(_ set: ReplicaSet, to replication: ReplicaPlacement) -> [JobRequest] {

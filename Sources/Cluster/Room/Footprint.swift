@@ -24,10 +24,12 @@ struct Footprint {
         UInt64(copies) * (bytes + files * Self.fingerprintedEntryBytes)
     }
 
+    /// The space of one thin replica without a tail.
+    var thin: UInt64 { files * (Self.tableRowBytes + Self.fingerprintedEntryBytes) }
+
     /// Returns the space of the shards and of `copies` thin replicas.
     func encoded(_ ratio: ShardRatio, copies: Int) -> UInt64 {
         let shards = bytes * UInt64(ratio.total) / UInt64(ratio.data)
-        let thin = files * (Self.tableRowBytes + Self.fingerprintedEntryBytes)
         // Each page of a shard has a checksum.
         return shards + shards / 1000 + UInt64(copies) * thin
     }
@@ -58,6 +60,11 @@ extension ObservedReplica {
 }
 
 extension ReplicaSet {
+    /// Returns the room that a copy of the largest member, or of the largest thin one, needs.
+    func copySize(isThin: Bool = false) -> UInt64 {
+        members.filter { !isThin || $0.base != nil }.map(\.movedSize).max() ?? Footprint(self).thin
+    }
+
     /// The space that the members, their indexes and the shards take.
     var diskSize: UInt64 {
         let sizes = members.map { $0.localSize &+ ($0.indexSize ?? 0) } + shards.map(\.status.size)

@@ -162,7 +162,7 @@ final class Planner<Map: ClusterMap> {
         steps.append(.reconfigure(MemberChange(add: key, drop: drop)))
         var job = Job(.repair, set, steps, load: .transfer)
         (job.source, job.target, job.servers) = (source.server, target, [source.server.key, key])
-        job.claims = [RoomClaim(job.bytes, on: key, for: set)]
+        job.claims = [RoomClaim(set.copySize(), on: key, for: set)]
         if let relocation {
             job.remark =
                 "too few servers are eligible beside its replicas, so the volume moves to rack "
@@ -266,12 +266,7 @@ final class Planner<Map: ClusterMap> {
             member.status?.damagedFiles == 0 && !member.info.isReadOnly
             && scheduler.notes[set.id]?.failedTargets.last != member.server.key
         if let local, isSound { return local }
-        // If the other servers cannot satisfy the setting of thin replicas, it is changed first.
-        if set.isActive, !set.shards.contains(where: map.isDrained),
-            let setting = ThinReplicaPlanner(planner: self, set: set).substitute(atLeast: 2)
-        {
-            var job = try resize(set, to: setting)
-            job.kind = .drain
+        if !set.shards.contains(where: map.isDrained), let job = try substitution(.drain, in: set) {
             return job
         }
         do {
@@ -280,6 +275,16 @@ final class Planner<Map: ClusterMap> {
             guard let local else { throw error }
             return local
         }
+    }
+
+    /// Plans to change the setting of thin replicas, if the servers can no longer satisfy it.
+    private func substitution(_ kind: Job.Kind, in set: ReplicaSet) throws(Obstacle) -> Job? {
+        guard set.isActive,
+            let setting = ThinReplicaPlanner(planner: self, set: set).substitute(atLeast: 2)
+        else { return nil }
+        var job = try resize(set, to: setting)
+        job.kind = kind
+        return job
     }
 
     private func drainToOtherServer(_ member: ObservedReplica, of set: ReplicaSet) throws(Obstacle)
@@ -305,6 +310,7 @@ final class Planner<Map: ClusterMap> {
     /// Plans to move a misplaced member to a location that the replication setting requires.
     func correctPlacement(of set: ReplicaSet) throws(Obstacle) -> Job {
         try checkMovable(set)
+        if let job = try substitution(.placement, in: set) { return job }
         let (replication, places) = (set.row.replication, set.members.map(\.server.location))
         let relocation = relocation(of: set, members: set.members)
         let fit = { relocation?.fit($0) ?? replication.fit($0) }
@@ -341,7 +347,7 @@ final class Planner<Map: ClusterMap> {
             ]
         var job = Job(kind, set, steps, load: .transfer)
         (job.source, job.target, job.servers) = (member.server, target, [member.server.key, key])
-        job.claims = [RoomClaim(job.bytes, on: key, for: set)]
+        job.claims = [RoomClaim(set.copySize(), on: key, for: set)]
         return job
     }
 

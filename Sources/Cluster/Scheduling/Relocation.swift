@@ -13,15 +13,16 @@ struct Relocation {
     /// Chooses a rack, or returns `nil` if the volume need not move or no rack would work.
     ///
     /// `pool` has the locations of the servers that can receive a replica. The rack must be in a
-    /// data center that already has a member. If no rack there works and all members are being
-    /// drained (`isDrained`), any data center is allowed.
+    /// data center that already has a member. If no rack there works, any data center is allowed if
+    /// all members are being drained (`isDrained`), or if the setting spans data centers anyway.
     init?(_ replication: ReplicaPlacement, members: [Location], pool: [Location], isDrained: Bool) {
         guard !replication.canComplete(members, from: pool) else { return nil }
         let possible = (members + pool).filter {
             replication.fit(members + pool, main: $0) == replication.copies
         }
         let near = possible.filter { main in members.contains { $0.dataCenter == main.dataCenter } }
-        let nearest = (near.isEmpty && isDrained ? possible : near).max {
+        let mayLeave = isDrained || replication.otherDataCenters > 0
+        let nearest = (near.isEmpty && mayLeave ? possible : near).max {
             replication.fit(members, main: $0) < replication.fit(members, main: $1)
         }
         guard let nearest else { return nil }

@@ -102,6 +102,19 @@ struct Targets<Map: ClusterMap> {
                 + "requires: add servers, or choose another replication")
     }
 
+    /// Returns the strongest other setting that needs no more replicas than the volume's, and no move.
+    func attainableSetting(for set: ReplicaSet) -> ReplicaPlacement {
+        let places = set.members.map(\.server.location)
+        let provided = ReplicaPlacement(providedBy: places)
+        let pool = planner.map.connectedServers.filter { whyIneligible($0, for: set) == nil }
+            .map(\.location)
+        let settings = (1...UInt8.max).map(ReplicaPlacement.init(stored:)).filter {
+            $0.copies > places.count && $0.copies <= set.wanted && $0 != set.row.replication
+                && $0.fit(places) == places.count && $0.canComplete(places, from: pool)
+        }
+        return settings.max { ($0.copies, $0.stored) < ($1.copies, $1.stored) } ?? provided
+    }
+
     static func misplaced(_ server: ConnectedServer) -> String {
         "\(server.url) is in data center \(server.location.dataCenter), rack "
             + "\(server.location.rack), where no replica is wanted"
@@ -135,9 +148,7 @@ struct Targets<Map: ClusterMap> {
         let incoming = incoming(server.key, type)
         // A thin replica takes no slot.
         let isThin = asThin || set.isThin
-        let bytes =
-            (isThin ? set.members.filter { $0.base != nil } : set.members).map(\.localSize).max()
-            ?? 0
+        let bytes = set.copySize(isThin: isThin)
         guard !capacity.isClosed, isThin || capacity.freeVolumes > incoming.count else {
             guard server.diskTypes.contains(type) else { return server.lacksDisk(type) }
             let shortage =

@@ -131,7 +131,7 @@ extension Advice {
                 continue
             }
             let removal = remedies.removal(ofUnopenable: id, on: server.key)
-            guard let text = RemedyText(advice: self, id: id).text([removal]) else { continue }
+            guard let text = RemedyText(advice: self, ids: [id]).text([removal]) else { continue }
             guard case .remove(_, .proof, _) = removal else {
                 return ". If a replica stays unavailable and its files are not needed: " + text
             }

@@ -132,11 +132,11 @@ extension Advice {
             remedy +=
                 " To repair now: " + command("volume repair -all") + (blocked == nil ? "" : ".")
         }
-        if let blocked, let commands = self.remedy(.underReplicated, of: blocked) {
+        if let blocked, let (ids, commands) = sharedRemedy(.underReplicated, of: blocked) {
             remedy +=
-                " No server can take a replica of volume \(blocked.set.id) as "
-                + "\(blocked.set.row.replication) requires. Add one, or choose a replication that fits "
-                + "the other servers. To go on with fewer replicas: " + commands
+                " No server can take a replica of volume \(ids.listed(8)) as "
+                + "\(blocked.set.row.replication) requires. Add one, or go on with the servers that "
+                + "are there: " + commands
         }
         return HealthIssue(
             .atRisk, title(.underReplicated, "is", "are", "under-replicated"),
@@ -204,9 +204,10 @@ extension Advice {
             reasons: Advice.reasons(reasons),
             remedy:
                 "They are moved automatically once a server in a wanted rack or data center has room."
-                + (examples(.misplaced).lazy.compactMap { remedy(.misplaced, of: $0) }.first.map {
-                    " To go on with the servers that are there: \($0)"
-                } ?? "")
+                + (examples(.misplaced).lazy.compactMap { sharedRemedy(.misplaced, of: $0) }.first
+                    .map {
+                        " To go on with the servers that are there: \($0.text)"
+                    } ?? "")
         )
     }
 

@@ -34,7 +34,18 @@ struct Advice {
 
     /// Returns ``commands(_:of:)`` as `weed` command lines, or `nil` if there are none.
     func remedy(_ kind: VolumeIssue.Kind, of volume: VolumeHealth) -> String? {
-        RemedyText(advice: self, id: volume.set.id).text(commands(kind, of: volume))
+        RemedyText(advice: self, ids: [volume.set.id]).text(commands(kind, of: volume))
+    }
+
+    /// Returns the remedy for a volume and all examples that have its setting and need the same.
+    func sharedRemedy(_ kind: VolumeIssue.Kind, of volume: VolumeHealth)
+        -> (ids: [VolumeID], text: String)?
+    {
+        let wanted = commands(kind, of: volume)
+        let ids = examples(kind).filter {
+            $0.set.row.replication == volume.set.row.replication && commands(kind, of: $0) == wanted
+        }.map(\.set.id)
+        return RemedyText(advice: self, ids: ids).text(wanted).map { (ids, $0) }
     }
 
     /// Formats a count with its noun and verb, such as `1 volume is` or `2 volumes are`.

@@ -1,10 +1,10 @@
 import Cluster
 import Model
 
-/// Formats the ``Remedies`` for one volume as `weed` command lines.
+/// Formats the ``Remedies`` for some volumes as `weed` command lines.
 struct RemedyText {
     let advice: Advice
-    let id: VolumeID
+    let ids: [VolumeID]
 
     /// Returns the command lines in order, or `nil` if there are none.
     func text(_ commands: [JobRequest]) -> String? {
@@ -17,7 +17,8 @@ struct RemedyText {
     }
 
     private func words(_ command: JobRequest) -> String {
-        switch command {
+        let id = ids.map(String.init).joined(separator: " ")
+        return switch command {
         case .accept(let server): "volume accept\(node(server)) \(id)"
         case .merge(let server): "volume merge -yes\(node(server)) \(id)"
         case .remove(let server, .force, _), .discard(let server):

@@ -5,7 +5,7 @@ package import WireMessages
 extension ShardOperation {
     private enum Code: UInt32 {
         case write = 1
-        case verify, remove, extract, freeze
+        case verify, remove, extract, freeze, locate
     }
 
     /// Decodes an operation, and rejects values that this release does not know.
@@ -46,6 +46,7 @@ extension ShardOperation {
                     encoding: try known(encoding, "encoding"), sources: sources,
                     acceptsLoss: message.acceptsLoss))
         case .freeze: self = .freeze(volume, as: id.encoding)
+        case .locate: self = .locate(id)
         }
     }
 
@@ -76,6 +77,7 @@ extension ShardOperation {
         case .freeze(let volume, let encoding):
             name(volume, encoding)
             code = .freeze
+        case .locate(let id): (code, message.id) = (.locate, id.message)
         }
         message.action = code.rawValue
         return message

@@ -16,6 +16,8 @@ package enum ShardOperation: Sendable, Hashable {
     ///
     /// The reply and later heartbeats list them as shards of the given encoding.
     case freeze(VolumeName, as: EncodingID)
+    /// Has the server's thin replica ask the leader where the shards of this shard's encoding are.
+    case locate(ShardID)
 }
 
 /// Specifies which shards to write, and from what.

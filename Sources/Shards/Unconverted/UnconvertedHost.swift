@@ -135,7 +135,7 @@ package final class UnconvertedHost: Sendable {
         case .extract(let extraction): extraction.encoding.kind == .seaweedFS
         case .verify(let id), .remove(let id, _):
             find(id.volume)?.shards.freeze?.encoding == id.encoding
-        case .write: false
+        case .write, .locate: false
         }
     }
 
@@ -170,7 +170,7 @@ package final class UnconvertedHost: Sendable {
                 throw StepError(.stale, "\(id) has been reopened")
             }
             try remove([id.number], of: shards)
-        case .verify, .write:
+        case .verify, .write, .locate:
             throw StepError(.refused, "SeaweedFS's shards can only be converted or removed")
         }
         return reply
