@@ -49,7 +49,7 @@ extension AccessLog {
         let droppedLines = Atomic(0)
         private let path: String
         private let descriptor: Atomic<CInt>
-        /// Whether the last write has failed, and may have left a part of a line.
+        /// Whether a failed write has left a part of a line.
         private let isTorn = Atomic(false)
 
         init(path: String, logger: Logger) throws(AccessLogError) {
@@ -85,10 +85,21 @@ extension AccessLog {
         @Sendable func write(_ lines: [UInt8]) {
             let newline = UInt8(ascii: "\n")
             let bytes = isTorn.load(ordering: .relaxed) ? [newline] + lines : lines
-            let code = Descriptor.writeAll(bytes, to: descriptor.load(ordering: .relaxed))
-            isTorn.store(code != nil, ordering: .relaxed)
+            var (written, code) = (0, CInt?.none)
+            while written < bytes.count, code == nil {
+                // A pipe keeps a write of whole lines together only up to this size. The server's
+                // own log may share the pipe.
+                let piece = bytes[written...].prefix(Int(PIPE_BUF))
+                let end = piece.lastIndex(of: newline).map { $0 + 1 } ?? piece.endIndex
+                code = unsafe Descriptor.writeAll(
+                    bytes.span.bytes.extracting(first: end),
+                    to: descriptor.load(ordering: .relaxed),
+                    from: &written)
+            }
+            if written > 0 { isTorn.store(bytes[written - 1] != newline, ordering: .relaxed) }
             guard let code else { return }
-            droppedLines.add(lines.count { $0 == newline }, ordering: .relaxed)
+            let unwritten = lines.suffix(bytes.count - written)
+            droppedLines.add(unwritten.count { $0 == newline }, ordering: .relaxed)
             logger.warning("cannot write the access log \(path): \(File.reason(code))")
         }
     }

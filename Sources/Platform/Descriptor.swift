@@ -14,6 +14,13 @@ package enum Descriptor {
 
     package static func writeAll(_ bytes: RawSpan, to descriptor: CInt) -> CInt? {
         var written = 0
+        return writeAll(bytes, to: descriptor, from: &written)
+    }
+
+    /// Writes the bytes from `written` on, and advances it, so that it tells how far a failure got.
+    package static func writeAll(_ bytes: RawSpan, to descriptor: CInt, from written: inout Int)
+        -> CInt?
+    {
         while written < bytes.byteCount {
             let count = unsafe bytes.withUnsafeBytes {
                 unsafe Glibc.write(

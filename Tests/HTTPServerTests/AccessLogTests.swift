@@ -1,9 +1,10 @@
 import Bytes
 import Foundation
 import Glibc
-import HTTPServer
 import Sockets
 import Testing
+
+@testable import HTTPServer
 
 @Suite(OwnThread()) struct AccessLogTests {
     private struct Line: Decodable {
@@ -100,6 +101,44 @@ import Testing
             for _ in 0..<5000 { _ = try client.ask(request) }
         }
         #expect((1..<5000).contains(log.droppedLines))
+    }
+
+    /// Writes 4,000 lines into a pipe, and calls `meanwhile` while the full pipe blocks the log.
+    private func withBlockedPipe(_ meanwhile: (AccessLog, _ reader: CInt) async throws -> Void)
+        async throws
+    {
+        try #require(unsafe mkfifo(path, 0o600) == 0)
+        defer { unsafe unlink(path) }
+        let reader = unsafe open(path, O_RDONLY | O_NONBLOCK)
+        signal(SIGPIPE, SIG_IGN)
+        let log = try AccessLog(path: path, logger: silent)
+        let line = String(repeating: "a", count: 99) + "\n"
+        log.write(Array(String(repeating: line, count: 4000).utf8), count: 4000)
+        let writer = unsafe open(path, O_WRONLY | O_NONBLOCK)
+        defer { close(writer) }
+        let isFull = try await eventually {
+            var stream = pollfd(fd: writer, events: Int16(POLLOUT), revents: 0)
+            return unsafe poll(&stream, 1, 0) == 0
+        }
+        #expect(isFull)
+        try await meanwhile(log, reader)
+    }
+
+    @Test func aSharedPipeGetsWholeLines() async throws {
+        try await withBlockedPipe { _, reader in
+            defer { close(reader) }
+            var bytes = [UInt8](repeating: 0, count: 1 << 20)
+            let count = unsafe read(reader, &bytes, bytes.count)
+            #expect(count > 0 && count % 100 == 0)
+        }
+    }
+
+    @Test func writtenLinesAreNotCountedAsDropped() async throws {
+        try await withBlockedPipe { log, reader in
+            close(reader)
+            let hasFailed = try await eventually { log.droppedLines > 0 }
+            #expect(hasFailed && log.droppedLines < 4000)
+        }
     }
 
     @Test func aFullDiskLosesEveryLine() async throws {

@@ -41,7 +41,7 @@ package struct AdminChanges: Sendable {
         }
     }
 
-    /// Returns the fields that differ from their defaults.
+    /// Returns the fields that differ from their defaults, and all flags, since `false` says as much.
     private static func fields<Request: WireMessage>(of request: Request?)
         -> [(name: String, value: String)]
     {
@@ -49,7 +49,8 @@ package struct AdminChanges: Sendable {
         return zip(Mirror(reflecting: request).children, Mirror(reflecting: Request()).children)
             .compactMap { field, standard in
                 let value = "\(field.value)"
-                guard let name = field.label, name != "unknownFields", value != "\(standard.value)"
+                guard let name = field.label, name != "unknownFields",
+                    field.value is Bool || value != "\(standard.value)"
                 else { return nil }
                 return (name, value)
             }
