@@ -69,14 +69,12 @@ groups:
           summary: "{{ $labels.name }} on {{ $labels.instance }} will be full in three days"
           action: Add a server or a disk, or delete data.
       - alert: WeedNothingWritable
-        # Volumes that were moved or encoded by age are in settings that nobody uploads to.
-        expr: >-
-          min by (collection, rp, disk, ttl) (min_over_time(SeaweedFS_master_volume_layout_writable[2m])) == 0
-          and on () sum(increase(weed_assigns_without_volume_total[10m])) > 0
+        # A collection without a writable volume matters only if somebody uploads to it.
+        expr: sum by (collection) (increase(weed_assigns_without_volume_total[10m])) > 0
         for: 15m
         annotations:
           summary: "Collection \"{{ $labels.collection }}\" has no writable volume"
-          action: "`weed status` gives the reason for each volume."
+          action: "The error of an assign gives the reason. So does `weed status`, unless a client asks for impossible settings."
       - alert: WeedQuotaNearlyFull
         expr: >-
           max without (instance, pod, node) (max_over_time(weed_collection_bytes[2m]) / max_over_time(weed_collection_quota_bytes[2m])) >= 0.9

@@ -47,10 +47,12 @@ tests:
     interval: 1m
     input_series:
       - {series: 'SeaweedFS_master_volume_layout_writable{collection="old"}', values: 0x60}
-      - {series: 'weed_assigns_without_volume_total{instance="a"}', values: 0x30 1+1x30}
+      - {series: 'weed_assigns_without_volume_total{instance="a", collection="app"}', values: 0x30 1+1x30}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="WeedNothingWritable"})', eval_time: 29m, exp_samples: []}
-      - {expr: 'count(ALERTS{alertname="WeedNothingWritable", alertstate="firing"})', eval_time: 50m, exp_samples: [{value: 1}]}
+      - expr: count by (collection) (ALERTS{alertname="WeedNothingWritable", alertstate="firing"})
+        eval_time: 50m
+        exp_samples: [{labels: '{collection="app"}', value: 1}]
   - name: volumes stay unavailable across an election
     interval: 1m
     input_series:

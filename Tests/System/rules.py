@@ -163,7 +163,9 @@ def unplaced(lab, files):
     lab.set("pics", "-disk=none")
     lab.run("status", says="healthy")
     files.add("collection=pics", b"content")
-    check(b"\nweed_assigns_without_volume_total 2\n" in lab.request(port, "/metrics").body, "the refused assigns are miscounted")
+    metrics = lab.request(port, "/metrics").body.decode()
+    for name in "", "pics":
+        check(f'\nweed_assigns_without_volume_total{{collection="{name}"}} 1\n' in metrics, "the refused assigns are miscounted")
 
 
 def secure(lab, files):

@@ -319,7 +319,7 @@ extension MasterCore {
 
     /// Tells metrics and status that an assign has failed for lack of a volume.
     private func noteRefusal(of request: RequestedLayout) {
-        counters.assignsWithoutVolume.add()
+        counters.assignsWithoutVolume.add(request.key.collection)
         shared.withLock { shared in
             let (topology, now) = (shared.topology, shared.conditions.now)
             shared.leader?.unplacedUploads.note(request, in: topology, now: now)

@@ -9,7 +9,7 @@ struct MasterCounters: Sendable {
     /// Assigns that found no writable volume at first.
     let failedPicks = EventCounter(starting: [])
     /// Assigns that were refused, because no volume could be created either.
-    let assignsWithoutVolume = EventCounter(starting: [])
+    let assignsWithoutVolume = EventCounter("collection", starting: [""])
 
     func count(_ heartbeat: Heartbeat, isNew: Bool) {
         let kinds = [
