@@ -227,7 +227,11 @@ struct BootstrapRestartTests {
         var hello = Sample.member(2, of: [2], leader: 2)
         hello.identity?.epoch = 1
         subject.hear(hello, at: "b:2")
-        #expect(subject.quiets == ["cluster was recovered without this master (epoch 1)"])
+        #expect(
+            subject.quiets == [
+                "cluster was recovered without this master (epoch 1), so ask the others. To use it "
+                    + "again, stop it and run `weed raft reset` on its -mdir"
+            ])
         var older = Subject(memberOf: [1, 2, 3])
         hello.identity?.epoch = 0
         older.hear(hello, at: "b:2")

@@ -51,7 +51,8 @@ enum BootstrapMessages {
     }
 
     static func leftBehind(_ epoch: UInt64) -> String {
-        "cluster was recovered without this master (epoch \(epoch))"
+        "cluster was recovered without this master (epoch \(epoch)), so ask the others. To use it "
+            + "again, stop it and run `weed raft reset` on its -mdir"
     }
 
     static func claimed(
