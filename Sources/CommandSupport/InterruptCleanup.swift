@@ -7,7 +7,8 @@ package enum InterruptCleanup {
     /// Starts handling the signals.
     ///
     /// Call this before starting any thread, so that all threads inherit the signal mask.
-    package static func install() {
+    /// `beforeExit` runs on another thread, while the command still does.
+    package static func install(beforeExit: @escaping @Sendable () -> Void = {}) {
         var signals = sigset_t()
         unsafe sigemptyset(&signals)
         for number in [SIGINT, SIGTERM, SIGHUP] {
@@ -21,6 +22,7 @@ package enum InterruptCleanup {
         DispatchQueue(label: "weed.interrupt").async { [signals] in
             var (signals, received) = (signals, CInt(0))
             while unsafe sigwait(&signals, &received) != 0 {}
+            beforeExit()
             TemporaryFiles.removeAll {
                 // Raise the signal again, so that the parent sees it as the cause of the exit.
                 unsafe pthread_sigmask(SIG_UNBLOCK, &signals, nil)

@@ -50,6 +50,34 @@ package enum OutputPath {
         try checkAccess(existing)
     }
 
+    /// Replaces a file atomically, so that no reader sees a part of it.
+    ///
+    /// A link is followed, and a pipe or device is written to, because replacing those would break
+    /// whatever else uses them.
+    package static func write(_ text: String, to path: String, flag: String) throws(CommandFailure)
+    {
+        var status = stat()
+        let isSpecial =
+            unsafe stat(PathText.path(path), &status) == 0
+            ? status.st_mode & S_IFMT != S_IFREG : lstat(PathText.path(path), &status) == 0
+        do throws(DiskError) {
+            guard isSpecial else {
+                let file = resolve(path) ?? path
+                return try PosixDisk().replaceFile(file, in: split(file).0, with: Array(text.utf8))
+            }
+            // A pipe without a reader would block the open.
+            let flags = O_WRONLY | O_CREAT | O_NONBLOCK | O_CLOEXEC
+            let descriptor = unsafe open(PathText.path(path), flags, 0o666)
+            guard descriptor >= 0 else { throw DiskError(call: "open", path: path, code: errno) }
+            defer { close(descriptor) }
+            if let code = Descriptor.writeAll(Array(text.utf8), to: descriptor) {
+                throw DiskError(call: "write", path: path, code: code)
+            }
+        } catch {
+            throw CommandFailure("cannot write -\(flag): \(error)")
+        }
+    }
+
     private static func checkAccess(_ path: String) throws(CommandFailure) {
         guard unsafe access(PathText.path(path), W_OK) != 0 else { return }
         let reason = unsafe String(cString: strerror(errno))

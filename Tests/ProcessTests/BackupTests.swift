@@ -215,6 +215,43 @@ extension BlackBox {
             #expect(metrics().contains(complete) && metrics().contains(/last_run_success\{.*\} 0/))
         }
 
+        @Test("an output path keeps its link and its permissions")
+        func outputPaths() throws {
+            let setup = try BackupSetup()
+            try setup.put(one, "first")
+            let (link, target) = (setup.directory + ".link", setup.directory + ".prom")
+            try FileManager.default.createSymbolicLink(atPath: link, withDestinationPath: target)
+            for _ in 0..<2 { try setup.run("backup -metricsFile=\(link)") }
+            #expect(try FileManager.default.destinationOfSymbolicLink(atPath: link) == target)
+            #expect(Files.read(target)?.isEmpty == false)
+            let archive = setup.directory + ".tar"
+            #expect(
+                FileManager.default.createFile(
+                    atPath: archive, contents: nil, attributes: [.posixPermissions: 0o600]))
+            try setup.cluster.succeed("export -o=\(archive)")
+            let mode = try FileManager.default.attributesOfItem(atPath: archive)[.posixPermissions]
+            #expect(mode as? Int == 0o600 && Files.read(archive)?.isEmpty == false)
+        }
+
+        @Test("a run that a signal ends counts as failed")
+        func interruptedMetrics() throws {
+            let setup = try BackupSetup()
+            let file = setup.cluster.url.appending(path: "backup.prom").path
+            try setup.run("backup -metricsFile=\(file)")
+            try setup.put(one, String(repeating: "1", count: 24 << 20))
+            let slow = try Child([
+                "backup", "-dir=\(setup.directory)", "-master=\(setup.cluster.address)",
+                "-limitMBps=1", "-metricsFile=\(file)",
+            ])
+            try slow.waitUntil("it is copying") { _ in
+                Files.exist("\(setup.directory)/generations/volumes/1/incoming")
+            }
+            slow.signal(SIGTERM)
+            _ = slow.wait()
+            let metrics = String(decoding: Files.read(file) ?? [], as: UTF8.self)
+            #expect(metrics.contains(/last_run_success\{.*\} 0/), "\(metrics)")
+        }
+
         @Test(
             "an export takes damaged files from another replica, continues, and keeps an earlier archive"
         )

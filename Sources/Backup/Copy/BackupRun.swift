@@ -226,7 +226,7 @@ package struct BackupRun {
         }
         let state = generation.finished == nil ? "unfinished" : "saved"
         return ClientFailure(
-            "\(error); generation \(generation.number) is \(state) and earlier ones are intact: "
+            "\(error); generation \(generation.number) is \(state), and no volume has lost its newest backup: "
                 + "\(advice), and run it again")
     }
 }

@@ -36,6 +36,7 @@ package final class TarTarget: ExportTarget {
             } catch {
                 throw ClientFailure(writing: path, code: error.code)
             }
+            file.keepPermissions(of: "\(directory)/\(name)")
             (pending, descriptor) = ((file, directory, name), dup(file.descriptor))
         }
         guard descriptor >= 0 else { throw ClientFailure(writing: self.path, code: errno) }

@@ -45,8 +45,9 @@ package final class TargetFile: Sendable {
         progress?.advance(UInt64(piece.readableBytes))
     }
 
-    /// Publishes the file under `name`, replacing any existing file.
+    /// Publishes the file under `name`, replacing any existing file but keeping its permissions.
     package func finish(as name: String) throws(ClusterError) {
+        file.keepPermissions(of: "\(directory)/\(name)")
         do {
             try file.publish(as: PathText.bytes(name))
         } catch {

@@ -161,6 +161,7 @@ package struct ClusterClient: Sendable {
             if isVerbose { console?.notice("\(line): \(error)") }
             switch error {
             case let error as ClusterError: throw error
+            case ClientError.body(_, let reason): throw .local(path: what, why: reason)
             case ClientError.tooLarge(_, let limit):
                 throw .malformed(
                     what: what, address: request.address, why: "more than \(limit) bytes")

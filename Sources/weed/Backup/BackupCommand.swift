@@ -106,10 +106,15 @@ struct BackupCommand: Previewable {
                 "pass -dir=<directory> to back up the cluster, or name a subcommand: "
                     + BackupCommand.command.commands.map(\.name).joined(separator: ", "))
         }
-        InterruptCleanup.install()
+        let (options, directory) = (try options(), BackupDirectory(directory, console: .terminal))
+        let writeMetrics = { @Sendable [metricsFile] (hasSucceeded: Bool) throws in
+            guard !metricsFile.isEmpty else { return }
+            let metrics = BackupMetrics(directory, options.scope, hasSucceeded: hasSucceeded)
+            try OutputPath.write(metrics.text, to: metricsFile, flag: "metricsFile")
+        }
+        InterruptCleanup.install { try? writeMetrics(false) }
         ReadOnlyHint.warn(about: [self.directory])
         SettingFlags.warnOfVariables(for: ["replication", "ttl"])
-        let (options, directory) = (try options(), BackupDirectory(directory, console: .terminal))
         let result = Result {
             // As root, switch to the directory's owner. Otherwise this run would create files that
             // the owner's later runs could not change.
@@ -126,11 +131,7 @@ struct BackupCommand: Previewable {
             for endpoint in [TLSEndpoint.httpClient, .grpcClient] { _ = endpoint.policy }
             return try user.impersonating(in: path) { try backUp(to: directory, options) }
         }
-        let metrics = Result {
-            guard !metricsFile.isEmpty else { return }
-            let hasSucceeded = (try? result.get()) != nil
-            try write(BackupMetrics(directory, options.scope, hasSucceeded: hasSucceeded))
-        }
+        let metrics = Result { try writeMetrics((try? result.get()) != nil) }
         if case .failure = result, case .failure(let error) = metrics {
             Terminal.error("weed: \(error)")
         }
@@ -159,15 +160,5 @@ struct BackupCommand: Previewable {
         guard output == .text else { return }
         let scope = options.scope.isEverything ? "" : " (only: \(options.scope))"
         Terminal.out(Terminal.line("generation \(generation.number) is complete\(scope)"))
-    }
-
-    /// Replaces the metrics file atomically, so that monitoring never reads a partial file.
-    private func write(_ metrics: BackupMetrics) throws(CommandFailure) {
-        let parent = metricsFile.lastIndex(of: "/").map { String(metricsFile[...$0]) } ?? "."
-        do {
-            try PosixDisk().replaceFile(metricsFile, in: parent, with: Array(metrics.text.utf8))
-        } catch {
-            throw CommandFailure("cannot write -metricsFile: \(error)")
-        }
     }
 }

@@ -16,8 +16,9 @@ struct ExportCommand: Previewable {
             weed export -dir=./data -volumeId=3 -o=files.tar
             weed export -master=localhost:9333 -collection=pics -o=pics/ -fileNameFormat='{{.Name}}'
 
-            The server may be running. Chunked files are reassembled, and no stored name leads \
-            outside the target. From a damaged volume every intact file is saved, the others are \
+            The server may be running. Chunked files are reassembled; their chunks are files too, \
+            and are saved as well. No stored name leads outside the target. \
+            From a damaged volume every intact file is saved, the others are \
             listed on standard error, and the exit code is 1.
             """, DryRun.option(ExportCommand.init))
 
