@@ -21,7 +21,10 @@ package struct ListedVolume: Sendable {
     }
 
     package let id: VolumeID
+    /// The replicas that lookups return.
     package var replicas: [Replica]
+    /// The other open replicas, which may lack changes; a command uses one only if it is named.
+    package internal(set) var unlisted: [Replica] = []
     /// The reason why the volume is not writable, or `nil` if it is.
     package internal(set) var reason: String?
     let limit: UInt64
@@ -43,10 +46,17 @@ package struct ListedVolume: Sendable {
 
     /// The settings and counters of the largest replica.
     package var info: VolumeInfo {
-        replicas.map(\.info).max { $0.size < $1.size } ?? entry?.info
-            ?? VolumeInfo(
-                id: id, collection: unconverted?.collection ?? unserved?.name.collection ?? "",
-                diskType: unconverted?.diskType ?? "")
+        guard var info = replicas.map(\.info).max(by: { $0.size < $1.size }) else {
+            let collection =
+                unconverted?.collection ?? unserved?.name.collection
+                ?? unlisted.first?.info.collection
+            return entry?.info
+                ?? VolumeInfo(
+                    id: id, collection: collection ?? "", diskType: unconverted?.diskType ?? "")
+        }
+        // A lone replica keeps its replication until a second one has joined.
+        if let entry { info.replication = entry.info.replication }
+        return info
     }
     /// The number of live files.
     package var files: UInt64 { info.files }
@@ -64,17 +74,23 @@ package struct ListedVolume: Sendable {
     /// Whether any replica is read-only.
     package var isReadOnly: Bool { replicas.contains { $0.info.isReadOnly } }
 
-    /// Returns the replica on `node`, or all replicas if `node` is `nil`.
+    /// Returns the replica on `node`, even an unlisted one, or ``replicas`` if `node` is `nil`.
     ///
     /// Throws if the result would be empty.
     package func replicas(on node: PeerAddress?) throws(ClientFailure) -> [Replica] {
-        let chosen = node.map { node in replicas.filter { $0.node == node } } ?? replicas
-        guard !chosen.isEmpty else {
-            throw ClientFailure(
-                "volume \(id) is not on \(node?.http ?? "any server"), but on "
-                    + replicas.map(\.node.http).joined(separator: ", "))
+        let chosen =
+            node.map { node in (replicas + unlisted).filter { $0.node == node } } ?? replicas
+        guard chosen.isEmpty else { return chosen }
+        guard let node, !replicas.isEmpty else {
+            throw ClientFailure("volume \(id) has no current replica connected: see `weed status`")
         }
-        return chosen
+        throw ClientFailure(
+            "volume \(id) is not on \(node.http), but on "
+                + replicas.map(\.node.http).joined(separator: ", "))
+    }
+
+    fileprivate mutating func add(_ replica: Replica, isUnlisted: Bool) {
+        if isUnlisted { unlisted.append(replica) } else { replicas.append(replica) }
     }
 
     /// Returns the listing of a volume whose files are only in SeaweedFS's shards.
@@ -116,7 +132,7 @@ extension AdminSession {
             .with {
                 $0.collection = collection ?? ""
                 $0.defaultCollectionOnly = collection == ""
-                $0.volumeIds = ids
+                ($0.volumeIds, $0.marksUnlisted) = (ids, true)
             })
         let limit = response.volumeSizeLimitMb << 20
         var found: [VolumeID: ListedVolume] = [:]
@@ -140,12 +156,15 @@ extension AdminSession {
                     found[
                         message.id,
                         default: ListedVolume(id: message.id, replicas: [], limit: limit)
-                    ].replicas.append(replica)
+                    ].add(replica, isUnlisted: message.isUnlisted)
                 }
             }
         }
         // SeaweedFS can leave an empty data file beside the shards, which must not hide them.
-        for id in sharded.keys where found[id]?.info.fileCount == 0 { found[id] = nil }
+        for id in sharded.keys {
+            let open = found[id].map { $0.replicas + $0.unlisted } ?? []
+            if open.allSatisfy({ $0.info.fileCount == 0 }) { found[id] = nil }
+        }
         // Older SeaweedFS masters ignore the filters in the request.
         let wanted = Set(ids)
         func isWanted(_ id: VolumeID, _ name: String) -> Bool {

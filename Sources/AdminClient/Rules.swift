@@ -51,7 +51,7 @@ extension AdminSession {
 
 /// A file with a JSON list of rules, as a backup and `weed collection rules -o json` write it.
 package enum RuleFile {
-    private static let sizeLimit = 64 << 20
+    package static let sizeLimit = 64 << 20
 
     /// Keeps an error, so that its message can name the entry's position.
     private struct Entry: Decodable {
@@ -62,7 +62,12 @@ package enum RuleFile {
 
     /// Reads the rules, and throws unless all are valid.
     package static func read(_ path: String, on disk: any Disk) throws -> [CollectionRule] {
-        var bytes = try disk.readFile(path, limit: sizeLimit)[...]
+        try parse(disk.readFile(path, limit: sizeLimit), of: path)
+    }
+
+    /// Like ``read(_:on:)``, for content that has been read already.
+    package static func parse(_ content: [UInt8], of path: String) throws -> [CollectionRule] {
+        var bytes = content[...]
         if bytes.starts(with: [0xEF, 0xBB, 0xBF]) { bytes.removeFirst(3) }
         guard let entries = try? JSONDecoder().decode([Entry].self, from: Data(bytes)) else {
             throw ClientFailure(

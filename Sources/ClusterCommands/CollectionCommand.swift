@@ -21,7 +21,8 @@ enum CollectionCommand {
 
                 The counts are those of each server's last heartbeat, so they lag by a few seconds. \
                 Each chunk of a large file counts as a file. Volumes in SeaweedFS's shards add no \
-                files or bytes until they are converted.
+                files or bytes until they are converted. Nor do unavailable volumes, for which the \
+                command exits with 1.
                 """, List.init)
 
         let admin: AdminFlags
@@ -115,13 +116,14 @@ enum CollectionCommand {
 
         func run() throws {
             let (name, found) = (name, try volumes())
+            let counted = found.filter { !$0.replicas.isEmpty }
             let (files, bytes) = (
-                found.reduce(0) { $0 + $1.files }, found.reduce(0) { $0 + $1.info.size }
+                counted.reduce(0) { $0 + $1.files }, counted.reduce(0) { $0 + $1.info.size }
             )
             let summary =
                 "collection \(name): \(Quantity.count(found.count, "volume")), "
-                + "\(Quantity.count(files, "file")), \(Quantity.size(bytes))"
-            try Confirmation.ask(summary + found.uncounted, isGiven: isConfirmed)
+                + "\(Quantity.count(files, "file")), \(Quantity.size(bytes))" + found.uncounted
+            try Confirmation.ask(summary, isGiven: isConfirmed)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 @Sendable func delete() async throws(CommandFailure) {
                     _ = try await cluster.ask(
@@ -141,6 +143,9 @@ enum CollectionCommand {
                 $0.field("volumes", found.count)
                 $0.field("files", files)
                 $0.field("bytes", bytes)
+                if counted.count < found.count {
+                    $0.field("uncountedVolumes", found.count - counted.count)
+                }
                 $0.field("result", "deleted")
             }
             Terminal.out(json.text)
@@ -154,6 +159,11 @@ extension AdminSession {
         // The leader's figures cover only the volumes that are served.
         let inventory = try await inventory()
         let lost = inventory.volumes.filter(\.replicas.isEmpty).map(\.name)
+        if !lost.isEmpty {
+            Omissions.note(
+                "the files of volume \(lost.map(\.id).ranges) are not counted, because no current "
+                    + "replica is connected: see `weed status`")
+        }
         for name in (lost + inventory.unserved.map(\.name)).map(\.collection) {
             let index = all.firstIndex { $0.collection.isExactly(name) } ?? all.endIndex
             if index == all.endIndex { all.append(.with { $0.collection = name }) }

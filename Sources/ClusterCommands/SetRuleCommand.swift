@@ -81,7 +81,8 @@ struct SetRuleCommand: Previewable {
         guard let file else {
             return [Change(name: name ?? "", fields: fields, isCleared: isCleared)]
         }
-        let rules = try RuleFile.read(file, on: PosixDisk())
+        let text = try SettingsText.read(file, limit: RuleFile.sizeLimit)
+        let rules = try RuleFile.parse(Array(text.utf8), of: file)
         try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
             try await cluster.requireRoom(for: rules)
         }

@@ -127,7 +127,7 @@ extension VolumeAdmin {
                             }
                             continue
                         }
-                        for replica in volume.replicas {
+                        for replica in volume.replicas + volume.unlisted {
                             await outcomes.record(volume.id, on: replica.node) {
                                 () async throws(CommandFailure) in
                                 try await cluster.delete(replica)

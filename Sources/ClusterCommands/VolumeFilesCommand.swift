@@ -14,11 +14,11 @@ extension VolumeAdmin {
             "files", "List the files in online volumes.",
             details: """
                 weed volume files 3
-                weed volume files 3 | cut -f1 | xargs weed download -dir=/backup
                 weed volume files -deleted -within=2h 3 | cut -f1 | xargs weed undelete
 
                 Prints one tab-separated line per file: id, size in bytes and name. The server \
-                reads the whole volume from its disk; file contents are not transferred.
+                reads the whole volume from its disk; file contents are not transferred. To save \
+                the files, use `weed export`.
                 """, Files.init)
 
         let admin: AdminFlags

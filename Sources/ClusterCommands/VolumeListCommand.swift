@@ -76,7 +76,7 @@ enum VolumeAdmin {
             }
             let found = inventory.includingUnserved.filter { volume in
                 let servers =
-                    volume.replicas.map(\.node.http) + volume.shardHolders
+                    (volume.replicas + volume.unlisted).map(\.node.http) + volume.shardHolders
                     + [volume.unserved?.place].compactMap(\.self)
                 return state.matches(volume) && (node.map { servers.contains($0.http) } ?? true)
             }
@@ -93,9 +93,10 @@ enum VolumeAdmin {
             for volume in volumes {
                 let info = volume.info
                 let holders = "on \(Quantity.count(volume.shardHolders.count, "server"))"
-                let state = [volume.reason ?? "writable", volume.encoded?.shardProblem].compactMap(
-                    \.self
-                ).joined(separator: "; ")
+                let state =
+                    ([volume.reason ?? "writable", volume.encoded?.shardProblem].compactMap(\.self)
+                    + volume.unlisted.map { "unlisted replica on \($0.node.http)" })
+                    .joined(separator: "; ")
                 guard volume.unconverted == nil, volume.unserved == nil else {
                     // Servers report neither the settings nor the files of these volumes.
                     table.add(
@@ -149,6 +150,9 @@ extension ListedVolume {
             if let reason { $0.field("reason", reason) }
             if unconverted != nil { $0.field("isUnconverted", true) }
             encoded?.writeShards(to: &$0)
+            if !unlisted.isEmpty {
+                $0.array("unlistedOn") { for replica in unlisted { $0.value(replica.node.http) } }
+            }
             $0.array("copies") {
                 for replica in replicas {
                     $0.object {

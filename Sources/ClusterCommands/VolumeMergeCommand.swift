@@ -163,7 +163,11 @@ extension VolumeAdmin {
                         + "all, serve one replica from a separate cluster; to merge anyway, pass -force"
                 )
             }
-            return progress.counts.differences > 0
+            guard progress.counts.differences == 0 else { return true }
+            if !volume.missing.isEmpty, let absence = volume.absence {
+                throw CommandFailure("not all replicas were compared: \(absence)")
+            }
+            return false
         }
     }
 }

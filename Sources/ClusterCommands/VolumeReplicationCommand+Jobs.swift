@@ -33,7 +33,13 @@ extension VolumeAdmin.Replication {
             try await removeSurplus(of: id, for: replication, isConfirmed, cluster)
             isChosen = true
         }
-        return text(before, try await cluster.awaitPlacement(of: id))
+        let after = try await cluster.awaitPlacement(of: id)
+        guard after.missing.isEmpty else {
+            throw CommandFailure(
+                "replication \(after.replication) is set, but the replica on "
+                    + "\(after.missing.map(\.node).listed()) is not connected: see `weed status`")
+        }
+        return text(before, after)
     }
 
     /// Returns whether the change has to give up missing members first, and throws if it may not.

@@ -19,8 +19,8 @@ extension VolumeAdmin {
                 The three digits count additional replicas in other data centers, in other racks, \
                 and on other servers of the same rack. Surplus replicas are deleted. The command \
                 waits while the masters add and move replicas, and exits with 1 if no server can \
-                take one; until then the volume rejects writes. New volumes use the setting given \
-                at upload.
+                take one; until then the volume gets no new files. New volumes use the setting \
+                given at upload.
 
                 Nothing changes while a replica is absent. Before a replica is deleted, all are \
                 verified: those that remain must be intact and have the same version of every \

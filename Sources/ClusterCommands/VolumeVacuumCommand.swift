@@ -47,7 +47,11 @@ extension VolumeAdmin {
         private func volumes(_ ids: [VolumeID], _ cluster: AdminSession)
             async throws(CommandFailure) -> [ListedVolume]
         {
-            guard ids.isEmpty else { return try await cluster.volumes(named: ids) }
+            guard ids.isEmpty else {
+                let named = try await cluster.volumes(named: ids)
+                for volume in named { _ = try volume.replicas(on: nil) }
+                return named
+            }
             let found = try await cluster.inventory(
                 collection: collection.isEmpty ? nil : collection)
             Omissions.noteUnavailable(in: found)
@@ -111,7 +115,7 @@ extension VolumeAdmin {
                             }, within: nil)
                     }
                 }
-                var after = try await cluster.volumes(collection: wanted, ids)
+                var after = try await cluster.inventory(collection: wanted, ids).volumes
                 let deadline = ContinuousClock.now + (hasJobs ? .zero : Vacuum.heartbeatTimeout)
                 while after.contains(where: { $0.info.garbageRatio > garbage }), .now < deadline {
                     try? await Task.sleep(for: .milliseconds(500))
@@ -134,7 +138,7 @@ extension VolumeAdmin {
             // The sizes in both listings may lag behind the latest writes and deletes, so a higher
             // compaction revision counts as success even if the volume has not shrunk.
             let infos = Dictionary(before.map { ($0.id, $0.info) }) { first, _ in first }
-            for volume in after {
+            for volume in after where !volume.replicas.isEmpty {
                 let size = volume.info.size
                 if let old = infos[volume.id]?.size, size < old {
                     outcomes.done(

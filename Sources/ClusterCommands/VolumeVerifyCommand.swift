@@ -78,7 +78,7 @@ extension VolumeAdmin {
                 }
                 var work: [PeerAddress: [(VolumeID, UInt64)]] = [:]
                 for volume in volumes {
-                    for replica in volume.replicas where node.map({ $0 == replica.node }) ?? true {
+                    for replica in (try? volume.replicas(on: node)) ?? [] {
                         work[replica.node, default: []].append((volume.id, replica.info.size))
                     }
                 }
@@ -88,7 +88,7 @@ extension VolumeAdmin {
                 var entries = volumes.compactMap(\.entry)
                 if access == .available {
                     let others = Set(volumes.filter { $0.entry == nil }.map(\.id))
-                    entries += try await cluster.client.catalog(with: [.diverged])
+                    entries += try await cluster.client.catalog(with: [.diverged, .uniqueFiles])
                         .filter { others.contains($0.volume) }
                 }
                 findings += Verify.catalogFindings(entries, on: node)
@@ -121,9 +121,11 @@ extension VolumeAdmin {
                     findings += $0
                 }
                 progress.end()
-                // If the leader has no catalog, missing and diverged replicas cannot be listed one
-                // by one, so report them in a single message.
-                let short = volumes.first { $0.entry == nil && $0.absence != nil }
+                // A replica that was never created has no finding. Nor have missing and diverged ones
+                // if the leader has no catalog, so report them in a single message.
+                let short = volumes.first {
+                    $0.absence != nil && $0.entry?.missing.isEmpty != false
+                }
                 let absence = short.map { "volume \($0.id): \($0.absence ?? "")" }
                 let unchecked = node == nil ? inventory.gap ?? absence ?? inventory.divergence : nil
                 return (findings, unchecked ?? Verify.uncheckedShards(in: inventory, on: node))
@@ -210,6 +212,9 @@ extension VolumeAdmin {
                 let excluded = entry.replicas.filter { $0.role == .excluded && !$0.isOpen }
                 add(entry.missing + (entry.has(.underReplicated) ? excluded : [])) {
                     "volume \(entry.volume) \(what): \($0)"
+                }
+                add(entry.replicas.filter { $0.has(.uniqueFiles) }) { _ in
+                    "the unlisted replica of volume \(entry.volume) differs: see `weed status`"
                 }
                 guard entry.has(.diverged) else { continue }
                 add(entry.members) { _ in

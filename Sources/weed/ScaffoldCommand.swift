@@ -110,7 +110,7 @@ struct ScaffoldCommand: Previewable {
         # `weed certs` writes a file that also has the settings for TLS.
 
         [guard]
-        # Addresses and networks that may write, in addition to -whiteList.
+        # Addresses and networks that may write and look up volumes, in addition to -whiteList.
         white_list = ""
         # Like -guard.enforce, which takes precedence.
         #enforce = true

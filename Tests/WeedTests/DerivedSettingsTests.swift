@@ -1,6 +1,7 @@
 import Flags
 import Testing
 
+@testable import CommandSupport
 @testable import weed
 
 @Suite("Settings that follow from the machine and from each other")

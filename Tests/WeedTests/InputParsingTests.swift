@@ -1,3 +1,4 @@
+import CommandSupport
 @testable import ClusterClient
 import Foundation
 import Testing

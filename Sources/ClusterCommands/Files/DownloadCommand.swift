@@ -11,8 +11,9 @@ struct DownloadCommand: Previewable {
         details: """
             weed download -master=localhost:9333 -dir=./fetched 3,01637037d6 4,02deadbeef
 
-            A file without a stored name, or with the name of an earlier file, is named after its \
-            id. Chunked files are reassembled. -o json prints each file's path or error.
+            A file without a stored name, or with the name of an earlier argument, is named after \
+            its id. A file that an earlier run left in -dir is replaced, so save whole volumes with \
+            `weed export`. Chunked files are reassembled. -o json prints each file's path or error.
             """, DryRun.option(DownloadCommand.init))
 
     let master: MasterList

@@ -74,7 +74,8 @@ struct ToolView {
     /// setting matches, the surplus ones become stand-ins.
     private func listed(_ info: VolumeInfo, on key: ServerKey) -> VolumeInfo? {
         guard let entry = topology.volumes[info.id], !entry.hidden.contains(key) else { return nil }
-        guard entry.isDisputed, let set = ReplicaSet(info.id, in: topology) else { return info }
+        guard entry.isDisputed, !filter.marksUnlisted, let set = ReplicaSet(info.id, in: topology)
+        else { return info }
         let servers = (set.members + set.unlisted).map(\.server)
         var info = info
         if let replication = ReplicaPlacement(of: servers.map(\.location)) {
@@ -111,7 +112,13 @@ struct ToolView {
     ) -> [MasterPb_VolumeInformationMessage] {
         ids.compactMap { id in
             guard unavailable[server.key]?.contains(id) == true else {
-                return server.volumes[id].flatMap { listed($0.info, on: server.key) }?.message
+                var message = server.volumes[id].flatMap { listed($0.info, on: server.key) }?
+                    .message
+                if filter.marksUnlisted, topology.volumes[id]?.lookup.contains(server.key) == false
+                {
+                    message?.isUnlisted = true
+                }
+                return message
             }
             // Without a replication, a size or a time, no tool picks it for a repair or a deletion.
             return .with {

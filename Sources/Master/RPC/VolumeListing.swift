@@ -19,9 +19,12 @@ struct VolumeFilter: Sendable {
     var tier = ""
     /// Whether the reader is one of SeaweedFS's tools; see ``ToolView``.
     let isForSeaweedFS: Bool
+    /// Whether the reader tells unlisted replicas from current ones, as weed's commands do.
+    let marksUnlisted: Bool
 
     init(_ request: MasterPb_VolumeListRequest, isForSeaweedFS: Bool = false) {
         self.isForSeaweedFS = isForSeaweedFS
+        marksUnlisted = request.marksUnlisted
         collection = request.collection
         isDefaultCollectionOnly = request.defaultCollectionOnly
         volumes = Set(request.volumeIds)
@@ -61,8 +64,9 @@ extension Topology {
     func usage(ofCollection name: String, isExact: Bool = false) -> CollectionUsage {
         var usage = CollectionUsage()
         for id in name.isEmpty && !isExact ? volumes.keys : volumes(ofCollection: name) {
-            let copies = volumes[id].map { infos($0) } ?? []
-            guard let largest = copies.max(by: { $0.size < $1.size }) else { continue }
+            guard let entry = volumes[id] else { continue }
+            let served = entry.lookup.compactMap { servers[$0]?.volumes[id]?.info }
+            guard let largest = served.max(by: { $0.size < $1.size }) else { continue }
             usage.volumes += 1
             usage.files =
                 usage.files.saturatingAdd(
@@ -72,7 +76,7 @@ extension Topology {
             usage.size = usage.size.saturatingAdd(largest.size)
             let sizes =
                 encodedVolumes[id] == nil
-                ? copies.map(\.size)
+                ? infos(entry).map(\.size)
                 : replicas(of: id).map(\.localSize) + shards(of: id).map(\.status.size)
             for size in sizes { usage.physicalSize = usage.physicalSize.saturatingAdd(size) }
         }

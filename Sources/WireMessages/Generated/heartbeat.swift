@@ -328,6 +328,7 @@ public struct MasterPb_VolumeInformationMessage: WireMessage {
     public mutating func clearReplicaStatus() { _replicaStatus = nil }
     private var _replicaStatus: VolumeServerPb_ReplicaStatus?
     public var isMarkedReadOnly = false
+    public var isUnlisted = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -352,6 +353,7 @@ public struct MasterPb_VolumeInformationMessage: WireMessage {
         case 1001: try reader.read(&readOnlyReason)
         case 1002: try reader.read(&_replicaStatus)
         case 1003: try reader.read(&isMarkedReadOnly)
+        case 1004: try reader.read(&isUnlisted)
         default: reader.keep()
         }
     }
@@ -376,6 +378,7 @@ public struct MasterPb_VolumeInformationMessage: WireMessage {
         writer.write(1001, readOnlyReason)
         writer.write(1002, _replicaStatus)
         writer.write(1003, isMarkedReadOnly)
+        writer.write(1004, isUnlisted)
     }
 }
 

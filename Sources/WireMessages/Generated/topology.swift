@@ -147,6 +147,7 @@ public struct MasterPb_VolumeListRequest: WireMessage {
     public var remoteStorageName = ""
     public var localVolumeOnly = false
     public var topologyOnly = false
+    public var marksUnlisted = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -157,6 +158,7 @@ public struct MasterPb_VolumeListRequest: WireMessage {
         case 4: try reader.read(&remoteStorageName)
         case 5: try reader.read(&localVolumeOnly)
         case 6: try reader.read(&topologyOnly)
+        case 1001: try reader.read(&marksUnlisted)
         default: reader.keep()
         }
     }
@@ -167,6 +169,7 @@ public struct MasterPb_VolumeListRequest: WireMessage {
         writer.write(4, remoteStorageName)
         writer.write(5, localVolumeOnly)
         writer.write(6, topologyOnly)
+        writer.write(1001, marksUnlisted)
     }
 }
 

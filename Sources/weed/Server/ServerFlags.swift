@@ -30,7 +30,8 @@ struct ProcessFlags {
         ).flatMap { $0.isEmpty ? nil : $0 }
         whiteList = flags.value(
             "whiteList", default: "",
-            "Comma-separated IP addresses and networks (CIDR) that may write. Default: this machine."
+            "Comma-separated IP addresses and networks (CIDR) that may write and look up volumes. "
+                + "Default: this machine."
         )
         isInsecure = flags.isOn(
             "insecure",
@@ -139,7 +140,7 @@ struct MasterFlags {
             prefix + "port", default: 9333, "\(whose) HTTP port; 0 picks a free one.")
         grpcPort = flags.optional(
             prefix + "port.grpc",
-            "\(whose) gRPC port; only for a single master. Default: port + 10000.")
+            "\(whose) gRPC port. Default: port + 10000; any other must also be given in -peers.")
         dir = flags.path(
             isPart ? "master.dir" : "mdir", or: isPart ? "mdir" : nil,
             "Directory of the master's state. Default: "
@@ -235,7 +236,7 @@ struct VolumeFlags {
         "Seconds within which every record is read from disk and verified; 0 disables the scrub."
     private static let minFreeSpaceHelp = """
         Free space below which a directory takes no writes: percent, or 10GiB; one value, or one per \
-        directory. Default: 1% plus the room to vacuum the largest volume.
+        directory. Default: 1% plus the room to delete files and vacuum.
         """
 
     init(_ flags: FlagReader, prefix: String) {
@@ -296,7 +297,7 @@ struct VolumeFlags {
         preStopSeconds = flags.value(
             prefix + "preStopSeconds", default: isPart ? 0 : 10,
             "Seconds to keep serving after leaving the cluster at shutdown."
-                + (isPart ? " Default: 0, as the master stops too." : ""))
+                + (isPart ? " Default: 0, as the master stops too; 10 in weed volume." : ""))
         minFreeSpace = flags.optional(prefix + "minFreeSpace", VolumeFlags.minFreeSpaceHelp)
         minFreeSpacePercent = flags.optional(
             prefix + "minFreeSpacePercent",

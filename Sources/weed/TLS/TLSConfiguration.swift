@@ -1,3 +1,4 @@
+internal import CommandSupport
 internal import Model
 internal import Platform
 internal import RaftNode

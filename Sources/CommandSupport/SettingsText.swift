@@ -1,17 +1,17 @@
 internal import Glibc
-internal import Platform
+package import Platform
 internal import Synchronization
 
 /// Reads settings files, which may be pipes or other files that report no length.
-enum SettingsText {
-    /// The maximum file size in bytes.
-    static let limit = 1 << 20
+package enum SettingsText {
+    /// The usual maximum file size in bytes.
+    package static let limit = 1 << 20
 
     /// The cached contents of pipes, which can be read only once and would be empty on a reload.
     private static let pipes = Mutex<[String: String]>([:])
 
     /// The whole text of a file.
-    static func read(_ path: String) throws(DiskError) -> String {
+    package static func read(_ path: String, limit: Int = limit) throws(DiskError) -> String {
         if let text = pipes.withLock({ $0[path] }) { return text }
         let descriptor = unsafe open(PathText.path(path), O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw DiskError(call: "open", path: path, code: errno) }
