@@ -93,7 +93,7 @@ import Testing
 
     @Test func deletingTinyFilesLeavesRoomToVacuum() throws {
         let scratch = Scratch()
-        let disk = SmallDisk([(scratch.path, 8 << 20)])
+        let disk = SmallDisk([(scratch.path, 2 << 20)])
         var configuration = StoreConfiguration.server([scratch.path], disk: disk)
         configuration.sync = .none
         let store = try VolumeStore(configuration, logger: quiet)
