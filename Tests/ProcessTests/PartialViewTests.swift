@@ -66,7 +66,7 @@ extension BlackBox {
             #expect(try cluster.advice("volume replication") == "volume replication 000 1 2")
             #expect(try !cluster.run("cluster status").output.contains("replicas differ"))
             #expect(try cluster.succeed("volume list").matches(of: /\s001\s/).count == 2)
-            #expect(try cluster.run("volume verify").code == 1)
+            #expect(try cluster.run("volume verify -all").code == 1)
             try cluster.waitUntil("explained", "volume vacuum") {
                 $0.code == 1 && ($0.output + $0.errors).contains("it is under-replicated")
             }
