@@ -38,7 +38,7 @@ import WireMessages
                 try ShardOperation(.init(serializedBytes: sent.message.serializedBytes())) == sent)
         }
         let changes: [(inout VolumeServerPb_ShardOperation) -> Void] = [
-            { $0.action = 6 }, { $0.encoding = [] }, { $0.collection = "a/b" },
+            { $0.action = 7 }, { $0.encoding = [] }, { $0.collection = "a/b" },
             { $0.targets[0].number = 32 }, { $0.targets[0].address = "" },
         ]
         for change in changes {
