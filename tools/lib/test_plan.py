@@ -18,9 +18,9 @@ LAST_RELEASE = "f1ba986d"
 # These targets only compute, so they may get the processor as late as the background does.
 COMPUTING_TARGETS = {"BytesTests", "ClusterSimulationTests", "RaftTests", "SimulationTests"}
 # These targets use the processor for a fraction of their time.
-WAITING_TARGETS = {"HTTPClientTests", "RaftNodeTests", "RPCTests"}
+WAITING_TARGETS = {"HTTPClientTests", "RaftNodeTests", "RPCTests", "VolumeTests"}
 # The tests of these targets wait for timers and for each other's work, which a slow machine has no time for in parallel.
-SERIAL_TARGETS = {"HTTPServerTests", "MasterTests", "RaftNodeTests", "RPCTests"}
+SERIAL_TARGETS = {"HTTPServerTests", "MasterTests", "RaftNodeTests", "RPCTests", "VolumeTests"}
 
 # The quick suite leaves these Swift tests to steps of their own, and runs all others.
 SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|rulesHold)"
