@@ -88,18 +88,20 @@ final class ClockWatch: Sendable {
                 logger.notice("the clock is trusted again")
             }
         }
-        let (memory, writable) = (trust.memory, store.writableDirectories)
-        for queues in directories.all where queues.stall == nil && writable.contains(queues.path) {
+        let (memory, usable) = (trust.memory, store.usableDirectories)
+        for queues in directories.all where queues.stall == nil && usable.contains(queues.path) {
             let path = queues.path
             guard state.withLock({ $0.saved[path]?.differs(from: memory) }) != false else {
                 continue
             }
             await unlessStalled([queues]) { [self] in
                 do {
-                    try await queues.disk.run { [disk] in
+                    try await queues.disk.run { [self] in
+                        // Even this question blocks on a stalled disk, so its own thread asks it.
+                        guard !disk.isReadOnly(at: path) else { return }
                         try ClockFile.write(memory, in: path, on: disk)
+                        state.withLock { $0.saved[path] = memory }
                     }
-                    state.withLock { $0.saved[path] = memory }
                 } catch {
                     // The next call tries again, and the disk's own problem is reported elsewhere.
                     logger.debug("cannot save the state of the clock in \(path): \(error)")

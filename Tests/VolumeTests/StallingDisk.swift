@@ -53,6 +53,8 @@ final class StallingDisk: Disk {
     func list(_ path: String) throws(DiskError) -> [String] { try at(path).list(path) }
     func exists(_ path: String) -> Bool { at(path).exists(path) }
     func fileSystemID(at path: String) -> UInt64? { at(path).fileSystemID(at: path) }
+    func isReadOnly(at path: String) -> Bool { at(path).isReadOnly(at: path) }
+    func freeInodes(at path: String) -> UInt64? { at(path).freeInodes(at: path) }
 }
 
 private final class StallingFile: DiskFile {
