@@ -82,9 +82,9 @@ struct VolumePeer: Sendable {
         do {
             return try await pool.run { try work(store) }
         } catch let error as NeedleError {
-            throw PeerError(VolumePeer.kind(of: error), "\(service.url): \(error)")
+            throw PeerError(VolumePeer.kind(of: error), "\(error)")
         } catch {
-            throw PeerError(error is PoolBusy ? .failed : .unreachable, "\(service.url): \(error)")
+            throw PeerError(error is PoolBusy ? .failed : .unreachable, "\(error)")
         }
     }
 

@@ -38,7 +38,7 @@ final class CompatibilityReplicator: Sendable {
             locationCache: locationCache, peers: peers, logger: logger, every: replaySeconds)
         pause = WritePause(
             directories: directories, replicas: replicas, locationCache: locationCache,
-            replayer: replayer, address: address)
+            replayer: replayer)
     }
 
     /// Applies a client's change to all replicas, with this server as the coordinator.

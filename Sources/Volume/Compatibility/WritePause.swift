@@ -27,22 +27,19 @@ final class WritePause: Sendable {
     private let replicas: ReplicaHost
     private let locationCache: LocationCache
     private let replayer: HintReplayer
-    private let address: OwnAddress
     /// The highest Raft term seen in move requests for each volume.
     private let terms = Mutex<[VolumeID: (term: UInt64, since: ContinuousClock.Instant)]>([:])
 
     private var store: VolumeStore { directories.store }
-    private var url: String { address.url }
 
     init(
         directories: Directories, replicas: ReplicaHost, locationCache: LocationCache,
-        replayer: HintReplayer, address: OwnAddress
+        replayer: HintReplayer
     ) {
         self.directories = directories
         self.replicas = replicas
         self.locationCache = locationCache
         self.replayer = replayer
-        self.address = address
     }
 
     /// Returns whether client writes to the volume must wait for a move.
@@ -75,7 +72,7 @@ final class WritePause: Sendable {
     {
         if step == .ask { return }
         guard let volume = store.volume(id) else {
-            throw PeerError(.notFound, "\(url): \(NeedleError.noVolume(id))")
+            throw PeerError(.notFound, "\(NeedleError.noVolume(id))")
         }
         let newest = terms.withLock { terms in
             let now = ContinuousClock.now
@@ -89,7 +86,7 @@ final class WritePause: Sendable {
         guard newest == term else {
             throw PeerError(
                 .refused,
-                "\(url): volume \(id) is being moved by the leader of term \(newest); term \(term) is stale"
+                "volume \(id) is being moved by the leader of term \(newest); term \(term) is stale"
             )
         }
         locationCache.forget(id)
@@ -111,7 +108,7 @@ final class WritePause: Sendable {
         do {
             try await directories[volume].admin.run { try body(volume) }
         } catch {
-            throw PeerError(.failed, "\(url): \(error)")
+            throw PeerError(.failed, "\(error)")
         }
     }
 
@@ -124,7 +121,7 @@ final class WritePause: Sendable {
             if count == 0 { return }
             guard ContinuousClock.now < end else {
                 throw PeerError(
-                    .failed, "\(url): \(count) writes to volume \(volume.id) are still in flight")
+                    .failed, "\(count) writes to volume \(volume.id) are still in flight")
             }
             do {
                 try await Task.sleep(for: .milliseconds(3))
@@ -140,10 +137,7 @@ final class WritePause: Sendable {
         await replayer.replayBeforeDelete(volume.id)
         let left = replayer.hintLog.hintCount(of: volume.id)
         guard left == 0 else {
-            throw PeerError(
-                .failed,
-                "\(url): \(left) files of volume \(volume.id) have pending hints"
-            )
+            throw PeerError(.failed, "\(left) files of volume \(volume.id) have pending hints")
         }
     }
 }

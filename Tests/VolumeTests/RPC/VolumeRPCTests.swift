@@ -97,6 +97,10 @@ typealias Pb = VolumeServerPb_VolumeServer
 
             try await remote.peer.deleteVolume(3)
             #expect(store.volume(3) == nil)
+            let failure = await #expect(throws: PeerError.self) {
+                try await remote.peer.vacuumCompact(3)
+            }
+            #expect(failure?.description == "\(remote.address): \(NeedleError.noVolume(3))")
             try await remote.peer.deleteCollection("unknown")
             try await remote.peer.deleteCollection("pics")
             #expect(store.volumes.isEmpty)
