@@ -1,10 +1,10 @@
 import Foundation
 import Model
-import Needles
 import Synchronization
 import Testing
 import ReplicaControl
 
+@testable import Needles
 @testable import Volume
 
 @Suite("The page of a volume server")
@@ -45,6 +45,21 @@ struct PageTests {
             let response = try await server.send("GET", "/", [("Accept", "text/html,*/*")])
             #expect(response.status == 302 && response["location"] == "ui/index.html")
             #expect(try await server.send("GET", "/").status == 400)
+        }
+    }
+
+    @Test("A truncated damage list is reported as a lower bound")
+    func truncatedDamage() async throws {
+        try await ServiceFixture.run { server async throws in
+            let volume = try #require(server.service.store.volume(3))
+            volume.state.withLock {
+                $0.damage.add(1, .init(cookie: 0x6370_37d6, offset: 8, found: "noise"))
+                $0.damage.markTruncated()
+            }
+            #expect(try await page(server).contains("At least 1 file is damaged on this server"))
+            #expect(
+                Array(server.service.makeReport().problems.texts.values)
+                    == ["volume 3 has at least 1 damaged file (3,01637037d6)"])
         }
     }
 

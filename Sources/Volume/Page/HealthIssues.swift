@@ -46,8 +46,9 @@ extension VolumeService {
             guard let volume = store.volume(id) else { continue }
             let directory = configuration.store.directories[Int(volume.info.diskID)].path
             let ids = files.sorted { $0.key < $1.key }.listed(8, separator: " ")
+            let count = Quantity.count(files.count, "damaged file")
             lines[directory, default: []].append(
-                "volume \(id) has \(Quantity.count(files.count, "damaged file")) (\(ids))")
+                "volume \(id) has \(volume.hasUnlistedDamage ? "at least " : "")\(count) (\(ids))")
         }
         for (volume, text) in gaps(in: volumes) {
             let directory = configuration.store.directories[Int(volume.info.diskID)].path
@@ -176,11 +177,10 @@ extension VolumeService {
         } else {
             remedy += "These files have no other replica: upload them again."
         }
+        let count = Quantity.count(damaged.count, "file is", "files are")
+        let bound = store.volumes.contains(where: \.hasUnlistedDamage) ? "At least " : ""
         return HealthIssue(
-            copied.isEmpty ? .unreadable : .atRisk,
-            damaged.count == 1
-                ? "1 file is damaged on this server"
-                : "\(damaged.count) files are damaged on this server",
+            copied.isEmpty ? .unreadable : .atRisk, "\(bound)\(count) damaged on this server",
             reasons: damaged.map { "file \($0): \($1)" }.limited, remedy: remedy)
     }
 
