@@ -75,11 +75,13 @@ package struct ListedVolume: Sendable {
     package var isReadOnly: Bool { replicas.contains { $0.info.isReadOnly } }
 
     /// Returns the replica on `node`, even an unlisted one, or ``replicas`` if `node` is `nil`.
-    ///
-    /// Throws if the result would be empty.
+    package func findReplicas(on node: PeerAddress?) -> [Replica] {
+        node.map { node in (replicas + unlisted).filter { $0.node == node } } ?? replicas
+    }
+
+    /// Like ``findReplicas(on:)``, but throws if there is none.
     package func replicas(on node: PeerAddress?) throws(ClientFailure) -> [Replica] {
-        let chosen =
-            node.map { node in (replicas + unlisted).filter { $0.node == node } } ?? replicas
+        let chosen = findReplicas(on: node)
         guard chosen.isEmpty else { return chosen }
         guard let node, !replicas.isEmpty else {
             throw ClientFailure("volume \(id) has no current replica connected: see `weed status`")

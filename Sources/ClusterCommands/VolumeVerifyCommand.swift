@@ -78,7 +78,7 @@ extension VolumeAdmin {
                 }
                 var work: [PeerAddress: [(VolumeID, UInt64)]] = [:]
                 for volume in volumes {
-                    for replica in (try? volume.replicas(on: node)) ?? [] {
+                    for replica in volume.findReplicas(on: node) {
                         work[replica.node, default: []].append((volume.id, replica.info.size))
                     }
                 }

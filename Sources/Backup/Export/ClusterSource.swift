@@ -34,7 +34,7 @@ package final class ClusterSource: ExportSource {
             return (found, closed)
         }
         let listed = found.all.filter { volume in
-            scope.namesVolumes || node == nil || (try? volume.replicas(on: node)) != nil
+            scope.namesVolumes || node == nil || !volume.findReplicas(on: node).isEmpty
                 || volume.entry?.missing.contains { $0.node == node?.http } == true
                 || volume.shardHolders.contains { $0 == node?.http }
         }
@@ -47,7 +47,7 @@ package final class ClusterSource: ExportSource {
         onlyShards = Set(
             listed.filter { volume in
                 volume.shardHolders.contains { $0 == node?.http }
-                    && (try? volume.replicas(on: node)) == nil
+                    && volume.findReplicas(on: node).isEmpty
             }.map(\.id))
         guard let id = Set(scope.ids).subtracting(volumes.map(\.id)).min() else { return }
         throw ClientFailure(
