@@ -37,15 +37,8 @@ extension Reconciler {
         while true {
             let found =
                 readsAll ? try await access.run(isLong: true) { try $0.verifyRecords() } : nil
-            let keys = peers.isEmpty ? [] : Set(volume.damagedKeys + (found?.keys ?? [])).sorted()
-            if !keys.isEmpty { try await access.prepareFingerprints() }
-            var (repaired, unconfirmedKeys) = (UInt64(0), Set<NeedleKey>())
-            for start in stride(from: 0, to: keys.count, by: PeerRead.keyLimit) {
-                let batch = try await heal(
-                    Array(keys[start...].prefix(PeerRead.keyLimit)), from: peers)
-                repaired += batch.repaired
-                unconfirmedKeys.formUnion(batch.unconfirmedKeys)
-            }
+            let keys = Set(volume.damagedKeys + (found?.keys ?? [])).sorted()
+            let (repaired, unconfirmedKeys) = try await heal(keys, from: peers)
             files += repaired
             guard volume.hasUnlistedDamage else {
                 return (files, UInt64(unconfirmedKeys.intersection(volume.damagedKeys).count))
@@ -61,8 +54,24 @@ extension Reconciler {
         }
     }
 
+    /// Tries each of these files once, in batches that a peer accepts.
     private func heal(
         _ keys: [NeedleKey], from peers: [ReplicaPeer]
+    ) async throws(StepError) -> (repaired: UInt64, unconfirmedKeys: Set<NeedleKey>) {
+        guard !keys.isEmpty, !peers.isEmpty else { return (0, []) }
+        try await access.prepareFingerprints()
+        var (repaired, unconfirmedKeys) = (UInt64(0), Set<NeedleKey>())
+        for start in stride(from: 0, to: keys.count, by: PeerRead.keyLimit) {
+            let batch = try await heal(
+                batch: Array(keys[start...].prefix(PeerRead.keyLimit)), from: peers)
+            repaired += batch.repaired
+            unconfirmedKeys.formUnion(batch.unconfirmedKeys)
+        }
+        return (repaired, unconfirmedKeys)
+    }
+
+    private func heal(
+        batch keys: [NeedleKey], from peers: [ReplicaPeer]
     ) async throws(StepError) -> (repaired: UInt64, unconfirmedKeys: Set<NeedleKey>) {
         let (volume, repaired) = (access.volume, Counter())
         let (states, versions) = try await access.run {
