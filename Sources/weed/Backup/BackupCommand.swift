@@ -112,7 +112,9 @@ struct BackupCommand: Previewable {
             let metrics = BackupMetrics(directory, options.scope, hasSucceeded: hasSucceeded)
             try OutputPath.write(metrics.text, to: metricsFile, flag: "metricsFile")
         }
-        InterruptCleanup.install { try? writeMetrics(false) }
+        InterruptCleanup.install {
+            do { try writeMetrics(false) } catch { Terminal.error("weed: \(error)") }
+        }
         ReadOnlyHint.warn(about: [self.directory])
         SettingFlags.warnOfVariables(for: ["replication", "ttl"])
         let result = Result {
