@@ -170,11 +170,11 @@ class Tour:
             self.wait("the end of the move", lambda: all("ended" in move for move in call("master", "listMoves")["moves"]))
         for detail in "true", "false":
             call("master", "getCollection", collection="large", detail=detail)
-        call("master", "changeRule", collection="large", quota="1B", moveAfter="1s", moveTo="tape", encodeAfter="never", force=True)
+        call("master", "changeRule", collection="large", quota="1B", moveAfter="1s", moveTo="tape", encodeAfter="never", force="true")
         call("master", "changeRule", 400, collection="large", quota="much")
         call("master", "changeRule", 406, collection="large", disk="tape")
         call("master", "listRules")
-        call("master", "changeRule", collection="large", clear=True)
+        call("master", "changeRule", collection="large", clear="true")
         call("master", "deleteCollection", 204, collection="large")
         call("master", "vacuumVolumes", garbageThreshold=0)
         call("master", "raiseIds", maxVolumeId=100)

@@ -207,7 +207,11 @@ def backup(lab, files):
     lab.set("other", "-quota=1GB")
     lab.run("backup -dir=backup", says="rules-before-4.json")
     lab.set("other", "-clear")
-    lab.run("collection set -yes -force -from=backup/rules-before-4.json")
+    # A pipe reports no length, and can be read only once.
+    os.mkfifo(pipe := lab.base / "pipe")
+    command = lab.spawn("collection", "set", lab.master_flag, "-yes", "-force", "-from=pipe")
+    pipe.write_bytes((lab.base / "backup/rules-before-4.json").read_bytes())
+    lab.finish(command)
     check(lab.run("collection rules") == rules, "the restored rules differ")
     (lab.base / "typo.json").write_text('[{"collection": "a", "quotaBytes": 1}, {"collection": "b", "quota": 5}]')
     lab.run("collection set -from=typo.json", code=1, says='typo.json, rule 2: "quota" is no field')
