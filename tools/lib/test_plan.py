@@ -28,6 +28,9 @@ SIMULATOR_TESTS = "/(plantedBugsAreCaught|unevenClustersCatchPlantedBugs|digests
 SEAWEEDFS_TESTS = r"\.(GoMaster|GoPeers|GoVolumeServer)Tests/"
 PROCESS_TARGET = "ProcessTests"
 
+# The longest checks of the system suite take over half an hour on two slow cores.
+LONG_SECONDS = 5400
+
 
 def targets() -> list[str]:
     """The test targets that run in one process."""
@@ -49,10 +52,11 @@ def target_tests(target: str, is_serial: bool, build: str = ".build") -> str:
     return swift_tests(rf"^{target}\.", "--skip", f"{SEED_TESTS}|{SIMULATOR_TESTS}|{SEAWEEDFS_TESTS}", *order, build=build)
 
 
-def process_checks(binary: str, needs: tuple[str, ...], commands: dict[str, str], lane: Lane = Lane.MAIN) -> list[Step]:
+def process_checks(binary: str, needs: tuple[str, ...], commands: dict[str, str], lane: Lane = Lane.MAIN,
+                   limit_seconds: float = Step.limit_seconds) -> list[Step]:
     """Steps that run real processes of a binary, or of the one that WEED_BINARY names."""
     setting = "" if os.environ.get("WEED_BINARY") else f"WEED_BINARY=$PWD/{binary} "
-    return [Step(name, setting + command, needs, lane) for name, command in commands.items()]
+    return [Step(name, setting + command, needs, lane, limit_seconds=limit_seconds) for name, command in commands.items()]
 
 
 def or_skip(condition: str, line: str) -> str:
@@ -148,11 +152,12 @@ def system() -> list[Step]:
         Step("library", "Tests/System/library.py", ("setup",), Lane.BACKGROUND),
         Step("engine-check", "tools/engine-check", ("setup",), Lane.BACKGROUND),
         # These long checks tolerate a busy machine. They go first, while the side lane is in use.
-        *process_checks(binary, ("release", SEAWEEDFS.name), {"interop": "tools/interop", "takeover": "tools/takeover"}),
+        *process_checks(binary, ("release", SEAWEEDFS.name), {
+            "interop": "tools/interop", "takeover": "tools/takeover", "erasure": checks.pop("erasure")}, limit_seconds=LONG_SECONDS),
         *process_checks(binary, ("release", "earlier-release"), {
             "upgrade-check": f"OLD_WEED=$(tools/build-release {EARLIER_RELEASE}) tools/upgrade-check",
             "upgrade-check-0.2": f"OLD_WEED=$(tools/build-release {CATALOG_RELEASE}) tools/upgrade-check --has-catalog"}),
-        Step("thread_sanitizer", "Tests/System/thread_sanitizer.py", ("setup",), limit_seconds=5400),
+        Step("thread_sanitizer", "Tests/System/thread_sanitizer.py", ("setup",), limit_seconds=LONG_SECONDS),
         *process_checks(binary, ("release",), {name: checks[name] for name in waiting}, Lane.SIDE),
         *process_checks(binary, ("release",), {name: checks[name] for name in checks if name not in waiting}),
     ]
