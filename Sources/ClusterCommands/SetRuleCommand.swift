@@ -19,7 +19,7 @@ struct SetRuleCommand: Previewable {
 
             Only the named fields change, and the value none removes one. A collection follows the \
             rule with its name, or else the longest pattern. An age is the time since a volume's \
-            last upload, in s, m, h, d, w, M or y.
+            last upload, overwrite, undelete or decode, in s, m, h, d, w, M or y.
             """, DryRun.option(SetRuleCommand.init))
 
     /// The change of one rule, as the parameters of its request.
@@ -161,7 +161,7 @@ extension CollectionRule.Field {
         case .moveAfter: "Move volumes of this age, such as 7d, to the disk type -moveTo."
         case .moveTo: "The disk type for -moveAfter, such as hdd."
         case .encodeAfter:
-            "Erasure-code volumes of this age, such as 30d. The value never exempts the collection."
+            "Erasure-code volumes of this age, such as 30d. With `never`, none is encoded by age."
         case .shards:
             "Data and parity shards of its encodings, such as 4+2. Default: -encodeShards."
         }

@@ -55,8 +55,8 @@ extension VolumeAdmin {
                 ? nil
                 : flags.optional(
                     "shards", as: String.self,
-                    "Data and parity shards, such as 4+2. Default: the volume's present ratio, else the "
-                        + "master's -encodeShards.")
+                    "Data and parity shards, such as 4+2. Default: the volume's present ratio, else that "
+                        + "of its collection's rule, else the master's -encodeShards.")
             domain =
                 kind == .decode
                 ? nil

@@ -22,8 +22,8 @@ extension VolumeAdmin {
                 take one; until then the volume gets no new files. New volumes use the setting \
                 given at upload.
 
-                Nothing changes while a replica is absent. Before a replica is deleted, all are \
-                verified: those that remain must be intact and have the same version of every \
+                Without -yes, nothing changes while a replica is absent. Before one is deleted, all \
+                are verified: those that remain must be intact and have the same version of every \
                 file.
                 """, DryRun.option(Replication.init))
 

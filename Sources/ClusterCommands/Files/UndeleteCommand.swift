@@ -12,9 +12,10 @@ struct UndeleteCommand: Runnable {
             weed undelete -master=localhost:9333 3,01637037d6 4,02deadbeef
             weed volume files -deleted -within=2h 3 | cut -f1 | xargs weed undelete
 
-            A deleted file can be restored until its volume is vacuumed. A file that exists is never \
-            overwritten. Prints a JSON array with the status of each file (restored, exists, or with \
-            -dryRun deleted) or the error, and exits with 1 if there is any error.
+            A deleted file can be restored until its volume is vacuumed, encoded or decoded. A file \
+            that exists is never overwritten. Prints a JSON array with the status of each file \
+            (restored, exists, or with -dryRun deleted) or the error, and exits with 1 if there is \
+            any error.
             """, UndeleteCommand.init)
 
     let master: MasterList

@@ -52,7 +52,7 @@ struct ProcessFlags {
         verbosity = flags.value("v", default: 0, "Log verbosity: 0, 1 or 2.")
         metricsPort = flags.value(
             "metricsPort", default: 0,
-            "Port that serves Prometheus metrics at /metrics. Default: none.")
+            "Port that serves Prometheus metrics at /metrics; 0 disables it.")
         metricsIP = flags.optional(
             "metricsIp", as: String.self,
             "Listen address of the metrics port. Default: the server's listen address."
@@ -182,7 +182,7 @@ struct MasterFlags {
             prefix + "auditIntervalSeconds", default: 21_600, MasterFlags.auditHelp)
         encodeAfterSeconds = flags.value(
             prefix + "encodeAfterSeconds", default: 0,
-            "Erasure-code full volumes that have not changed for this many seconds; 0 disables that."
+            "Erasure-code full volumes after this many seconds without uploads; 0 disables that."
         )
         encodeShards = flags.value(
             prefix + "encodeShards", default: "10+4",
@@ -248,7 +248,7 @@ struct VolumeFlags {
         grpcPort = flags.optional(
             prefix + "port.grpc", "\(whose) gRPC port. Default: port + 10000.")
         publicPort = flags.value(
-            prefix + "port.public", default: 0, "An additional read-only HTTP port. Default: none.")
+            prefix + "port.public", default: 0, "An additional read-only HTTP port; 0 disables it.")
         publicURL = flags.optional(
             prefix + "publicUrl",
             "Public host:port or URL for clients. Default: the advertised address and port.")
