@@ -190,8 +190,9 @@ def rapid_resets(context):
     while done < wanted:
         link, links = Link(context.master_rpc if links % 2 else context.volume_rpc), links + 1
         with link:
-            head = link.head(MASTER + "Assign")
-            while done < wanted and not link.closed:
+            # A connection may reset 10,000 streams in a burst.
+            head, limit = link.head(MASTER + "Assign"), done + 20_000
+            while done < limit and not link.closed:
                 batch = b""
                 for _ in range(200):
                     batch += frame(HEADERS, END_HEADERS, link.next, head)
@@ -200,8 +201,14 @@ def rapid_resets(context):
                 link.send(batch)
                 link.pump(0)
                 done += 200
-    context.note(f"{done} streams on {links} connections: the server closed {links - 1}")
-    return None if links > wanted // 20_000 else "one connection may reset as often as it likes"
+            # The server may still have to read what the sockets have buffered.
+            latest = time.monotonic() + 10
+            while not link.closed and time.monotonic() < latest:
+                link.pump(0.1)
+            if not link.closed:
+                return "one connection may reset as often as it likes"
+    context.note(f"{done} streams on {links} connections, all closed by the server")
+    return None
 
 
 def control_floods(context):
