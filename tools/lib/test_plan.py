@@ -140,8 +140,9 @@ def system() -> list[Step]:
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
         "metrics-check", "move-check", "package-check", "real-input"]}
     checks["package-check"] += " && tools/package-check --release trixie"
-    waiting = ["access", "clocks", "cluster-check", "containers", "deploy", "package-check", "peers", "security_reloads", "small_disk",
-               "stalled_disk"]
+    waiting = ["access", "addresses", "backup", "clocks", "cluster-check", "containers", "conversion", "deploy", "many_volumes",
+               "masters-check", "move-check", "package-check", "pages", "peers", "rules", "scrub", "secure_commands", "secure_rollout",
+               "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk"]
     return [
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),
@@ -151,15 +152,15 @@ def system() -> list[Step]:
         Step("mutants", "tools/mutants", ("setup",), Lane.BACKGROUND),
         Step("library", "Tests/System/library.py", ("setup",), Lane.BACKGROUND),
         Step("engine-check", "tools/engine-check", ("setup",), Lane.BACKGROUND),
-        # These long checks tolerate a busy machine. They go first, while the side lane is in use.
         *process_checks(binary, ("release", SEAWEEDFS.name), {
             "interop": "tools/interop", "takeover": "tools/takeover", "erasure": checks.pop("erasure")}, limit_seconds=LONG_SECONDS),
         *process_checks(binary, ("release", "earlier-release"), {
             "upgrade-check": f"OLD_WEED=$(tools/build-release {EARLIER_RELEASE}) tools/upgrade-check",
             "upgrade-check-0.2": f"OLD_WEED=$(tools/build-release {CATALOG_RELEASE}) tools/upgrade-check --has-catalog"}),
-        Step("thread_sanitizer", "Tests/System/thread_sanitizer.py", ("setup",), limit_seconds=LONG_SECONDS),
         *process_checks(binary, ("release",), {name: checks[name] for name in waiting}, Lane.SIDE),
         *process_checks(binary, ("release",), {name: checks[name] for name in checks if name not in waiting}),
+        # Instrumented tests need the whole machine, which the other lanes have left by now.
+        Step("thread_sanitizer", "Tests/System/thread_sanitizer.py", ("setup",), limit_seconds=LONG_SECONDS),
     ]
 
 
