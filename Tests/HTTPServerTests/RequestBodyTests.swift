@@ -112,13 +112,11 @@ final class NotingSink: BodySink {
                     exchange.respond(201, body: .empty)
                 })
         } _: { server in
-            let size = 40_000_000
+            // Repeating one character this often takes many seconds under the thread sanitizer.
+            let body = String(repeating: String(repeating: "x", count: 10_000), count: 4_000)
+            let request = post("Content-Length: \(body.utf8.count)", body)
             let client = try Client(port: server.port)
-            let sender = Task.detached {
-                try client.ask(
-                    post("Content-Length: \(size)", String(repeating: "x", count: size))
-                ).status
-            }
+            let sender = Task.detached { try client.ask(request).status }
             #expect(try await eventually { paused.withLock { $0 != nil } })
             try await Task.sleep(for: .milliseconds(100))
             #expect(notes.all.count == 1, "a paused sink was given more")

@@ -26,6 +26,8 @@ REPORTS = BUILD / "reports"
 # These files prevent false reports where Swift's own libraries synchronize.
 ANNOTATIONS = {source: BUILD / f"{source.stem}.o" for source in sorted((ROOT / "tools/lib").glob("*_annotations.*"))}
 LINK = [word for output in ANNOTATIONS.values() for word in ("-Xlinker", output)]
+# These tests compute on one thread, so they cannot race, and each would take minutes here.
+SINGLE_THREADED = "/(randomBytesNeverCrash|randomReportsKeep|randomTopologiesHold|holdersAreKnownWhere|theDigestsAgreeExactly)"
 CLUSTERS = {
     "failover": "Tests/System/failover.py",
     "kill-loop": "tools/kill-loop --rounds 3 --threads 4",
@@ -122,7 +124,7 @@ def check(name, command):
 
 def main():
     # Instrumented tests are ten times slower, and would reach their time limits while they wait for each other.
-    commands = {target: test_plan.target_tests(target, is_serial=True, build=BUILD.name)
+    commands = {target: test_plan.target_tests(target, is_serial=True, build=BUILD.name) + f" --skip '{SINGLE_THREADED}'"
                 for target in test_plan.targets() if target not in test_plan.COMPUTING_TARGETS} | CLUSTERS
     if set(sys.argv[1:]) - set(commands):
         sys.exit(f"{__doc__}\nThe names are: {' '.join(commands)}")
