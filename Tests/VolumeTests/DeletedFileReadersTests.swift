@@ -23,7 +23,8 @@ import Testing
     private func publicStatus(_ server: ServiceFixture, _ path: String) async throws -> Int {
         let port = Int(server.service.publicURL.split(separator: ":").last ?? "") ?? 0
         let connection = try await TestConnection(port: port)
-        try await connection.send(Array("GET \(path) HTTP/1.1\r\nHost: x\r\n\r\n".utf8))
+        try await connection.send(
+            Array("GET \(path) HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n".utf8))
         return try await connection.response().status
     }
 
