@@ -223,7 +223,7 @@ import ReplicaControl
                 Issue.record("volume 5 is still there")
             } catch {
                 #expect(error.kind == .notFound)
-                #expect(error.description == "\(server.service.url): volume 5 not found")
+                #expect(error.description == "volume 5 not found")
             }
         }
     }
