@@ -214,7 +214,8 @@ extension Encoding {
         try await withMasters { masters in
             let core = try await startEncoded(masters)
             core.disconnected(servers[index].id)
-            let empty = FakeServer("empty:1")
+            // A job that spreads the shards would fill a free slot, and keep the drain running.
+            let empty = FakeServer("empty:1", slots: ["": 0])
             var report = empty.report
             report.url = "s\(index):1"
             try await core.take(Heartbeat(report), from: ServerLink(empty))
