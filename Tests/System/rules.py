@@ -20,6 +20,7 @@ import random
 import shutil
 import subprocess
 import sys
+import threading
 import time
 from pathlib import Path
 
@@ -209,10 +210,13 @@ def backup(lab, files):
     lab.set("other", "-clear")
     # A pipe reports no length, and can be read only once.
     os.mkfifo(pipe := lab.base / "pipe")
-    command = lab.spawn("collection", "set", lab.master_flag, "-yes", "-force", "-from=pipe")
-    pipe.write_bytes((lab.base / "backup/rules-before-4.json").read_bytes())
-    lab.finish(command)
-    check(lab.run("collection rules") == rules, "the restored rules differ")
+    content = (lab.base / "backup/rules-before-4.json").read_bytes()
+    threading.Thread(target=pipe.write_bytes, args=[content], daemon=True).start()
+    for source in ("backup/rules-before-4.json", "pipe"):
+        for name in lab.rules():
+            lab.set(name, "-clear")
+        lab.run(f"collection set -yes -force -from={source}")
+        check(lab.run("collection rules") == rules, f"the rules restored from {source} differ")
     (lab.base / "typo.json").write_text('[{"collection": "a", "quotaBytes": 1}, {"collection": "b", "quota": 5}]')
     lab.run("collection set -from=typo.json", code=1, says='typo.json, rule 2: "quota" is no field')
     lab.masters[0].kill()
