@@ -124,7 +124,7 @@ def check(name, command):
 
 def main():
     # Instrumented tests are ten times slower, and would reach their time limits while they wait for each other.
-    commands = {target: test_plan.target_tests(target, is_serial=True, build=BUILD.name) + f" --skip '{SINGLE_THREADED}'"
+    commands = {target: test_plan.target_tests(target, is_serial=True, build=BUILD.name, also_skipped=(SINGLE_THREADED,))
                 for target in test_plan.targets() if target not in test_plan.COMPUTING_TARGETS} | CLUSTERS
     if set(sys.argv[1:]) - set(commands):
         sys.exit(f"{__doc__}\nThe names are: {' '.join(commands)}")

@@ -171,11 +171,7 @@ def huge_headers(context):
                     link.pump(0)
                     sent += 1
                 most = max(most, sent)
-                # what was sent may still wait to be read
-                latest = time.monotonic() + 10
-                while not link.closed and time.monotonic() < latest:
-                    link.pump(0.1)
-                if not link.closed:
+                if not link.wait_until_closed():
                     faults.append(f"{what}: 20,000 continuation frames were taken")
         with Link(port) as link:
             call = link.open(MASTER + "Assign", [("x-large", "v" * 100)] * 140)
@@ -201,11 +197,7 @@ def rapid_resets(context):
                 link.send(batch)
                 link.pump(0)
                 done += 200
-            # The server may still have to read what the sockets have buffered.
-            latest = time.monotonic() + 10
-            while not link.closed and time.monotonic() < latest:
-                link.pump(0.1)
-            if not link.closed:
+            if not link.wait_until_closed():
                 return "one connection may reset as often as it likes"
     context.note(f"{done} streams on {links} connections, all closed by the server")
     return None

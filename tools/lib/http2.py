@@ -265,6 +265,13 @@ class Link:
             self.pump(min(0.1, seconds))
         return call
 
+    def wait_until_closed(self, seconds=10):
+        """Whether the server closes the connection. It may first have to read what the sockets have buffered."""
+        deadline = time.monotonic() + seconds
+        while not self.closed and time.monotonic() < deadline:
+            self.pump(0.1)
+        return bool(self.closed)
+
     def call(self, path, message=b"", seconds=10):
         """A unary call with a proper message."""
         call = self.open(path)

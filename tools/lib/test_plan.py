@@ -46,10 +46,11 @@ def swift_tests(pattern: str, *flags: str, build: str = ".build") -> str:
     return shlex.join([f"{build}/debug/weedPackageTests.xctest", "--testing-library", "swift-testing", "--filter", pattern, *flags])
 
 
-def target_tests(target: str, is_serial: bool, build: str = ".build") -> str:
+def target_tests(target: str, is_serial: bool, build: str = ".build", also_skipped: tuple[str, ...] = ()) -> str:
     """The command for the tests of one target that are in the quick suite."""
     order = ["--no-parallel"] * is_serial
-    return swift_tests(rf"^{target}\.", "--skip", f"{SEED_TESTS}|{SIMULATOR_TESTS}|{SEAWEEDFS_TESTS}", *order, build=build)
+    skipped = "|".join([SEED_TESTS, SIMULATOR_TESTS, SEAWEEDFS_TESTS, *also_skipped])
+    return swift_tests(rf"^{target}\.", "--skip", skipped, *order, build=build)
 
 
 def process_checks(binary: str, needs: tuple[str, ...], commands: dict[str, str], lane: Lane = Lane.MAIN,
