@@ -33,6 +33,18 @@ import Testing
         #expect(taken > 60, "seed \(seed)")
     }
 
+    @Test func `a pledge can be repeated but not changed`() throws {
+        let directory = try MasterDirectory()
+        try directory.withLog { log throws in
+            let genesis = log.genesis()
+            try log.pledge(genesis)
+            try log.pledge(genesis)
+            let other = log.genesis(with: [], ClusterIdentity(cluster: cluster.cluster, epoch: 1))
+            #expect(throws: RaftLogError.self) { try log.pledge(other) }
+            #expect(try log.genesis?.entry == genesis.entry)
+        }
+    }
+
     @Test func `merged batches leave what single ones leave`() throws {
         let (one, all) = (try MasterDirectory(), try MasterDirectory())
         let batches = [
