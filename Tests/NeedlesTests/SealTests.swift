@@ -9,12 +9,15 @@ import Testing
 /// when a power cut takes whole sectors of a record.
 @Suite struct SealTests {
     private static let sector = 512
+    /// These pairs fill the fourth sector of a record, and leave its padding as it is.
+    private let longPairs = #"{"A":""# + String(repeating: "v", count: 1094) + #""}"#
 
     /// Encodes records that begin 8 bytes before the end of a sector, in a data file of them alone,
     /// each with what `tear` leaves of it; and says how many the scanner takes for whole.
     private func survivors(
         count: Int, cookie: (Int) -> UInt32 = { UInt32($0 + 1) &* 0x9e37_79b1 | 1 },
-        length: Int? = nil, tear: (inout [UInt8], _ lastSector: Int) -> Void
+        length: Int? = nil, pairs: String? = nil,
+        tear: (inout [UInt8], _ lastSector: Int) -> Void
     ) throws -> Int {
         let bench = Bench()
         let volume = try bench.create()
@@ -29,7 +32,7 @@ import Testing
             let length = length ?? (index % 2 == 0 ? 463 + index % 12 * 8 : 460 + index % 97)
             let bytes = pattern(UInt64(index), length)
             var content = NeedleContent(body: .bytes(ByteBuffer(bytes: bytes)))
-            content.name = "n"
+            (content.name, content.pairs) = ("n", pairs)
             var record = ByteBuffer()
             let (size, _, appended) = try Record.encode(
                 (NeedleKey(index + 1), cookie(index)), content,
@@ -82,8 +85,25 @@ import Testing
         #expect(whole == 0)
     }
 
+    @Test(arguments: [483..<520, 520..<1032, 1032..<1544])
+    func aRecordThatLostPartOfItsMetadataIsTorn(lost: Range<Int>) throws {
+        // The data ends at byte 483, and keeps its checksum.
+        let whole = try survivors(count: 2000, length: 463, pairs: longPairs) { record, _ in
+            for i in lost { record[i] = 0 }
+        }
+        #expect(whole == 0)
+    }
+
+    @Test func aWriteThatLostTheEndOfItsHeaderIsNoDelete() throws {
+        let whole = try survivors(count: 200) { record, _ in
+            for i in 8..<20 { record[i] = 0 }
+        }
+        #expect(whole == 0)
+    }
+
     @Test func untornRecordsAreWhole() throws {
         #expect(try survivors(count: 3000) { _, _ in } == 3000)
+        #expect(try survivors(count: 500, pairs: longPairs) { _, _ in } == 500)
     }
 
     @Test func soAreThoseWithACookieOfZero() throws {

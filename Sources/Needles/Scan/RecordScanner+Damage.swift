@@ -236,6 +236,25 @@ extension RecordScanner {
         return try !zerosWereWritten(in: cuts[0]..<cuts[1], checksumAt: footer)
     }
 
+    /// Returns whether the fields after a record's data are zeros up to the end of a sector.
+    ///
+    /// Intact fields never are: the flags are zero only if no field follows, and the only field
+    /// that can fill a sector is JSON.
+    mutating func hasLostFields(_ record: ScannedRecord) throws(NeedleError) -> Bool {
+        guard let (dataStart, length) = try dataRange(record.offset, record.header) else {
+            return false
+        }
+        let footer = record.offset + UInt64(RecordHeader.length) + UInt64(record.header.size)
+        var start = dataStart + length
+        guard footer - start > 1 else { return false }
+        while start < footer {
+            let stop = (start / Record.sector + 1) * Record.sector
+            if stop < record.end, try isZero(start..<stop) { return true }
+            start = stop
+        }
+        return false
+    }
+
     /// The maximum data length that is searched for a flipped bit.
     ///
     /// The limit keeps errors rare: torn data of n bits is mistaken for a single flipped bit with a

@@ -307,13 +307,17 @@ struct RecordScanner {
             && (time < RecordScanner.earliestTime || time > latestTime)
         let lost = UInt64(8 * (time.trailingZeroBitCount / 8))
         let isCut = time < since && record.seal == .foreign && time | ((1 << lost) &- 1) >= since
-        if !(record.isTorn || isCut || isImpossible), try !lostItsSeal(record) { return false }
+        if !(record.isTorn || isCut || isImpossible), try !hasTornMetadata(record) { return false }
         if torn.count < RecordScanner.rememberedTornRecords { torn.append(record.offset) }
         return true
     }
 
-    /// Returns whether a seal was broken by a torn write rather than by later corruption.
-    private mutating func lostItsSeal(_ record: ScannedRecord) throws(NeedleError) -> Bool {
+    /// Returns whether what the seal covers was changed by a torn write, not by later corruption.
+    private mutating func hasTornMetadata(_ record: ScannedRecord) throws(NeedleError) -> Bool {
+        // A short seal matches up to one in 256 torn records by chance.
+        if record.seal == .own, Record.padding(size: record.header.size, version: version) < 4 {
+            return try hasLostFields(record)
+        }
         guard record.seal == .broken else { return false }
         if try hasLostSector(at: record.offset, size: record.header.size) { return true }
         guard record.fault?.changedByte == nil, record.fault?.isInSeal != true else { return false }
@@ -333,10 +337,18 @@ struct RecordScanner {
         ///
         /// Zeroed padding alone is not a sign, because SeaweedFS's deletes and small needles have
         /// zeros there too. The cookie or the end of the append time must also be zeroed.
+        ///
+        /// A write that lost the rest of its header after the cookie's sector looks like a delete.
         func isTorn(_ header: RecordHeader, at offset: UInt64, endsWithinFile: Bool) -> Bool {
             guard header.size == 0 else {
                 return seal == .foreign && header.cookie == 0
                     && Record.hasSectorBoundaryAfterCookie(offset)
+            }
+            if seal == .broken, fault?.changedByte == nil,
+                UInt32(truncatingIfNeeded: header.id) == 0,
+                Record.hasSectorBoundaryAfterCookie(offset)
+            {
+                return true
             }
             return !endsWithinFile || seal == .foreign && UInt32(truncatingIfNeeded: time) == 0
         }
