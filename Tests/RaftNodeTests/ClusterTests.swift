@@ -159,6 +159,38 @@ import Testing
         }
     }
 
+    @Test func theEndOfAnEarlierTermFailsNoLaterProposal() async throws {
+        try await withCluster { cluster in
+            try await cluster.startAll()
+            let leader = try await cluster.settled()
+            let other = try #require(cluster.masters.first { $0 !== leader })
+            for next in [other, leader] {
+                try await within(.seconds(30), "a transfer") {
+                    (try? await next.node.transfer(to: next.id)) != nil
+                }
+                try await cluster.settled()
+            }
+            let status = leader.node.leadership
+            // The first term's proposals are abandoned within this time.
+            let end = ContinuousClock.now + .seconds(3)
+            await withTaskGroup { group in
+                for _ in 0..<8 {
+                    group.addTask { [node = leader.node] in
+                        while ContinuousClock.now < end {
+                            guard (try? await node.propose(Tally.command(1))) == nil else {
+                                continue
+                            }
+                            // A busy machine may have ended this term too.
+                            let now = node.leadership
+                            return #expect(
+                                !status.isServing || !now.isServing || now.term != status.term)
+                        }
+                    }
+                }
+            }
+        }
+    }
+
     @Test func aTermBeginsWithWhatItsLeaderWants() async throws {
         try await withCluster { cluster in
             try await cluster.startAll()

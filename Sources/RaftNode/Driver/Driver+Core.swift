@@ -169,10 +169,13 @@ extension Driver {
     }
 
     /// Fails the proposals that are already in the log, whose outcome is now unknown.
-    func abandonWaiting() {
+    ///
+    /// The proposals of `term` stay, because the node may lead again by now.
+    func abandonWaiting(except term: Term? = nil) {
         abandonWaitingAt = nil
-        for one in waiting.removeAll() {
-            responses.append { one.respond(.failure(.leadershipLost)) }
+        while let first = waiting.first, first.term != term {
+            _ = waiting.popFirst()
+            responses.append { first.respond(.failure(.leadershipLost)) }
         }
     }
 

@@ -269,7 +269,9 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         if stopped == nil {
             core?.tick(now: time)
             watchStorage(time)
-            if let abandonWaitingAt, time >= abandonWaitingAt { abandonWaiting() }
+            if let abandonWaitingAt, time >= abandonWaitingAt {
+                abandonWaiting(except: core?.ledTerm)
+            }
         }
         guard time - lastSlowTick >= 50 else { return }
         lastSlowTick = time
