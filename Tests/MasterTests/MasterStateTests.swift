@@ -1,6 +1,8 @@
 import Allocation
 import Model
 import Platform
+import Raft
+import RaftLog
 import Testing
 
 @testable import Master
@@ -11,9 +13,15 @@ import Testing
     @Test("Each adoption of a cluster begins above what the one before it can have given out")
     func adoptions() throws {
         var last = MasterState()
-        for epoch in [2, 3, 4, 1 << 31] as [UInt64] {
+        var identity = ClusterIdentity(cluster: ClusterID(high: 1, low: 2))
+        var epochs: [UInt64] = []
+        for _ in 0..<4 {
+            identity = try #require(identity.next(mark: 7))
+            epochs.append(identity.epoch)
+        }
+        for epoch in epochs + [1 << 63] {
             var state = MasterState()
-            for command in RescueMargins.adoption(epoch: epoch << 32 | 7) {
+            for command in RescueMargins.adoption(epoch: epoch) {
                 let result = state.apply(try MasterCommand(decoding: command))
                 if case .refused(let reason) = result { Issue.record("\(reason)") }
             }
