@@ -101,6 +101,38 @@ import Testing
         #expect(whole == 0)
     }
 
+    @Test(arguments: 28..<32)
+    func aDeleteWithADamagedSealIsNotTorn(byte: Int) throws {
+        let bench = Bench()
+        try bench.create().close()
+        var file = try bench.scratch.bytes("1.dat")
+        // At this offset and with this key, a delete resembles a write that lost part of its header.
+        let offset = SealTests.sector - 8
+        var record = ByteBuffer()
+        Record.encodeDelete(
+            key: 1 << 32, cookie: 7, version: 3, now: 1_780_000_000_000_000_000, into: &record)
+        file += [UInt8](repeating: 0, count: offset - file.count) + record.readableBytesView
+        file[offset + byte] ^= 0x10
+        try bench.scratch.write("1.dat", file)
+        let data = try DataFile(
+            volume: 1, opening: PosixDisk().open(bench.scratch.file("1.dat"), .read))
+        var scanner = RecordScanner(
+            data, from: UInt64(offset), to: UInt64(file.count), rejectsBrokenSeals: true)
+        var key: NeedleKey?
+        if case .record(let found) = try scanner.next() { key = found.header.id }
+        #expect(key == 1 << 32)
+    }
+
+    @Test func pairsThatResembleALostSectorAreRefused() throws {
+        let bench = Bench()
+        let volume = try bench.create()
+        defer { volume.close() }
+        let zeros = String(repeating: "\0", count: 255)
+        try volume.put(1, [1]) { $0.pairs = zeros + "v" + zeros }
+        #expect(throws: NeedleError.self) { try volume.put(1, [2]) { $0.pairs = zeros + "\0" } }
+        #expect(try volume.get(1) == [1])
+    }
+
     @Test func untornRecordsAreWhole() throws {
         #expect(try survivors(count: 3000) { _, _ in } == 3000)
         #expect(try survivors(count: 500, pairs: longPairs) { _, _ in } == 500)

@@ -63,6 +63,19 @@ public struct NeedleContent: Sendable {
         pairs.flatMap { !$0.isEmpty && $0.utf8.count <= Record.longestPairs ? $0 : nil }
     }
 
+    /// Throws if the pairs have so many NUL bytes in a row that recovery could take them for a lost
+    /// sector, and drop the record as torn.
+    func checkPairs() throws(NeedleError) {
+        guard let pairs else { return }
+        var zeros: UInt64 = 0
+        for byte in pairs.utf8 {
+            zeros = byte == 0 ? zeros + 1 : 0
+            if zeros == Record.sector / 2 {
+                throw .invalid("pairs must be JSON, but have \(zeros) NUL bytes in a row")
+            }
+        }
+    }
+
     /// Copies a needle's fields byte for byte, even invalid UTF-8, so that replicas compare equal.
     package init(copying needle: StoredNeedle, body: Body) {
         self.init(body: body, fields: RecordFields(of: needle))

@@ -19,6 +19,8 @@ struct SealFault {
     let cookieChange: UInt32
     /// Whether one byte of the seal itself was changed.
     let isInSeal: Bool
+    /// Whether one changed byte, covered or in the seal, explains the mismatch.
+    var isOneByte: Bool { changedByte != nil || isInSeal }
 
     /// Analyzes the difference between `seal` and `expected`, the checksum of `length` bytes.
     ///

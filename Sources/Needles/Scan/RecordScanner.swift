@@ -320,7 +320,7 @@ struct RecordScanner {
         }
         guard record.seal == .broken else { return false }
         if try hasLostSector(at: record.offset, size: record.header.size) { return true }
-        guard record.fault?.changedByte == nil, record.fault?.isInSeal != true else { return false }
+        guard record.fault?.isOneByte != true else { return false }
         return try hasZeroEdge(at: record.offset, length: record.length)
     }
 
@@ -344,7 +344,7 @@ struct RecordScanner {
                 return seal == .foreign && header.cookie == 0
                     && Record.hasSectorBoundaryAfterCookie(offset)
             }
-            if seal == .broken, fault?.changedByte == nil,
+            if seal == .broken, fault?.isOneByte != true,
                 UInt32(truncatingIfNeeded: header.id) == 0,
                 Record.hasSectorBoundaryAfterCookie(offset)
             {
@@ -407,7 +407,7 @@ struct RecordScanner {
             let faults = (header.size == 0 ? [~crc, crc] : [crc]).compactMap {
                 SealFault(seal: seal, expected: $0, length: headLength + covered, size: header.size)
             }
-            fault = faults.first { $0.changedByte != nil || $0.isInSeal } ?? faults.first
+            fault = faults.first { $0.isOneByte } ?? faults.first
         }
         return Footer(
             checksum: checksum, time: time, seal: isOwn ? .own : isForeign ? .foreign : .broken,

@@ -109,6 +109,7 @@ struct CommitBatch: ~Copyable {
     private mutating func stage(_ write: Operation.Write) throws(NeedleError) {
         if let readOnly { throw .readOnly(volume.id, reason: readOnly.reason) }
         if write.key == 0, write.cookie == 0 { throw .invalid(Volume.zeroIDRefusal) }
+        if write.baseRecord == nil { try write.content.checkPairs() }
         let old = try existing(write.key, forWriting: true)
         if let fetched = write.baseRecord { try checkOrder(fetched, old?.entry) }
         if let old, data.isInBase(old.entry) {
