@@ -56,12 +56,19 @@ import Testing
             let leader = try await cluster.settled()
             let index = try #require(cluster.masters.firstIndex { $0 === leader })
             disks[index].slowDown(milliseconds: 2500)
-            let asked = Task { try? await leader.node.propose(Tally.command(1)) }
+            // After a slow commit the leader waits longer for its disk, so one write may not do.
+            let asked = Task {
+                while (try? await leader.node.propose(Tally.command(1))) != nil,
+                    !Task.isCancelled
+                {}
+            }
+            defer { asked.cancel() }
             try await within(.seconds(30), "another leader") {
                 cluster.masters.contains { $0 !== leader && $0.node.leadership.isServing }
             }
             disks[index].slowDown(milliseconds: 0)
-            _ = await asked.value
+            asked.cancel()
+            await asked.value
             try await cluster.settled()
             try await cluster.agreed()
         }
