@@ -152,7 +152,7 @@ extension VolumeRPCService {
     /// If so, `VolumeTailReceiver` must not apply the source's records again, because old versions
     /// of files could overwrite newer ones.
     func isInSync(_ volume: Volume, with source: PeerAddress) async throws -> Bool {
-        guard case .catalog = service.replicas.masters else { return false }
+        guard try await hasCatalog("tail volume \(volume.id)") else { return false }
         let hasJoined = joined[volume.id] == source
         if !hasJoined { try await awaitRole(of: volume) }
         switch service.replicas.role(of: volume) {

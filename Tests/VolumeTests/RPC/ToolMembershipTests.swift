@@ -2,6 +2,7 @@ import Model
 import Needles
 import RPC
 import ReplicaControl
+import Replication
 import Synchronization
 import Testing
 import WireMessages
@@ -92,6 +93,19 @@ import WireMessages
                 #expect(volume.info.fileCount == 1)
                 #expect(target.replicaStatus?.hasUnreplicatedChanges == true)
             }
+        }
+    }
+
+    @Test("A restarted server refuses to tail until a master has responded")
+    func tailingAfterRestart() async throws {
+        try await VolumeRPCTests.run { target in
+            target.fixture.service.replicas.follow(.unknown)
+            let service = VolumeRPCService(service: target.fixture.service, wasInCluster: { true })
+            let volume = try #require(service.service.store.volume(3))
+            let error = await #expect(throws: RPCError.self) {
+                try await service.isInSync(volume, with: target.address)
+            }
+            #expect(error?.code == .unavailable)
         }
     }
 
