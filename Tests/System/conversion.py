@@ -106,6 +106,7 @@ def check_late_holder(cluster: SeaweedFSCluster, volume: int, files: Files) -> N
         statuses = {files.send(late.port, method, f"/{fid}").status for fid in deleted}
         check(min(statuses) >= 500, f"{method} on the late holder: {statuses}")
     cluster.join(*members)
+    cluster.wait("the members", lambda: len(cluster.ask(f"/dir/lookup?volumeId={volume}")["locations"]) == 2)
     seen: set[int] = set()
 
     def is_deleted_everywhere() -> bool:
@@ -113,7 +114,7 @@ def check_late_holder(cluster: SeaweedFSCluster, volume: int, files: Files) -> N
         seen.update(statuses)
         return statuses == {404}
     # The leader lists a restarted member before it is a witness again, and until then a missing file gets 503.
-    cluster.wait("the members", is_deleted_everywhere)
+    cluster.wait("the witnesses", is_deleted_everywhere)
     check(seen <= {404, 503}, f"GET of a deleted file while the members returned: {seen}")
     cluster.check_everywhere(files)
     cluster.wait("the report of its shards", lambda: cluster.run("status", code=None, says="-unlistedShards"))
