@@ -34,6 +34,21 @@ CHECKS = ["status_code_conformance", "content_type_conformance", "response_heade
 # A random `preallocate` would fill this machine's disk. Reads return the others as headers, and schemathesis would then fail to
 # decode the body.
 NOT_FUZZED = ["preallocate", "Content-Encoding", "response-content-encoding", "response-content-type"]
+# The first hook keeps redirects from being followed, so that each response is checked against its own operation. The second gives
+# an empty file HTTP's default type, because OpenAPI cannot say that only such a file has none.
+HOOKS = """
+import schemathesis
+
+@schemathesis.hook
+def before_call(context, case, kwargs):
+    kwargs["allow_redirects"] = False
+
+@schemathesis.hook
+def after_call(context, case, response):
+    is_file = case.operation.definition.raw["operationId"].startswith("readFile")
+    if is_file and response.status_code == 200 and response.headers.get("content-length") == ["0"]:
+        response.headers.setdefault("content-type", ["application/octet-stream"])
+"""
 WAIT_SECONDS = 60
 FUZZ_SECONDS = 1200
 
@@ -272,9 +287,7 @@ def fuzz(server: str, directory: Path, seed: int, examples: int) -> None:
         if "operationId" in value:
             value["parameters"] = [one for one in value.get("parameters", []) if one.get("$ref", "").split("/")[-1] not in NOT_FUZZED]
     (directory / f"{server}.json").write_text(json.dumps(document))
-    # The hook keeps redirects from being followed, so that each response is checked against its own operation.
-    (directory / "hooks.py").write_text(
-        "import schemathesis\n@schemathesis.hook\ndef before_call(context, case, kwargs): kwargs['allow_redirects'] = False\n")
+    (directory / "hooks.py").write_text(HOOKS)
     subprocess.run(["schemathesis", "run", f"{server}.json", f"--url=http://{LOOPBACK}:{PORTS[server]}", f"--seed={seed}",
                     f"--max-examples={examples}", f"--checks={','.join(CHECKS)}", "--phases=coverage,fuzzing",
                     f"--request-timeout={WAIT_SECONDS}", "--generation-database=none", "--suppress-health-check=all",

@@ -1838,7 +1838,7 @@ components:
       description: A replica or disk failed, or the volume's servers are down. The delete may still take effect.
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     Content:
-      description: The file, with its stored content type and headers.
+      description: The file, with its stored content type and headers. An empty file has neither.
       headers:
         Etag: {$ref: "#/components/headers/Etag"}
         Last-Modified: {$ref: "#/components/headers/Last-Modified"}
