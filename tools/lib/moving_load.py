@@ -8,8 +8,6 @@ import time
 from harness import Client, assign, upload
 
 WORKERS = 6
-# A change whose random kind is above this value is a delete.
-DELETES = 0.9
 
 
 def holders(master, volume):
@@ -18,6 +16,10 @@ def holders(master, volume):
     if answer.status != 200:
         return []
     return [place["url"] for place in answer.json().get("locations", [])]
+
+
+class NotDeleted(OSError):
+    """404 for a file that was there, as while the only holder of its volume is away: it has to stay as it was."""
 
 
 class MovingLoad:
@@ -31,8 +33,6 @@ class MovingLoad:
         # what was refused, and files of which nobody knows what they are then
         self.refused, self.unsure = [], set()
         self.changes, self.times = 0, []
-        # These files were missing before their delete, which hides that from the final reads.
-        self.lost = []
 
     def start(self):
         for number in range(WORKERS):
@@ -94,8 +94,6 @@ class MovingLoad:
                     url = rng.choice(found) if found else places[fid]
                     places[fid] = url
                 try:
-                    if kind > DELETES:
-                        self.check_present(client(url), fid)
                     digest = self.change(client(url), fid, kind, rng)
                 except ConnectionRefusedError:
                     # a server that is gone for good: as any client, it looks where the file is
@@ -106,7 +104,7 @@ class MovingLoad:
                     places[fid] = (holders_or_none(master, fid) or [url])[0]
                 with self.lock:
                     self.refused.append(f"{fid} at {url if fid else 'the master'}: {error}")
-                    if fid:
+                    if fid and not isinstance(error, NotDeleted):
                         self.unsure.add(fid)
                 time.sleep(0.05)
                 continue
@@ -121,15 +119,17 @@ class MovingLoad:
                 own.pop(rng.randrange(len(own)))
             time.sleep(0.002)
 
-    def check_present(self, client, fid):
-        """Reads a file before its delete, because a delete's 404 does not show that the file was lost."""
-        if self.files.get(fid) is not None and fid not in self.unsure and client.request("GET", f"/{fid}").status == 404:
-            self.lost.append(f"{fid} at port {client.port}: 404 before its delete")
-
     def change(self, client, fid, kind, rng):
-        if kind > DELETES:
+        if kind > 0.9:
+            present = client.request("GET", f"/{fid}").status == 200
+            # The client would repeat an unanswered delete on a reused connection.
+            client.close()
             answer = client.request("DELETE", f"/{fid}")
-            # The file may have been deleted before, also by an attempt of this request that got no answer.
+            if answer.status == 404 and (self.files.get(fid) is not None or fid in self.unsure):
+                # A forwarding server repeats a delete if the holder is killed, and can then get 404.
+                # That explains the 404 only if the file was present just before.
+                raise (OSError if present else NotDeleted)("DELETE 404")
+            # it may have been deleted before
             if answer.status not in (202, 404):
                 raise OSError(f"DELETE {answer.status} {answer.body[:200]!r}")
             return None
@@ -155,7 +155,7 @@ class MovingLoad:
 
     def verify(self):
         """Reads every file from every holder; what is wrong."""
-        master, clients, places, wrong = Client(self.master_port), {}, {}, list(self.lost)
+        master, clients, places, wrong = Client(self.master_port), {}, {}, []
         for fid, digest in self.files.items():
             if fid in self.unsure:
                 continue
