@@ -18,10 +18,6 @@ def holders(master, volume):
     return [place["url"] for place in answer.json().get("locations", [])]
 
 
-class NotDeleted(OSError):
-    """404 for a file that was there, as while the only holder of its volume is away: it has to stay as it was."""
-
-
 class MovingLoad:
     """Each file belongs to one worker, so that it is known what it has to be."""
 
@@ -33,6 +29,8 @@ class MovingLoad:
         # what was refused, and files of which nobody knows what they are then
         self.refused, self.unsure = [], set()
         self.changes, self.times = 0, []
+        # These files were missing before their delete, which hides that from the final reads.
+        self.lost = []
 
     def start(self):
         for number in range(WORKERS):
@@ -104,7 +102,7 @@ class MovingLoad:
                     places[fid] = (holders_or_none(master, fid) or [url])[0]
                 with self.lock:
                     self.refused.append(f"{fid} at {url if fid else 'the master'}: {error}")
-                    if fid and not isinstance(error, NotDeleted):
+                    if fid:
                         self.unsure.add(fid)
                 time.sleep(0.05)
                 continue
@@ -119,19 +117,23 @@ class MovingLoad:
                 own.pop(rng.randrange(len(own)))
             time.sleep(0.002)
 
+    def delete(self, client, fid):
+        """Deletes a file. It has to be gone afterwards, whether the answer is 202 or 404."""
+        is_stored = self.files.get(fid) is not None and fid not in self.unsure
+        if is_stored and client.request("GET", f"/{fid}").status == 404:
+            self.lost.append(f"{fid} at port {client.port}: 404 before its delete")
+        # The client would repeat an unanswered delete on a reused connection.
+        client.close()
+        answer = client.request("DELETE", f"/{fid}")
+        if answer.status not in (202, 404):
+            raise OSError(f"DELETE {answer.status} {answer.body[:200]!r}")
+        if is_stored and answer.status == 404:
+            # Only a kill explains this: a forwarding server then repeats a delete that may have taken effect.
+            self.refused.append(f"{fid} at port {client.port}: DELETE 404")
+
     def change(self, client, fid, kind, rng):
         if kind > 0.9:
-            present = client.request("GET", f"/{fid}").status == 200
-            # The client would repeat an unanswered delete on a reused connection.
-            client.close()
-            answer = client.request("DELETE", f"/{fid}")
-            if answer.status == 404 and (self.files.get(fid) is not None or fid in self.unsure):
-                # A forwarding server repeats a delete if the holder is killed, and can then get 404.
-                # That explains the 404 only if the file was present just before.
-                raise (OSError if present else NotDeleted)("DELETE 404")
-            # it may have been deleted before
-            if answer.status not in (202, 404):
-                raise OSError(f"DELETE {answer.status} {answer.body[:200]!r}")
+            self.delete(client, fid)
             return None
         data = rng.randbytes(rng.randrange(1, self.largest))
         answer = upload(client, fid, data)
@@ -155,7 +157,7 @@ class MovingLoad:
 
     def verify(self):
         """Reads every file from every holder; what is wrong."""
-        master, clients, places, wrong = Client(self.master_port), {}, {}, []
+        master, clients, places, wrong = Client(self.master_port), {}, {}, list(self.lost)
         for fid, digest in self.files.items():
             if fid in self.unsure:
                 continue
