@@ -117,7 +117,9 @@ public struct RemoteMaster: MasterPeer {
                 if let found, found.locations.isEmpty,
                     LegacyError.isTemporaryLookupFailure(found.error)
                 {
-                    throw PeerError(.failed, "\(master): \(found.error)")
+                    var failure = PeerError(.failed, "\(master): \(found.error)")
+                    failure.isOutage = LegacyError.isOutage(found.error)
+                    throw failure
                 }
                 return found?.locations.map {
                     VolumePlace(
@@ -125,6 +127,8 @@ public struct RemoteMaster: MasterPeer {
                         grpcPort: Int($0.grpcPort))
                 } ?? []
             } catch {
+                // The other masters would ask the same leader, and their failure would hide its answer.
+                if error.isOutage { throw error }
                 problem = error
             }
         }

@@ -36,8 +36,11 @@ package enum LegacyError {
 
     /// Whether a failed volume lookup is worth retrying, as opposed to the volume not existing.
     package static func isTemporaryLookupFailure(_ text: String) -> Bool {
-        [warmingUp, temporaryOutage].contains(where: text.contains)
+        text.contains(warmingUp) || isOutage(text)
     }
+
+    /// Whether a volume lookup failed because no connected server serves the volume.
+    package static func isOutage(_ text: String) -> Bool { text.contains(temporaryOutage) }
 
     /// Whether `reason` says that a replica was made read-only on purpose, not by a fault.
     ///

@@ -10,6 +10,7 @@ import random
 import shutil
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -101,7 +102,15 @@ def check_late_holder(cluster: SeaweedFSCluster, volume: int, files: Files) -> N
     deleted, members = files.delete_some(0.5), cluster.members(volume)
     for member in members:
         cluster.stop(member)
-    cluster.join(late)
+    # The leader freezes the shards just after their holder has joined, so these reads begin before that.
+    early: set[int] = set()
+    with ThreadPoolExecutor(1) as pool:
+        joining = pool.submit(cluster.join, late)
+        while not joining.done():
+            with contextlib.suppress(OSError):
+                early.add(cluster.request(late.port, f"/{files.random.choice(list(files.contents))}").status)
+        joining.result()
+    check(all(status >= 500 for status in early), f"GET while the late holder joined: {early}")
     for method in ("GET", "DELETE"):
         statuses = {files.send(late.port, method, f"/{fid}").status for fid in deleted}
         check(min(statuses) >= 500, f"{method} on the late holder: {statuses}")

@@ -15,6 +15,8 @@ public struct PeerError: Error, Sendable, Equatable, CustomStringConvertible {
     public var kind: Kind
     /// The error message.
     public var description: String
+    /// Whether a lookup failed because the leader knows that no server serves the volume.
+    package var isOutage = false
 
     /// Creates an error.
     public init(_ kind: Kind, _ description: String) {

@@ -10,6 +10,8 @@ package protocol UnconvertedEnvironment: Sendable {
     /// Returns whether this server has a replica of the volume, even one that is not open.
     func hasReplica(of id: VolumeID) -> Bool
     /// Asks the leader which servers serve a volume: its members, or else the holders of its shards.
+    ///
+    /// The result is empty if the leader knows that none does. Without such an answer, it throws.
     func servers(of id: VolumeID) throws(StepError) -> [PeerAddress]
     /// Asks the leader where SeaweedFS's shards of a volume are.
     func unconvertedLocations(of id: VolumeID) throws(StepError) -> [ShardLocation]

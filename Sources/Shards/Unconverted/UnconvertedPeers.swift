@@ -14,9 +14,9 @@ final class UnconvertedPeers: Sendable {
 
     private struct State {
         var locations: [ShardLocation] = []
-        /// Whether the leader sends clients to other servers only.
-        var isLeftOut = false
-        /// When the leader is to be asked again; `nil` until the first refresh has ended.
+        /// Why these shards must not serve, according to the leader's last answer.
+        var refusal: StepError?
+        /// When the leader is to be asked again; `nil` if every read has to ask.
         var refreshAt: Duration?
         var silentUntil: [PeerAddress: Duration] = [:]
         /// How many keys of each holder's journal are known, and when to read on.
@@ -87,19 +87,24 @@ final class UnconvertedPeers: Sendable {
         }
     }
 
-    /// Returns the holders that the leader names now; throws `.stale` unless this server is one.
+    /// Returns the holders that the leader names now; throws unless this server is one.
     ///
-    /// Shards that outlive their conversion or decoding must not answer in place of the replicas.
+    /// Shards that outlive their conversion or decoding must not answer in place of the replicas,
+    /// even while those are down. The error is `.stale` if the leader names other servers.
     @discardableResult
     func confirmHolders() throws(StepError) -> [PeerAddress] {
         // A SeaweedFS master names a holder once for each of its shards.
         var seen: Set<PeerAddress> = []
         let servers = try environment.servers(of: name.id).filter { seen.insert($0).inserted }
         guard !servers.isEmpty else {
-            throw StepError(.unreachable, "the master does not list volume \(name.id), try again")
+            let refusal = StepError(
+                .unreachable, "the master lists no server for volume \(name.id), try again")
+            // No other server can take the reads, and the next heartbeat may end the refusal.
+            state.withLock { ($0.refusal, $0.refreshAt) = (refusal, nil) }
+            throw refusal
         }
         let isNamed = servers.contains(where: environment.isLocal)
-        state.withLock { $0.isLeftOut = !isNamed }
+        state.withLock { $0.refusal = isNamed ? nil : leftOut }
         guard isNamed, !environment.hasReplica(of: name.id) else { throw leftOut }
         return servers
     }
@@ -108,7 +113,7 @@ final class UnconvertedPeers: Sendable {
         StepError(.stale, "volume \(name.id) is not served from these shards, try again")
     }
 
-    /// Renews the locations and the deletes if they are due; throws if other servers must serve.
+    /// Renews the locations and the deletes if they are due; throws if these shards must not serve.
     func refresh() throws(StepError) {
         let now = environment.now
         let isDue = state.withLock { state in
@@ -122,9 +127,9 @@ final class UnconvertedPeers: Sendable {
             let isCurrent = catchUp()
             let wait = isComplete && isCurrent ? Self.refreshTime : Self.retryTime
             let next = environment.now + wait
-            state.withLock { $0.refreshAt = next }
+            state.withLock { $0.refreshAt = $0.refusal?.kind == .unreachable ? nil : next }
         }
-        if state.withLock({ $0.isLeftOut }) { throw leftOut }
+        if let refusal = state.withLock({ $0.refusal }) { throw refusal }
     }
 
     /// Asks the leader where the shards are, and returns whether it knows all of them.

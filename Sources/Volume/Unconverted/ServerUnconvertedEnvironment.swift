@@ -27,7 +27,13 @@ struct ServerUnconvertedEnvironment: UnconvertedEnvironment {
 
     func servers(of id: VolumeID) throws(StepError) -> [PeerAddress] {
         guard let master else { return [PeerAddress(base.address.url)].compactMap(\.self) }
-        return try lookUp { try await master.places(of: id).compactMap(\.address) }
+        return try lookUp {
+            do {
+                return try await master.places(of: id).compactMap(\.address)
+            } catch let error as PeerError where error.isOutage {
+                return []
+            }
+        }
     }
 
     func unconvertedLocations(of id: VolumeID) throws(StepError) -> [ShardLocation] {

@@ -24,6 +24,7 @@ final class HolderCluster: Sendable {
         var hosts: [Int: UnconvertedHost] = [:]
         /// The holders that the leader names, if not the running ones.
         var named: [Int]?
+        var hasLeader = true
         var now = Duration.zero
         var store: VolumeStore?
     }
@@ -115,8 +116,11 @@ final class HolderCluster: Sendable {
         var wallClock: UInt64 { 4_000_000_000_000_000_000 }
         func random() -> UInt64 { .random(in: 1 ... .max) }
 
-        func servers(of id: VolumeID) -> [PeerAddress] {
-            cluster.state.withLock { $0.named ?? $0.hosts.keys.sorted() }
+        func servers(of id: VolumeID) throws(StepError) -> [PeerAddress] {
+            guard cluster.state.withLock({ $0.hasLeader }) else {
+                throw StepError(.unreachable, "no leader")
+            }
+            return cluster.state.withLock { $0.named ?? $0.hosts.keys.sorted() }
                 .map { HolderCluster.addresses[$0] }
         }
 

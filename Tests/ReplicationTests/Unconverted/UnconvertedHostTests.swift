@@ -139,6 +139,44 @@ import Testing
         #expect(failure { try cluster.delete(1, on: 0) }?.kind == .stale)
     }
 
+    @Test(arguments: [false, true])
+    func shardsDoNotServeWhileTheLeaderNamesNoServer(hasServed: Bool) throws {
+        let cluster = try HolderCluster()
+        if hasServed { #expect(try cluster.read(1, on: 0) == "file 1") }
+        cluster.state.withLock { ($0.named, $0.now) = ([], .seconds(30)) }
+        for hasLeader in [true, false] {
+            cluster.state.withLock { $0.hasLeader = hasLeader }
+            // File 5 is deleted in the local journal, which is as outdated as the shards.
+            for key: NeedleKey in [1, 5] {
+                #expect(failure { try cluster.read(key, on: 0) }?.kind == .unreachable)
+            }
+        }
+        cluster.state.withLock { ($0.named, $0.hasLeader) = ([1], true) }
+        #expect(failure { try cluster.read(1, on: 0) }?.kind == .stale)
+    }
+
+    @Test(arguments: [false, true])
+    func aHolderServesAsSoonAsTheLeaderNamesItAgain(isRefusedByDelete: Bool) throws {
+        let cluster = try HolderCluster()
+        #expect(try cluster.read(1, on: 0) == "file 1")
+        cluster.state.withLock { $0.named = [] }
+        if isRefusedByDelete {
+            #expect(failure { try cluster.delete(1, on: 0) }?.kind == .unreachable)
+        } else {
+            cluster.state.withLock { $0.now += .seconds(30) }
+        }
+        #expect(failure { try cluster.read(1, on: 0) }?.kind == .unreachable)
+        cluster.state.withLock { $0.named = nil }
+        #expect(try cluster.read(1, on: 0) == "file 1")
+    }
+
+    @Test func shardsServeWithoutALeader() throws {
+        let cluster = try HolderCluster()
+        #expect(try cluster.read(1, on: 0) == "file 1")
+        cluster.state.withLock { ($0.hasLeader, $0.now) = (false, .seconds(30)) }
+        #expect(try cluster.read(1, on: 0) == "file 1")
+    }
+
     @Test(arguments: [1, cookie, data, name])
     func aConversionKeepsEveryDeleteAndNoDamage(offset: Int) throws {
         let cluster = try HolderCluster { holder, files in
