@@ -27,13 +27,25 @@ struct ServerUnconvertedEnvironment: UnconvertedEnvironment {
 
     func servers(of id: VolumeID) throws(StepError) -> [PeerAddress] {
         guard let master else { return [PeerAddress(base.address.url)].compactMap(\.self) }
-        return try lookUp {
-            do {
-                return try await master.places(of: id).compactMap(\.address)
-            } catch let error as PeerError where error.isOutage {
-                return []
-            }
+        return try lookUp { try await Self.servers(of: id, accordingTo: master) }
+    }
+
+    /// Returns the servers that a master names; none only if it knows that none serves the volume.
+    static func servers(of id: VolumeID, accordingTo master: any MasterPeer) async throws
+        -> [PeerAddress]
+    {
+        let servers: [PeerAddress]
+        do {
+            servers = try await master.places(of: id).compactMap(\.address)
+        } catch {
+            guard error.isOutage else { throw error }
+            return []
         }
+        // A restarted SeaweedFS master knows no volume until the next heartbeats.
+        guard !servers.isEmpty else {
+            throw StepError(.unreachable, "the master does not list volume \(id), try again")
+        }
+        return servers
     }
 
     func unconvertedLocations(of id: VolumeID) throws(StepError) -> [ShardLocation] {
