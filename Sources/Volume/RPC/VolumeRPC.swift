@@ -27,7 +27,7 @@ public enum VolumeRPC {
         }
         let rpc = VolumeRPCService(
             service: service, channels: channels, announce: announce,
-            wasInCluster: { master?.heartbeat.memory.topologyID.isEmpty == false })
+            topologyID: { master?.heartbeat.memory.topologyID ?? "" })
         return try await start(rpc, host: host, port: port, loops: loops, logger: logger) {
             master?.heartbeat.masterHosts ?? []
         }

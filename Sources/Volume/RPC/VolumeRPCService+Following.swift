@@ -24,7 +24,8 @@ extension VolumeRPCService {
         guard let channels, let source = PeerAddress(request.sourceVolumeServer) else {
             throw noServer(request.sourceVolumeServer)
         }
-        if request.startOffset == 0, try await isInSync(volume, with: source) { return .init() }
+        let rule = request.startOffset == 0 ? try await tailRule(for: volume, from: source) : .apply
+        if rule == .skip { return .init() }
         let wanted = VolumeServerPb_VolumeTailSenderRequest.with {
             $0.volumeID = id
             $0.sinceNs = request.sinceNs
@@ -32,6 +33,7 @@ extension VolumeRPCService {
             $0.idleTimeoutSeconds = max(1, request.idleTimeoutSeconds)
             $0.startOffset = request.startOffset
             $0.compactionRevision = request.compactionRevision
+            if rule == .applyFromOtherCluster { $0.excludedTopologyID = topologyID() }
         }
         let (count, end) = try await channels.stream(source, timeout: VolumeTransfer.timeout) {
             client -> Result<(Int, UInt64), RPCError> in

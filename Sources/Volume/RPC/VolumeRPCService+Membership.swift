@@ -19,7 +19,7 @@ extension VolumeRPCService {
     /// operation in the error message.
     func hasCatalog(_ action: String) async throws -> Bool {
         // A server that has never reported to a weed master cannot be in a catalog.
-        if service.replicas.masters == .unknown, !wasInCluster() { return false }
+        if service.replicas.masters == .unknown, topologyID().isEmpty { return false }
         switch await service.knownMasters() {
         case .catalog: return true
         case .withoutCatalog: return false
@@ -147,19 +147,19 @@ extension VolumeRPCService {
         return isFull
     }
 
-    /// Whether the local replica is known to have every change that `source` has acknowledged.
+    /// Decides whether `VolumeTailReceiver` applies the records of `source`.
     ///
-    /// If so, `VolumeTailReceiver` must not apply the source's records again, because old versions
-    /// of files could overwrite newer ones.
-    func isInSync(_ volume: Volume, with source: PeerAddress) async throws -> Bool {
-        guard try await hasCatalog("tail volume \(volume.id)") else { return false }
+    /// The records become new changes, so old versions of files would overwrite newer ones.
+    func tailRule(for volume: Volume, from source: PeerAddress) async throws -> TailRule {
+        guard try await hasCatalog("tail volume \(volume.id)") else { return .apply }
         let hasJoined = joined[volume.id] == source
         if !hasJoined { try await awaitRole(of: volume) }
         switch service.replicas.role(of: volume) {
-        case .compatibility, .outsider: return false
-        case .member(let peers): return hasJoined || peers.contains(source.http)
+        case .compatibility, .outsider: return .apply
+        case .member(let peers):
+            return hasJoined || peers.contains(source.http) ? .skip : .applyFromOtherCluster
         case .undecided:
-            if hasJoined { return true }
+            if hasJoined { return .skip }
             throw RPCError(
                 code: .unavailable,
                 message: "volume \(volume.id) is waiting for the masters to reconcile its "
@@ -176,6 +176,16 @@ extension VolumeRPCService {
             try await Task.sleep(for: .milliseconds(10))
         }
     }
+}
+
+/// What a replica does when a tool tells it to tail another one.
+enum TailRule {
+    /// The replica has every change that the source has acknowledged.
+    case skip
+    /// Nothing is known about which replica is newer.
+    case apply
+    /// The replica is a member and the source is not, so within the cluster the source may be stale.
+    case applyFromOtherCluster
 }
 
 /// The source server of each replica that a tool copied here and that became a member.

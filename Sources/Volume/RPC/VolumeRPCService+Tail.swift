@@ -23,6 +23,13 @@ extension VolumeRPCService {
         let volume = try VolumeRPCService.volume(
             id, service.store,
             otherwise: RPCError(code: .notFound, message: "not found volume id \(id)"))
+        guard request.excludedTopologyID.isEmpty || request.excludedTopologyID != topologyID()
+        else {
+            throw RPCError(
+                code: .failedPrecondition,
+                message: "this replica of volume \(id) is not current, and its files would replace "
+                    + "newer ones: use `weed volume merge -node=\(service.url.shellWord) \(id)`")
+        }
         let version = UInt32(volume.info.version)
         guard request.startOffset == 0 else {
             return try await sendRecords(of: volume, request, version: version, response)

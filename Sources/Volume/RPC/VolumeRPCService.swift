@@ -19,8 +19,8 @@ struct VolumeRPCService: RPCService {
     /// The connections to other servers.
     let channels: PeerChannels?
     let announce: Announcement?
-    /// Whether this server has ever reported to a weed master, including in earlier runs.
-    let wasInCluster: @Sendable () -> Bool
+    /// Returns the id of this server's cluster; empty if it has never reported to a weed master.
+    let topologyID: @Sendable () -> String
     let joined = JoinedReplicas()
     /// Returns the hosts of the masters, which may call without being on the allow list.
     var masterHosts: @Sendable () -> Set<String> = { [] }
@@ -30,9 +30,9 @@ struct VolumeRPCService: RPCService {
 
     init(
         service: VolumeService, channels: PeerChannels? = nil, announce: Announcement? = nil,
-        wasInCluster: @escaping @Sendable () -> Bool = { false }
+        topologyID: @escaping @Sendable () -> String = { "" }
     ) {
-        self.wasInCluster = wasInCluster
+        self.topologyID = topologyID
         self.service = service
         self.channels = channels
         self.announce = announce

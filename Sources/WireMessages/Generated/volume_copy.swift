@@ -265,6 +265,7 @@ public struct VolumeServerPb_VolumeTailSenderRequest: WireMessage {
     public var idleTimeoutSeconds: UInt32 = 0
     public var startOffset: UInt64 = 0
     public var compactionRevision: UInt32 = 0
+    public var excludedTopologyID = ""
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -274,6 +275,7 @@ public struct VolumeServerPb_VolumeTailSenderRequest: WireMessage {
         case 3: try reader.read(&idleTimeoutSeconds)
         case 1001: try reader.read(&startOffset)
         case 1002: try reader.read(&compactionRevision)
+        case 1003: try reader.read(&excludedTopologyID)
         default: reader.keep()
         }
     }
@@ -283,6 +285,7 @@ public struct VolumeServerPb_VolumeTailSenderRequest: WireMessage {
         writer.write(3, idleTimeoutSeconds)
         writer.write(1001, startOffset)
         writer.write(1002, compactionRevision)
+        writer.write(1003, excludedTopologyID)
     }
 }
 

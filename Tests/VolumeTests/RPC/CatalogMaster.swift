@@ -18,6 +18,7 @@ final class CatalogMaster: FakeMaster {
         var decide: Decision = { _ in }
     }
 
+    static let topologyID = "topology"
     let authority: UInt64? = 1000
     private let state = Mutex(State())
 
@@ -37,7 +38,7 @@ final class CatalogMaster: FakeMaster {
 
     func report(_ report: ServerReport) async throws(PeerError) -> ReportReply {
         state.withLock { $0.last = report }
-        return ReportReply(volumeSizeLimit: 1 << 30, topologyID: "topology", masters: [])
+        return ReportReply(volumeSizeLimit: 1 << 30, topologyID: Self.topologyID, masters: [])
     }
 
     func requestReplicaChange(_ change: ReplicaChange) async throws(PeerError) {
@@ -53,7 +54,7 @@ final class CatalogMaster: FakeMaster {
         _ body: (VolumeRPCTests.Remote, CatalogMaster) async throws -> Void
     ) async throws {
         let master = CatalogMaster()
-        try await VolumeRPCTests.run(master: master) { remote in
+        try await VolumeRPCTests.run(master: master, topologyID: topologyID) { remote in
             try await master.report { $0.statuses[3] != nil }
             try await master.report { _ in remote.fixture.service.replicas.masters != .unknown }
             try await body(remote, master)

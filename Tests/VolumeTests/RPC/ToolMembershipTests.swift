@@ -78,9 +78,10 @@ import WireMessages
     }
 
     @Test(
-        "Tailing a fellow member writes nothing; tailing another server is an unreplicated change")
-    func tailing() async throws {
-        try await VolumeRPCTests.run { source in
+        "Tailing a fellow member writes nothing; tailing another cluster is an unreplicated change",
+        arguments: ["", "other"])
+    func tailing(cluster: String) async throws {
+        try await VolumeRPCTests.run(topologyID: cluster) { source in
             #expect(try await source.fixture.post(Self.path, [1]).status == 201)
             source.fixture.service.store.volume(3)?.setReadOnly("ends the tail at once")
             try await CatalogMaster.run { target, _ in
@@ -96,14 +97,31 @@ import WireMessages
         }
     }
 
+    @Test("A member keeps its files when it is told to tail a stale replica in its own cluster")
+    func tailingStaleReplica() async throws {
+        try await VolumeRPCTests.run(topologyID: CatalogMaster.topologyID) { source in
+            #expect(try await source.fixture.post(Self.path, [1]).status == 201)
+            source.fixture.service.store.volume(3)?.setReadOnly("ends the tail at once")
+            try await CatalogMaster.run { target, _ in
+                try await target.activate()
+                #expect(try await target.fixture.post(Self.path, [2]).status == 201)
+                let error = await tail(source, target)
+                #expect(error?.code == .failedPrecondition)
+                #expect(error?.message.contains("weed volume merge") == true)
+                #expect(try await target.fixture.send("GET", Self.path).body == [2])
+                #expect(target.fixture.service.store.volume(3)?.info.fileCount == 1)
+            }
+        }
+    }
+
     @Test("A restarted server refuses to tail until a master has responded")
     func tailingAfterRestart() async throws {
         try await VolumeRPCTests.run { target in
             target.fixture.service.replicas.follow(.unknown)
-            let service = VolumeRPCService(service: target.fixture.service, wasInCluster: { true })
+            let service = VolumeRPCService(service: target.fixture.service, topologyID: { "a" })
             let volume = try #require(service.service.store.volume(3))
             let error = await #expect(throws: RPCError.self) {
-                try await service.isInSync(volume, with: target.address)
+                try await service.tailRule(for: volume, from: target.address)
             }
             #expect(error?.code == .unavailable)
         }

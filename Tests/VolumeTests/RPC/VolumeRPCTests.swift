@@ -45,7 +45,7 @@ typealias Pb = VolumeServerPb_VolumeServer
 
     static func run(
         announce: VolumeRPCService.Announcement? = nil, whiteList: [String] = [],
-        masters: Set<String> = [], master: (any MasterPeer)? = nil,
+        masters: Set<String> = [], master: (any MasterPeer)? = nil, topologyID: String = "",
         _ body: (Remote) async throws -> Void
     ) async throws {
         try await ServiceFixture.run({ $0.restrict(to: whiteList) }, master: master) { fixture in
@@ -53,7 +53,8 @@ typealias Pb = VolumeServerPb_VolumeServer
             var logger = Logger(label: "test")
             logger.logLevel = .critical
             let rpc = VolumeRPCService(
-                service: fixture.service, channels: channels, announce: announce)
+                service: fixture.service, channels: channels, announce: announce,
+                topologyID: { topologyID })
             let server = try await VolumeRPC.start(
                 rpc, host: "127.0.0.1", port: 0, loops: .shared, logger: logger
             ) { masters }
