@@ -110,7 +110,7 @@ def check_late_holder(cluster: SeaweedFSCluster, volume: int, files: Files) -> N
             with contextlib.suppress(OSError):
                 early.add(cluster.request(late.port, f"/{files.random.choice(list(files.contents))}").status)
         joining.result()
-    check(all(status >= 500 for status in early), f"GET while the late holder joined: {early}")
+    check(min(early, default=0) >= 500, f"GET while the late holder joined: {early}")
     for method in ("GET", "DELETE"):
         statuses = {files.send(late.port, method, f"/{fid}").status for fid in deleted}
         check(min(statuses) >= 500, f"{method} on the late holder: {statuses}")
