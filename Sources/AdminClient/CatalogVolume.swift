@@ -68,6 +68,10 @@ package struct CatalogVolume: Sendable, Decodable {
     /// The members that are open on a connected server.
     package var members: [Replica] { replicas.filter { $0.role == .member && $0.isOpen } }
     package var missing: [Replica] { replicas.filter { $0.role == .member && !$0.isOpen } }
+    /// Whether the leader is adopting the volume, and has yet to see some of its replicas.
+    package var hasUnseenMembers: Bool { stage == .adopting && members.count < wanted }
+    /// Whether the leader waits for a replica, until that returns or `accept` gives it up.
+    package var lacksMembers: Bool { !missing.isEmpty || hasUnseenMembers }
     /// Whether the replication protocol keeps the members equal, so that they need no comparison.
     package var isInSync: Bool { mode != .compatibility && !has(.unreplicatedChanges) }
 

@@ -20,7 +20,7 @@ extension AdminSession {
     {
         do throws(JobFailure) {
             return try await perform("accept", id, node.map { [("node", $0.http)] } ?? []) {
-                $0.map { $0.missing.isEmpty && !$0.members.isEmpty } ?? false
+                $0.map { !$0.lacksMembers && !$0.members.isEmpty } ?? false
             }
         } catch {
             throw ClientFailure("not accepted: \(error.text)")

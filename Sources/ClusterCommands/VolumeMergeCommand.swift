@@ -164,7 +164,7 @@ extension VolumeAdmin {
                 )
             }
             guard progress.counts.differences == 0 else { return true }
-            if !volume.missing.isEmpty, let absence = volume.absence {
+            if volume.lacksMembers, let absence = volume.absence {
                 throw CommandFailure("not all replicas were compared: \(absence)")
             }
             return false

@@ -55,7 +55,7 @@ extension VolumeAdmin.Replication {
         }
         guard let absence = volume.absence else { return false }
         guard !volume.members.isEmpty else { throw CommandFailure("not changed: \(absence)") }
-        guard !volume.missing.isEmpty, volume.replication != "\(replication)" else { return false }
+        guard volume.lacksMembers, volume.replication != "\(replication)" else { return false }
         guard isConfirmed else {
             throw CommandFailure(
                 "not changed: \(absence); wait for the others, or pass -yes to proceed without them"

@@ -347,6 +347,34 @@ import Testing
         }
     }
 
+    @Test func aReplicaThatNewMastersHaveNotSeenIsGivenUpOnlyByAccept() {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.machines[1].stop()
+            world.recoverMasters(from: MasterState())
+            try world.run(for: 20 * second)
+            let lowering = JobRequest.setReplication(.single)
+            for request in [lowering, .merge(including: nil)] {
+                let refusal = Result { try world.perform(request, for: id) }
+                try world.expect(
+                    "\(refusal)".contains("only 1 of the 2 replicas"), "a refusal, not \(refusal)")
+            }
+            guard let leader = world.leader, let health = world.health(of: id),
+                let issue = health.issues.first(where: { $0.kind == .underReplicated })
+            else { throw World.Unmet(description: "the absence is not reported") }
+            let commands = Remedies(leader, leader.scheduler, leader.conditions)
+                .commands(for: issue, of: health)
+            try world.expect(
+                commands == [.accept(nil), lowering], "another remedy than \(commands)")
+            for command in commands { try world.perform(command, for: id) }
+            world.machines[1].start()
+            try world.run(for: 20 * second)
+            let set = world.health(of: id)?.set
+            try world.expect(set?.wanted == 1 && set?.members.count == 1, "one member")
+            try world.expect(set?.unlisted.count == 1, "the other replica to be kept")
+        }
+    }
+
     @Test func aVacuumKeepsNewFilesOffAVolumeOnlyWhileItCompacts() {
         World.play(racks: [2]) { world in
             let id = try world.makeVolume(1, on: [0, 1])

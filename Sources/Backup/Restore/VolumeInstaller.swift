@@ -126,7 +126,7 @@ struct VolumeInstaller {
         if !row.hasMembers { return true }
         // A replica that was installed in the directory of a lost member takes that member's place.
         if isInstalled, options.replacesLost, !row.missing.isEmpty { return true }
-        return row.stage == .adopting && row.members.count < row.wanted
+        return row.hasUnseenMembers
     }
 
     /// The parts of the data file to send.

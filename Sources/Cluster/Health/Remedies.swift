@@ -102,7 +102,7 @@ package struct Remedies<Map: ClusterMap> {
     ///
     /// `command` requires every member to be connected, and `accept` drops the missing ones.
     private func withAllMembers(_ set: ReplicaSet, _ command: JobRequest) -> [JobRequest] {
-        set.missing.isEmpty ? [command] : [.accept(nil), command]
+        set.lacksMembers ? [.accept(nil), command] : [command]
     }
 
     private func newestReplica(of set: ReplicaSet) -> ObservedReplica? {

@@ -176,6 +176,11 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     /// Whether the volume has enough members and all of them are connected.
     package var isWhole: Bool { members.count >= wanted && !hasMissing }
 
+    /// Whether a replica is absent that may have changes which the connected members lack.
+    ///
+    /// During an adoption, the row does not list the replicas that the leader has yet to see.
+    package var lacksMembers: Bool { hasMissing || row.stage == .adopting && !isWhole }
+
     private var hasMissing: Bool { replicas.contains { $0.role == .member && $0.observed == nil } }
 
     /// The open replicas that are listed but not members: unfinished copies and former members.

@@ -155,11 +155,12 @@ extension Planner {
     }
 
     func requireAllMembers(_ set: ReplicaSet) throws(Obstacle) {
-        guard !set.missing.isEmpty || set.responsive.count < set.members.count else { return }
+        guard set.lacksMembers || set.responsive.count < set.members.count else { return }
+        let all = max(set.row.members.count, set.wanted)
         let isComing = conditions.isWarmingUp || set.missing.contains { $0.absence == .opening }
         throw Obstacle(
             isComing ? .busy : .refused,
-            "only \(set.responsive.count) of the \(set.row.members.count) replicas of volume "
+            "only \(set.responsive.count) of the \(all) replicas of volume "
                 + "\(set.id) are connected: start the other servers, or repair it first; if no "
                 + "server is eligible for that, go on without them (weed volume accept \(set.id))")
     }
@@ -387,7 +388,7 @@ extension Planner {
             }
             row.accept(try replica(on: key, of: set))
         } else {
-            guard !set.missing.isEmpty || row.stage == .adopting && !set.isWhole,
+            guard set.lacksMembers,
                 key == nil || set.members.contains(where: { $0.server.key == key })
             else {
                 throw Obstacle(
