@@ -86,6 +86,18 @@ import Testing
             try world.waitForOrder(id, on: [0, 1, 2])
         }
     }
+
+    @Test func aToolLowersTheSettingOnlyAfterAnUnseenReplicaIsGivenUp() {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.machines[1].stop()
+            world.recoverMasters(from: MasterState())
+            try world.run(for: 20 * second)
+            try world.expect(try world.configureAsTool(id, 0) == nil, "a refusal")
+            try world.perform(.accept(nil), for: id)
+            try world.expect(try world.configureAsTool(id, 0) == .single, "the new setting")
+        }
+    }
 }
 
 extension World {

@@ -176,10 +176,10 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     /// Whether the volume has enough members and all of them are connected.
     package var isWhole: Bool { members.count >= wanted && !hasMissing }
 
+    /// Whether the volume is being adopted, and has fewer replicas so far than its setting requires.
+    var hasUnseenMembers: Bool { row.stage == .adopting && members.count < wanted }
     /// Whether a replica is absent that may have changes which the connected members lack.
-    ///
-    /// During an adoption, the row does not list the replicas that the leader has yet to see.
-    package var lacksMembers: Bool { hasMissing || row.stage == .adopting && !isWhole }
+    var lacksMembers: Bool { hasMissing || hasUnseenMembers }
 
     private var hasMissing: Bool { replicas.contains { $0.role == .member && $0.observed == nil } }
 

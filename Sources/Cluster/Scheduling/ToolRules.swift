@@ -5,7 +5,8 @@ internal import ReplicaControl
 /// Decides which changes an outside tool, such as SeaweedFS's shell, may make to a volume.
 ///
 /// Those tools take a thin replica for a whole volume, and do not see its shards. A change is
-/// refused if it would decode an encoded volume, weaken it, or leave its shards behind.
+/// refused if it would decode an encoded volume, weaken it, or leave its shards behind, or if it
+/// would make a possibly stale replica the only one.
 struct ToolRules {
     let set: ReplicaSet
 
@@ -51,6 +52,13 @@ struct ToolRules {
     /// survives as much therefore accepts the setting, as the one that a decode restores.
     func configure(_ row: inout VolumeRow, as setting: ReplicaPlacement) throws(Obstacle) {
         guard setting != row.replication else { return }
+        // A missing member stays listed, but a lower setting would end the wait for an unseen one.
+        if set.hasUnseenMembers, setting.copies < set.wanted {
+            throw Obstacle(
+                .refused,
+                "volume \(set.id) may have newer replicas that the masters have not seen: start "
+                    + "their servers, or go on without them (weed volume accept \(set.id))")
+        }
         if set.isEncoded {
             guard row.encodings.plainReplication != nil else {
                 throw Obstacle(.busy, "volume \(set.id) is being encoded")
