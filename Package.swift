@@ -36,14 +36,15 @@ let package = Package(
         // docs/design/architecture.md describes each module.
 
         // MARK: Command line
-        .executableTarget(
-            name: "weed",
-            dependencies: [
+        .executableTarget(name: "weed", dependencies: ["Program"], swiftSettings: strict),
+        library(
+            "Program",
+            [
                 "Access", "AdminClient", "Backup", "Bytes", "CRuntime", "ClusterClient",
                 "ClusterCommands", "CommandSupport", "Flags", "HTTPClient", "HTTPServer", "Images",
                 "Log", "Master", "MasterClient", "Metrics", "Model", "Needles", "Platform", "RPC",
                 "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Security", "Sockets", "Volume",
-            ], swiftSettings: strict),
+            ]),
         library(
             "ClusterCommands",
             [
@@ -192,8 +193,8 @@ let package = Package(
             "ProcessTests",
             [
                 "Bytes", "ClusterCommands", "Flags", "HTTPServer", "Log", "Model", "Platform",
-                "RPC", "ReplicaControl", "Security", "Sockets", "TestSupport", "WireMessages",
-                "weed",
+                "Program", "RPC", "ReplicaControl", "Security", "Sockets", "TestSupport",
+                "WireMessages",
             ]),
         tests(
             "RPCTests",
@@ -233,8 +234,8 @@ let package = Package(
             "WeedTests",
             [
                 "Access", "AdminClient", "Bytes", "ClusterClient", "ClusterCommands",
-                "CommandSupport", "Flags", "Log", "Model", "Platform", "RPC", "Raft", "Security",
-                "Sockets", "TestSupport", "Volume", "weed",
+                "CommandSupport", "Flags", "Log", "Model", "Platform", "Program", "RPC", "Raft",
+                "Security", "Sockets", "TestSupport", "Volume",
             ]),
         .testTarget(
             name: "WireMessagesTests", dependencies: ["TestSupport", "WireMessages"],

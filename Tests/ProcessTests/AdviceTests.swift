@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import weed
+@testable import Program
 
 extension BlackBox {
     /// Each command is taken from the message that recommends it, and must end the problem.

@@ -3,7 +3,7 @@ import Model
 import TestSupport
 import Testing
 
-@testable import weed
+@testable import Program
 
 @Suite("Client commands in a shell")
 struct ClientCommandTests {

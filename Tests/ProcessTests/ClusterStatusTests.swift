@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 @testable import ClusterCommands
-@testable import weed
+@testable import Program
 
 extension BlackBox {
     @Suite("Command line: cluster status") struct ClusterStatusTests {

@@ -4,7 +4,7 @@ import Security
 import TestSupport
 import Testing
 
-@testable import weed
+@testable import Program
 
 @Suite("weed config and weed scaffold")
 struct ConfigTests {

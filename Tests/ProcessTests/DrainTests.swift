@@ -6,7 +6,7 @@ import Synchronization
 import Testing
 
 @testable import ClusterCommands
-@testable import weed
+@testable import Program
 
 /// Commands that move volumes, and what they make of all that a master may answer.
 @Suite("Command line: drain and move")

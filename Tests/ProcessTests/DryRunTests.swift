@@ -2,7 +2,7 @@ import Flags
 import Foundation
 import Testing
 
-@testable import weed
+@testable import Program
 
 /// Runs every command that changes data with `-dryRun`, where the real run would change something.
 @Suite final class DryRunTests {

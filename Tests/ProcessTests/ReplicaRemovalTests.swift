@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import weed
+@testable import Program
 
 extension BlackBox {
     /// `weed volume delete -node` and `weed volume replication` lose no file unless told to.

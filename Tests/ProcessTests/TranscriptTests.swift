@@ -3,7 +3,7 @@ import Foundation
 import TestSupport
 import Testing
 
-@testable import weed
+@testable import Program
 
 /// What the program says to command lines, compared with Tests/Fixtures/help, word for word.
 ///

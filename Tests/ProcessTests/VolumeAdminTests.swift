@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import weed
+@testable import Program
 
 extension BlackBox {
     /// What an operator does with volumes and collections, on servers in processes of their own.

@@ -4,7 +4,7 @@ import Testing
 
 @testable import ClusterCommands
 @testable import CommandSupport
-@testable import weed
+@testable import Program
 
 @Suite("Command line: what is wrong with commands for a cluster") struct AdminUsageTests {
     @Test(arguments: [

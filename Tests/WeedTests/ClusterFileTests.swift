@@ -6,7 +6,7 @@ import TestSupport
 import Testing
 
 @testable import CommandSupport
-@testable import weed
+@testable import Program
 
 /// What a volume server remembers of its cluster, in several directories.
 @Suite struct ClusterFileTests {

@@ -1,7 +1,7 @@
 import Flags
 import Testing
 
-@testable import weed
+@testable import Program
 
 /// Command lines as the program reads them, without running anything.
 enum Line {

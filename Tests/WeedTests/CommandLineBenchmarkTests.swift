@@ -6,7 +6,7 @@ import TestSupport
 import Testing
 
 @testable import CommandSupport
-@testable import weed
+@testable import Program
 
 @Suite("Command line: weed benchmark")
 struct CommandLineBenchmarkTests {

@@ -5,7 +5,7 @@ import Synchronization
 import TestSupport
 import Testing
 
-@testable import weed
+@testable import Program
 
 @Suite("Command line: parts of upload, download and delete")
 struct CommandLineClientTests {

@@ -3,7 +3,7 @@ import Model
 import Testing
 import Volume
 
-@testable import weed
+@testable import Program
 
 @Suite("Command line: weed server")
 struct CommandLineServerTests {

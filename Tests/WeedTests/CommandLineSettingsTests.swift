@@ -6,7 +6,7 @@ import Testing
 import Volume
 
 @testable import CommandSupport
-@testable import weed
+@testable import Program
 
 @Suite("Command line: weed master and weed volume")
 struct CommandLineSettingsTests {

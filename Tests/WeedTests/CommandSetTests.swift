@@ -4,7 +4,7 @@ import Testing
 
 @testable import ClusterCommands
 @testable import CommandSupport
-@testable import weed
+@testable import Program
 
 @Suite struct CommandSetTests {
     private func words(_ line: String) -> [String] {

@@ -2,7 +2,7 @@
 import Model
 import Testing
 
-@testable import weed
+@testable import Program
 
 @Suite("Command line: parts of compare")
 struct ComparisonTests {

@@ -2,7 +2,7 @@ import Flags
 import Testing
 
 @testable import CommandSupport
-@testable import weed
+@testable import Program
 
 @Suite("Settings that follow from the machine and from each other")
 struct DerivedSettingsTests {

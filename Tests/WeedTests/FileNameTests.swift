@@ -1,7 +1,7 @@
 @testable import ClusterClient
 import Testing
 
-@testable import weed
+@testable import Program
 
 @Suite("Names of downloaded files")
 struct FileNameTests {

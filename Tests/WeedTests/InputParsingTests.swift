@@ -3,7 +3,7 @@ import CommandSupport
 import Foundation
 import Testing
 
-@testable import weed
+@testable import Program
 
 @Suite("Names and settings that must be read safely")
 struct InputParsingTests {

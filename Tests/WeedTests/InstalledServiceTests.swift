@@ -5,7 +5,7 @@ import TestSupport
 import Testing
 
 @testable import ClusterCommands
-@testable import weed
+@testable import Program
 
 @Suite struct InstalledServiceTests {
     /// Returns the masters and the warnings of `weed upload` on a machine with these files.

@@ -5,7 +5,7 @@ import Synchronization
 import Testing
 
 @testable import CommandSupport
-@testable import weed
+@testable import Program
 
 @Suite(.timeLimit(.minutes(1))) struct ListenAddressTests {
     @Test func aStartWaitsForItsNameAndItsAddress() async throws {

@@ -2,7 +2,7 @@
 import Testing
 
 @testable import CommandSupport
-@testable import weed
+@testable import Program
 
 @Suite("Progress bar")
 struct ProgressBarTests {

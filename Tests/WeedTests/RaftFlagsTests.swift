@@ -1,7 +1,7 @@
 import Raft
 import Testing
 
-@testable import weed
+@testable import Program
 
 @Suite("Command line: election times")
 struct RaftFlagsTests {

@@ -5,7 +5,7 @@ import Security
 import Testing
 
 @testable import Flags
-@testable import weed
+@testable import Program
 
 @Suite("Command line: security files and peers")
 struct SettingsSourceTests {

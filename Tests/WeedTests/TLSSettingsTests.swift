@@ -6,7 +6,7 @@ import TestSupport
 import Testing
 
 @testable import CommandSupport
-@testable import weed
+@testable import Program
 
 /// `weed certs`, and how the settings that it writes are interpreted.
 @Suite struct TLSSettingsTests {

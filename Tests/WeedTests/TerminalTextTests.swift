@@ -1,7 +1,7 @@
 import Testing
 
 @testable import CommandSupport
-@testable import weed
+@testable import Program
 
 @Suite("Text for the terminal")
 struct TerminalTextTests {

@@ -8,8 +8,7 @@ internal import Log
 internal import Platform
 
 /// The `weed` command: the servers of a blob store, and their tools.
-@main
-enum Weed {
+package enum Weed {
     /// The root of the command tree.
     static let command = Command(
         "weed", "A distributed blob store compatible with SeaweedFS.",
@@ -46,7 +45,7 @@ enum Weed {
     ///
     /// The exit code is 0 on success, 1 on failure, 2 for a usage error, and 78 if the
     /// configuration or the state on disk must be fixed first.
-    static func main() {
+    package static func main() {
         let arguments = ProcessSetup.arguments
         if arguments == [ImageWorker.argument] { Glibc.exit(ImageWorker.run()) }
         Terminal.prepare()
