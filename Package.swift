@@ -43,7 +43,15 @@ let package = Package(
                 "Access", "AdminClient", "Backup", "Bytes", "CRuntime", "ClusterClient",
                 "ClusterCommands", "CommandSupport", "Flags", "HTTPClient", "HTTPServer", "Images",
                 "Log", "Master", "MasterClient", "Metrics", "Model", "Needles", "Platform", "RPC",
-                "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Security", "Sockets", "Volume",
+                "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Security", "Sockets",
+                "StorageCommands", "Volume",
+            ]),
+        library(
+            "StorageCommands",
+            [
+                "AdminClient", "Backup", "Bytes", "ClusterClient", "ClusterCommands",
+                "CommandSupport", "Flags", "HTTPClient", "Log", "Model", "Needles", "Platform",
+                "ReplicaControl", "Sockets",
             ]),
         library(
             "ClusterCommands",
@@ -192,9 +200,9 @@ let package = Package(
         tests(
             "ProcessTests",
             [
-                "Bytes", "ClusterCommands", "Flags", "HTTPServer", "Log", "Model", "Platform",
-                "Program", "RPC", "ReplicaControl", "Security", "Sockets", "TestSupport",
-                "WireMessages",
+                "Bytes", "ClusterCommands", "CommandSupport", "Flags", "HTTPServer", "Log", "Model",
+                "Platform", "Program", "RPC", "ReplicaControl", "Security", "Sockets",
+                "TestSupport", "WireMessages",
             ]),
         tests(
             "RPCTests",
@@ -235,7 +243,7 @@ let package = Package(
             [
                 "Access", "AdminClient", "Bytes", "ClusterClient", "ClusterCommands",
                 "CommandSupport", "Flags", "Log", "Model", "Platform", "Program", "RPC", "Raft",
-                "Security", "Sockets", "TestSupport", "Volume",
+                "Security", "Sockets", "StorageCommands", "TestSupport", "Volume",
             ]),
         .testTarget(
             name: "WireMessagesTests", dependencies: ["TestSupport", "WireMessages"],

@@ -1,5 +1,6 @@
 internal import ClusterCommands
 internal import Flags
+internal import StorageCommands
 
 /// The arrangement of the commands, with their aliases.
 enum CommandSet {
@@ -17,16 +18,15 @@ enum CommandSet {
         Command.topic(
             "Backup",
             [
-                BackupCommand.command, RestoreCommand.command, ExportCommand.command,
+                BackupCommand.command, RestoreCommand.command, StorageCommandSet.export,
                 CompareCommand.command,
             ]),
-        Command.topic(
-            "Offline", [IndexCommand.command, FixCommand.command, CompactCommand.command]),
+        Command.topic("Offline", StorageCommandSet.offline),
         Command.topic(
             "Setup",
             [
                 ConfigCommand.command, ScaffoldCommand.command, CertsCommand.command,
-                CompletionCommand.command, BenchmarkCommand.command, VersionCommand.command,
+                CompletionCommand.command, StorageCommandSet.benchmark, VersionCommand.command,
             ]),
     ].flatMap(\.self)
 

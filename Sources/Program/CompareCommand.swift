@@ -48,7 +48,7 @@ struct CompareCommand: Runnable {
     func check() throws {
         _ = try numbers.ids(lowest: 0)
         for text in [left, right] where !isServer(text) {
-            for directory in Checked.list(text) where !PosixDisk().exists(directory) {
+            for directory in CommaList.items(text) where !PosixDisk().exists(directory) {
                 throw UsageError("\"\(text)\" is neither host:port nor a directory")
             }
         }
@@ -65,7 +65,7 @@ struct CompareCommand: Runnable {
                 return ServerSide(address: address, channels: channels)
             }
             return DirectorySide(
-                directories: Checked.list(text), indexDirectory: indexDirectory)
+                directories: CommaList.items(text), indexDirectory: indexDirectory)
         }
         let (left, right) = (side(left), side(right))
         let (one, other) = (try wanted(left.volumes()), try wanted(right.volumes()))

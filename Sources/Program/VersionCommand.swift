@@ -17,19 +17,3 @@ struct VersionCommand: Runnable {
         }
     }
 }
-
-/// The version and platform of this build.
-enum Version {
-    static let text = "0.4.0"
-
-    /// Operating system and processor.
-    static var platform: String {
-        #if arch(x86_64)
-            "linux amd64"
-        #elseif arch(arm64)
-            "linux arm64"
-        #else
-            "linux"
-        #endif
-    }
-}

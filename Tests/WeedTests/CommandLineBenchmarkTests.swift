@@ -7,6 +7,7 @@ import Testing
 
 @testable import CommandSupport
 @testable import Program
+@testable import StorageCommands
 
 @Suite("Command line: weed benchmark")
 struct CommandLineBenchmarkTests {

@@ -1,4 +1,5 @@
 import Access
+import CommandSupport
 import Model
 import Testing
 import Volume

@@ -5,6 +5,7 @@ import Testing
 @testable import ClusterCommands
 @testable import CommandSupport
 @testable import Program
+@testable import StorageCommands
 
 @Suite struct CommandSetTests {
     private func words(_ line: String) -> [String] {

@@ -3,6 +3,7 @@ internal import ClusterClient
 internal import CommandSupport
 internal import Flags
 internal import Model
+internal import StorageCommands
 
 /// The volumes that `weed backup` and `weed restore` work on.
 struct ScopeFlags: Sendable {
@@ -18,14 +19,6 @@ struct ScopeFlags: Sendable {
 
     func scope() throws(UsageError) -> VolumeScope {
         VolumeScope(ids: try numbers.ids(), givenCollection: collection)
-    }
-}
-
-extension VolumeScope {
-    /// Creates the selection of volumes from the values of `-volumeId` and `-collection`.
-    init(ids: [VolumeID], givenCollection collection: String?) {
-        // With a volume id, an empty collection matches any, as scripts for SeaweedFS expect.
-        self.init(ids: ids, collection: !ids.isEmpty && collection == "" ? nil : collection)
     }
 }
 

@@ -356,7 +356,7 @@ struct NodeNames: RequiredFlagValue {
     init() { ids = [] }
 
     init?(argument: String) {
-        let parts = Checked.list(argument)
+        let parts = CommaList.items(argument)
         ids = parts.compactMap { NodeName(argument: $0)?.id }
         guard !parts.isEmpty, ids.count == parts.count, ids.count <= Membership.limit else {
             return nil

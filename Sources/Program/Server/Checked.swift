@@ -1,4 +1,5 @@
 internal import ClusterClient
+internal import CommandSupport
 internal import Flags
 internal import Glibc
 internal import Model
@@ -10,17 +11,8 @@ internal import Volume
 enum Checked {
     /// The maximum number of data directories per server.
     static let directoryLimit = 64
-    /// The maximum number of event loop threads.
-    static let threadLimit = 256
     /// The maximum upload size; a record with its metadata must fit a signed 32-bit size field.
     static let fileSizeLimit: UInt64 = 2047 << 20
-
-    /// Splits a comma-separated list, trimming whitespace and dropping empty items.
-    static func list(_ text: String) -> [String] {
-        text.split(separator: ",").map { part in
-            String(part.drop { $0.isWhitespace }.reversed().drop { $0.isWhitespace }.reversed())
-        }.filter { !$0.isEmpty }
-    }
 
     /// Validates a port number, which may be 0.
     static func port(_ value: Int, _ flag: String) throws -> Int {
@@ -55,7 +47,7 @@ enum Checked {
 
     /// Parses a comma-separated list of IP addresses and networks.
     static func whiteList(_ text: String) throws -> [String] {
-        let entries = list(text)
+        let entries = CommaList.items(text)
         if let bad = entries.first(where: { IPNetwork($0) == nil }) {
             throw UsageError(
                 "-whiteList: \"\(bad)\" is not an IP address or network, such as 10.1.2.3, "

@@ -1,3 +1,4 @@
+internal import CommandSupport
 internal import Flags
 internal import Volume
 
@@ -62,7 +63,7 @@ enum FreeSpaceChoice: Sendable, Equatable, FlagValue {
 
     init?(argument: String) {
         if argument.contains(",") {
-            let parts = Checked.list(argument)
+            let parts = CommaList.items(argument)
             let values = parts.compactMap(FreeSpaceChoice.init(argument:))
             guard values.count == parts.count, !values.isEmpty else { return nil }
             self = .each(values)

@@ -1,3 +1,4 @@
+internal import CommandSupport
 internal import Flags
 
 /// The unvalidated image processing flags of a volume server.
@@ -28,9 +29,9 @@ struct ImageSettings: Sendable, Equatable {
     init(_ flags: ImageFlags, prefix: String) throws {
         workers = flags.workers ?? max(1, Processors.threads / 2)
         fixesOrientation = flags.fixesOrientation
-        guard (0...Checked.threadLimit).contains(workers) else {
+        guard (0...Processors.threadLimit).contains(workers) else {
             throw UsageError(
-                "-\(prefix)images.workers=\(workers) must be from 0 to \(Checked.threadLimit)")
+                "-\(prefix)images.workers=\(workers) must be from 0 to \(Processors.threadLimit)")
         }
         guard workers > 0 || !fixesOrientation else {
             throw UsageError(

@@ -1,4 +1,5 @@
 internal import ClusterClient
+internal import CommandSupport
 internal import Flags
 internal import Platform
 
@@ -24,7 +25,7 @@ struct MasterCommand: Runnable, ServerRunnable {
         // its state in the temporary directory.
         flags.derive("mdir", from: ["dir"]) { values in
             StoreFiles.holdsMaster(PosixDisk.temporaryDirectory)
-                ? nil : values[0].flatMap { Checked.list($0).first }
+                ? nil : values[0].flatMap { CommaList.items($0).first }
         }
         process = ProcessFlags(flags)
         master = MasterFlags(flags, prefix: "")

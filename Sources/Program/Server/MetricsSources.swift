@@ -1,4 +1,5 @@
 internal import Access
+internal import CommandSupport
 internal import Glibc
 internal import HTTPServer
 internal import Metrics

@@ -41,8 +41,8 @@ struct ProcessSettings: Sendable {
         try OutputPath.check(accessLog ?? "", flag: "accessLog")
         idleSeconds = try Checked.seconds(idleTimeout, "idleTimeout", 1...86_400)
         threads = flags.threads ?? Processors.threads
-        guard (1...Checked.threadLimit).contains(threads) else {
-            throw UsageError("-threads=\(threads) must be from 1 to \(Checked.threadLimit)")
+        guard (1...Processors.threadLimit).contains(threads) else {
+            throw UsageError("-threads=\(threads) must be from 1 to \(Processors.threadLimit)")
         }
     }
 }
@@ -149,7 +149,7 @@ struct MasterSettings: Sendable {
         }
         raft = try RaftSettings(flags.raft)
         peers = try Checked.peers(flags.peers, "\(prefix)peers")
-        peersWithCustomGRPCPort = Checked.list(flags.peers).compactMap {
+        peersWithCustomGRPCPort = CommaList.items(flags.peers).compactMap {
             PeerAddress(argument: $0[...])
         }
         .filter { $0.grpcPort != $0.port + PeerAddress.grpcOffset }
@@ -266,7 +266,7 @@ struct VolumeSettings: Sendable {
     private static func directories(
         _ flags: VolumeFlags, _ store: StoreFlags
     ) throws -> [Directory] {
-        let paths = store.dir.map(Checked.list) ?? [PosixDisk.temporaryDirectory]
+        let paths = store.dir.map(CommaList.items) ?? [PosixDisk.temporaryDirectory]
         guard (1...Checked.directoryLimit).contains(paths.count) else {
             throw UsageError(
                 "-dir lists \(paths.count) directories; expected 1 to \(Checked.directoryLimit)")
@@ -277,7 +277,7 @@ struct VolumeSettings: Sendable {
         }
         let asNeeded = [StoreConfiguration.Directory.asNeeded]
         let limits =
-            try flags.max.map(Checked.list)?.map { text in
+            try flags.max.map(CommaList.items)?.map { text in
                 guard let value = Int(text), (0...1_000_000).contains(value) else {
                     throw UsageError(
                         "-\(flags.prefix)max: \"\(text)\" is not a number of volumes, 0 or more")
@@ -285,7 +285,7 @@ struct VolumeSettings: Sendable {
                 return value
             } ?? asNeeded
         try Checked.count(limits.count, "\(flags.prefix)max", paths.count)
-        let types = Checked.list(flags.disk)
+        let types = CommaList.items(flags.disk)
         if !types.isEmpty { try Checked.count(types.count, "\(flags.prefix)disk", paths.count) }
         return paths.enumerated().map { index, path in
             Directory(

@@ -1,4 +1,5 @@
 internal import ClusterClient
+internal import CommandSupport
 internal import Model
 internal import Platform
 internal import Security

@@ -1,3 +1,4 @@
+internal import CommandSupport
 internal import Glibc
 internal import Needles
 
@@ -5,7 +6,7 @@ extension VolumeLimit {
     /// The limits that follow from the settings of the system; an unreadable setting sets none.
     static var ofThisProcess: [VolumeLimit] {
         // A server raises its soft limit of open files to the hard limit.
-        let files = OpenFiles.limit.map { VolumeLimit.descriptors(Int(clamping: $0.rlim_max)) }
+        let files = OpenFiles.hardLimit.map(VolumeLimit.descriptors)
         return [files, maximumMappings.map(VolumeLimit.mappings)].compactMap(\.self)
     }
 

@@ -77,7 +77,7 @@ struct BenchmarkCommand: Previewable {
         try check(concurrency, "c", 1...BenchmarkCommand.concurrencyLimit)
         try check(size, "size", 1...BenchmarkCommand.sizeLimit)
         try check(deletePercent, "deletePercent", 0...100)
-        try check(threads ?? 1, "threads", 1...Checked.threadLimit)
+        try check(threads ?? 1, "threads", 1...Processors.threadLimit)
         try OutputPath.check(list, flag: "list")
         guard writes || !list.isEmpty else {
             throw UsageError("-write=false requires the ids to read: -list=<file>")

@@ -1,15 +1,17 @@
-internal import CommandSupport
 internal import Glibc
 internal import Platform
 
 /// The CPUs that this process can use.
-enum Processors {
+package enum Processors {
+    /// The maximum number of event loop threads.
+    package static let threadLimit = 256
+
     /// The default number of event loop threads.
-    static var threads: Int {
+    package static var threads: Int {
         let usable = count(online: sysconf(Int32(_SC_NPROCESSORS_ONLN))) {
             try? SettingsText.read($0)
         }
-        return min(usable, Checked.threadLimit)
+        return min(usable, threadLimit)
     }
 
     /// Returns the number of CPUs in the affinity mask, capped by the lowest cgroup CPU quota.

@@ -93,7 +93,7 @@ struct VolumeSelection {
         if let namedDirectories { return namedDirectories }
         guard let dir else { return ["."] }
         // Try the whole value first, since a directory name may contain a comma.
-        let list = PosixDisk().exists(dir) ? [dir] : Checked.list(dir)
+        let list = PosixDisk().exists(dir) ? [dir] : CommaList.items(dir)
         return list.isEmpty ? [dir] : list
     }
 
