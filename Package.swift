@@ -42,8 +42,8 @@ let package = Package(
             [
                 "Access", "AdminClient", "Backup", "Bytes", "CRuntime", "ClusterClient",
                 "ClusterCommands", "CommandSupport", "Flags", "HTTPClient", "HTTPServer", "Images",
-                "Log", "Master", "MasterClient", "Metrics", "Model", "Needles", "Platform", "RPC",
-                "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Security", "Sockets",
+                "LMDB", "Log", "Master", "MasterClient", "Metrics", "Model", "Needles", "Platform",
+                "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Security", "Sockets",
                 "StorageCommands", "Volume",
             ]),
         library(

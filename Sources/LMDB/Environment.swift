@@ -76,6 +76,7 @@ public final class Environment: Sendable {
     /// `.truncated`, `.invalid`, `.notFound` (for a missing table in a read-only environment) or a
     /// system error.
     public init(path: String, options: Options = Options()) throws(LMDBError) {
+        try LinkedLibrary.check()
         let realPath = try Registry.realPath(path)
         guard Registry.claim(realPath) else { throw .alreadyOpen(path: realPath) }
         do throws(LMDBError) {

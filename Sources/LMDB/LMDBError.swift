@@ -57,6 +57,8 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
     case poisoned(path: String, reason: String)
     /// The closure aborted its transaction, and nothing was committed.
     case rejected(path: String, reason: String)
+    /// The process has loaded a version of LMDB with another file format.
+    case unsupportedLibrary(version: String)
 
     init(code: CInt, call: String, path: String) {
         let origin = Origin(call: call, path: path)
@@ -90,12 +92,12 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// Whether the process lacks memory, address space, descriptors or permission.
+    /// Whether the process lacks memory, address space, descriptors, permission or the right library.
     package var isLackOfResources: Bool {
         switch self {
         case .io(_, let code):
             [ENOMEM, EMFILE, ENFILE, ENOLCK, EACCES, EPERM, EROFS].contains(code)
-        case .busy, .readersFull, .mapFull, .txnFull, .alreadyOpen: true
+        case .busy, .readersFull, .mapFull, .txnFull, .alreadyOpen, .unsupportedLibrary: true
         default: false
         }
     }
@@ -114,6 +116,9 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
             "\(path): unusable after: \(reason); close it, check the disk, open it again"
         case .rejected(let path, let reason):
             "\(path): transaction aborted: \(reason); nothing was committed"
+        case .unsupportedLibrary(let version):
+            "LMDB \(version) is loaded, but weed needs LMDB 0.9, which has another file format: "
+                + "install that, and name its directory in LD_LIBRARY_PATH if needed"
         default: codeDescription
         }
     }

@@ -1,6 +1,8 @@
 internal import CRuntime
+internal import ClusterClient
 internal import CommandSupport
 internal import Glibc
+internal import LMDB
 internal import Log
 internal import Platform
 
@@ -24,7 +26,16 @@ enum ProcessSetup {
         }
     }
 
-    /// Lets a server outlast these shortages.
+    /// Refuses a system library that cannot read the stored files, before any of them is touched.
+    static func checkLibraries() throws(CommandFailure) {
+        do {
+            try LinkedLibrary.check()
+        } catch {
+            throw .state(error.description)
+        }
+    }
+
+    /// Lets a server outlast the shortages that end a command.
     static func prepareServer() {
         LogQueue.install {
             Terminal.error(

@@ -110,6 +110,7 @@ package enum Weed {
                     if server.process.isLogJSON { Terminal.writeJSON() }
                     ProcessSetup.prepareServer()
                 }
+                if !(task is VersionCommand) { try ProcessSetup.checkLibraries() }
                 for note in notes { Terminal.error("weed: \(note)", .warning) }
                 if let server = task as? any ServerRunnable { try TLSSetup.startServer(server) }
                 try Omissions.checking(task.run)
