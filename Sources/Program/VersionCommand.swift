@@ -11,9 +11,11 @@ struct VersionCommand: Runnable {
     init(_ flags: FlagReader) { format = OutputFormat(flags) }
 
     func run() {
-        format.print("version \(Version.text) \(Version.platform)") {
+        let lines = ["version \(Version.text) \(Version.platform)", Version.debugNotice]
+        format.print(lines.compactMap(\.self).joined(separator: "\n")) {
             $0.field("version", Version.text)
             $0.field("platform", Version.platform)
+            if let notice = Version.debugNotice { $0.field("unoptimized", notice) }
         }
     }
 }

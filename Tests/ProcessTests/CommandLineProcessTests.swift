@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 /// The built program as people run it.
@@ -16,6 +17,31 @@ struct CommandLineProcessTests {
         let run = try Child(["version"])
         #expect(run.wait() == 0)
         #expect(run.output.hasPrefix("version "))
+    }
+
+    @Test("only a debug build says that it is unoptimized: in version, at the start, in benchmark")
+    func debugNotice() throws {
+        func hasNotice(_ text: String) -> Bool {
+            text.contains("unoptimized") && text.contains("tools/build")
+        }
+        let version = try Child(["version"])
+        #expect(version.wait() == 0)
+        let isDebug = hasNotice(version.output)
+        // WEED_BINARY may name a binary of the other configuration.
+        if Repository.weed == Repository.builtWeed {
+            #expect(isDebug == _isDebugAssertConfiguration())
+        }
+        let json = try Child(["version", "-o=json"])
+        #expect(json.wait() == 0 && hasNotice(json.output) == isDebug)
+
+        let directory = try Self.directory()
+        defer { try? FileManager.default.removeItem(at: directory) }
+        let server = try Child.server(directory)
+        #expect(hasNotice(server.errors) == isDebug)
+        let master = try #require(server.address("master")).replacing("http://", with: "")
+        let benchmark = try Child(["benchmark", "-master=\(master)", "-n=5", "-c=1", "-o=json"])
+        #expect(benchmark.wait() == 0, "\(benchmark.errors)")
+        #expect(hasNotice(benchmark.errors) == isDebug && hasNotice(benchmark.output) == isDebug)
     }
 
     // the parser takes it for several of one letter, -h among them

@@ -12,9 +12,11 @@ public enum Repository {
     /// Test data.
     public static let fixtures = root + "/Tests/Fixtures"
 
-    /// The `weed` under test: `WEED_BINARY`, else the one built with these tests.
-    public static let weed: String = {
-        if let given = ProcessInfo.processInfo.environment["WEED_BINARY"] { return given }
+    /// The `weed` under test: `WEED_BINARY`, else ``builtWeed``.
+    public static let weed = ProcessInfo.processInfo.environment["WEED_BINARY"] ?? builtWeed
+
+    /// The `weed` that was built with these tests.
+    public static let builtWeed: String = {
         var buffer = [CChar](repeating: 0, count: Int(PATH_MAX))
         let count = unsafe readlink("/proc/self/exe", &buffer, buffer.count - 1)
         if count > 0 {

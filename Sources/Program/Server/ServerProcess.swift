@@ -141,6 +141,7 @@ struct ServerProcess: Sendable {
             for stop in running.stops { await stop() }
             await metrics?.shutdown(grace: .zero)
         }()
+        Version.warnIfUnoptimized()
         await running.settle()
         for line in running.report(ContinuousClock.now - began) { Terminal.error(line) }
         ServiceManager.ready()

@@ -111,6 +111,7 @@ struct BenchmarkCommand: Previewable {
     }
 
     func run() throws {
+        Version.warnIfUnoptimized()
         OpenFiles.raiseLimit()
         let masters = try ClusterClient.ordered(master)
         var plan = BenchmarkPlan(

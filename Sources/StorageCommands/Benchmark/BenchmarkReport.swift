@@ -66,6 +66,7 @@ struct BenchmarkReport {
         var json = JSONWriter(pretty: true)
         json.object {
             $0.field("version", Version.text)
+            if let notice = Version.debugNotice { $0.field("unoptimized", notice) }
             $0.field("concurrency", concurrency)
             $0.field("fileSize", size)
             $0.array("phases") { phases in
