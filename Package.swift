@@ -23,6 +23,17 @@ func confined(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
         name: name, dependencies: dependencies, swiftSettings: strict + [unchecked])
 }
 
+/// A library whose code runs once per command or log entry, and never once per request.
+///
+/// The optimizer takes most of a build's time, so release builds leave these libraries unoptimized,
+/// though without assertions. Without the last flag, the compiler would check their types twice.
+func cold(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
+    let unoptimized = SwiftSetting.unsafeFlags(
+        ["-Onone", "-assert-config", "Release", "-no-emit-module-separately-wmo"],
+        .when(configuration: .release))
+    return .target(name: name, dependencies: dependencies, swiftSettings: strict + [unoptimized])
+}
+
 /// A test target under `Tests/`, with the project's settings.
 func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     .testTarget(name: name, dependencies: dependencies, swiftSettings: strict)
@@ -37,7 +48,7 @@ let package = Package(
 
         // MARK: Command line
         .executableTarget(name: "weed", dependencies: ["Program"], swiftSettings: strict),
-        library(
+        cold(
             "Program",
             [
                 "Access", "AdminClient", "Backup", "Bytes", "CRuntime", "ClusterClient",
@@ -53,13 +64,13 @@ let package = Package(
                 "CommandSupport", "Flags", "HTTPClient", "Log", "Model", "Needles", "Platform",
                 "ReplicaControl", "Sockets",
             ]),
-        library(
+        cold(
             "ClusterCommands",
             [
                 "AdminClient", "Cluster", "ClusterClient", "CommandSupport", "Flags", "HTTPClient",
                 "Log", "Model", "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
-        library(
+        cold(
             "CommandSupport",
             ["AdminClient", "ClusterClient", "Flags", "Log", "Model", "Platform", "ReplicaControl"]),
 
@@ -85,7 +96,7 @@ let package = Package(
                 "AdminClient", "Bytes", "Cluster", "ClusterClient", "Log", "Metrics", "Model",
                 "Needles", "Platform", "RPC", "ReplicaControl", "WireMessages",
             ]),
-        library(
+        cold(
             "AdminClient",
             [
                 "Allocation", "Cluster", "ClusterClient", "HTTPClient", "Model", "Platform", "RPC",
@@ -110,7 +121,7 @@ let package = Package(
         library("Replication", ["Bytes", "Log", "Model", "Needles", "Platform", "ReplicaControl"]),
         library("Allocation", ["Model", "ReplicaControl"]),
         library("RaftNode", ["Bytes", "Log", "Model", "Platform", "Raft", "RaftLog", "Sockets"]),
-        library("RaftLog", ["LMDB", "Model", "Platform", "Raft"]),
+        cold("RaftLog", ["LMDB", "Model", "Platform", "Raft"]),
         library("Raft", ["Model"]),
 
         // MARK: Network
@@ -134,9 +145,9 @@ let package = Package(
 
         // MARK: Support
         library("Images", ["Bytes", "CImages", "Log", "Metrics", "Model", "Platform"]),
-        library("Pages", ["Digests", "Log", "Model"]),
+        cold("Pages", ["Digests", "Log", "Model"]),
         library("Security", ["Flags", "Platform"]),
-        library("Flags", []),
+        cold("Flags", []),
         library("Digests", ["COpenSSL"]),
         library("Log", ["Platform"]),
         library("Metrics", []),
