@@ -267,8 +267,9 @@ let package = Package(
             name: "RaftSupport", dependencies: ["Raft"], path: "Tests/RaftSupport",
             swiftSettings: strict),
         .target(
-            name: "TestSupport", dependencies: ["Digests", "Model", "Platform"],
+            name: "TestSupport", dependencies: ["CSerialTesting", "Digests", "Model", "Platform"],
             path: "Tests/TestSupport", swiftSettings: strict),
+        .target(name: "CSerialTesting", path: "Tests/CSerialTesting"),
     ],
     swiftLanguageModes: [.v6]
 )

@@ -1,16 +1,15 @@
 import Foundation
 import Glibc
 import LMDB
+import TestSupport
 import Testing
 
 @Suite struct DiskFullTests {
-    @Test(.enabled(if: geteuid() == 0, "mounting a small tmpfs needs root"))
+    @Test(.requires(.mounts))
     func `a full disk keeps the last commit and heals when space comes back`() throws {
         let directory = try TemporaryDirectory()
-        guard unsafe mount("tmpfs", directory.path, "tmpfs", 0, "size=512k") == 0 else {
-            print("skipped: no right to mount a tmpfs here (errno \(errno))")
-            return
-        }
+        let result = unsafe mount("tmpfs", directory.path, "tmpfs", 0, "size=512k")
+        try #require(result == 0, "mount: errno \(errno)")
         defer { unsafe umount2(directory.path, CInt(MNT_DETACH)) }
         let environment = try Environment(path: directory.file())
         let table = environment.main
@@ -80,21 +79,15 @@ import Testing
     }
 
     /// A file system in memory that is sealed: it takes what is written and fails to bring it there.
-    @Test(.enabled(if: geteuid() == 0, "mounting a file system needs root"))
+    @Test(.requires(.loopDevices))
     func `after a failed sync nothing more is written, reads go on`() throws {
         let directory = try TemporaryDirectory()
-        guard let disk = memory(64 << 20) else {
-            print("skipped: the system has no files in memory")
-            return
-        }
+        let disk = try #require(memory(64 << 20))
         defer { close(disk) }
         let file = "/proc/\(getpid())/fd/\(disk)"
         defer { _ = shell("umount \"$0\"", directory.path) }
         let mount = "mkfs.ext4 -q -O ^has_journal \(file) && mount -o loop \(file) \"$0\""
-        guard shell(mount, directory.path) == 0 else {
-            print("skipped: no right to mount a file system here")
-            return
-        }
+        try #require(shell(mount, directory.path) == 0)
         let environment = try Environment(path: directory.file())
         let table = environment.main
         func write(_ keys: Range<UInt64>) -> LMDBError? {

@@ -35,7 +35,12 @@ import Testing
         // What was seen in memory at the same address is believed for a second.
         usleep(1_100_000)
         guard !reader.isResident(30_000, in: table) else {
-            try Test.cancel("this file system keeps its pages in memory")
+            let reason: Comment = "this file system keeps its pages in memory"
+            #if compiler(>=6.3)
+                try Test.cancel(reason)
+            #else
+                return print("skipped: \(reason)")
+            #endif
         }
         let isRefused =
             try reader.residentValue16(for: 30_000, in: table).map { _ in false } ?? true

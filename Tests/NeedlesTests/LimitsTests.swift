@@ -3,6 +3,7 @@ import Log
 import Model
 import Platform
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Needles
@@ -79,13 +80,11 @@ import Testing
         again.close()
     }
 
-    @Test(.enabled(if: geteuid() == 0, "mounting a small tmpfs needs root"))
+    @Test(.requires(.mounts))
     func `after the disk was full writes and the index go on by themselves`() throws {
         let scratch = Scratch()
-        guard unsafe mount("tmpfs", scratch.path, "tmpfs", 0, "size=3m") == 0 else {
-            print("skipped: no right to mount a tmpfs here (errno \(errno))")
-            return
-        }
+        let result = unsafe mount("tmpfs", scratch.path, "tmpfs", 0, "size=3m")
+        try #require(result == 0, "mount: errno \(errno)")
         defer { unsafe umount2(scratch.path, CInt(MNT_DETACH)) }
         let bench = Bench(scratch)
         let volume = try bench.create()

@@ -3,7 +3,7 @@ import Testing
 
 extension BlackBox {
     /// Proof that the golden comparison itself is right: the original must agree with its records.
-    @Suite struct GoControl {
+    @Suite(.requires(.seaweedFS)) struct GoControl {
         /// Directories that make the original exit, or that its build cannot load.
         static let unusable: Set<String> = [
             "26-startup/b-unknown-version", "26-startup/c-other-offset-width",
@@ -11,9 +11,7 @@ extension BlackBox {
         ]
 
         @Test func theOriginalAnswersAsItsManifestsSay() async throws {
-            guard let weed = SeaweedFSBinary.path(neededFor: "golden control") else {
-                try Test.cancel("the Go original is not installed")
-            }
+            let weed = try SeaweedFSBinary.path
             let result = try await onThread { try Self.run(weed) }
             print("golden control: \(result.compared) answers compared")
             for fault in result.faults { Issue.record(Comment(rawValue: fault)) }

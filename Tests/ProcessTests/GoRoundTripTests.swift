@@ -3,11 +3,9 @@ import Testing
 
 extension BlackBox {
     /// Volumes written by us, served by the Go original, and back.
-    @Suite struct GoRoundTrip {
+    @Suite(.requires(.seaweedFS)) struct GoRoundTrip {
         @Test func oursIsServedByTheOriginalAndBack() async throws {
-            guard let weed = SeaweedFSBinary.path(neededFor: "round trip") else {
-                try Test.cancel("the Go original is not installed")
-            }
+            let weed = try SeaweedFSBinary.path
             let seed = Seed("round trip")
             let trip = try await onThread {
                 var trip = try RoundTrip(weed: weed)

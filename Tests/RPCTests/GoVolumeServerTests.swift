@@ -7,12 +7,10 @@ import ReplicaControl
 import WireMessages
 
 /// A volume server and a master of the Go original, called by us.
-@Suite(.serialized, .timeLimit(.minutes(3))) struct GoVolumeServerTests {
+@Suite(.requires(.seaweedFS), .serialized, .timeLimit(.minutes(3))) struct GoVolumeServerTests {
     @Test("Our calls do to its volumes what they say")
     func calls() async throws {
-        guard let program = SeaweedFSBinary.path(neededFor: "calls of a Go volume server") else {
-            return
-        }
+        let program = try SeaweedFSBinary.path
         let directory = try TemporaryDirectory("go-server")
         let go = try await onThread {
             var configuration = ServerProcess.Configuration(directory: directory.path)

@@ -2,16 +2,15 @@ import Foundation
 import Glibc
 import Raft
 import RaftLog
+import TestSupport
 import Testing
 
 @Suite struct DiskFullTests {
-    @Test(.enabled(if: geteuid() == 0, "mounting a small tmpfs needs root"))
+    @Test(.requires(.mounts))
     func `a full disk refuses and changes nothing`() throws {
         let directory = try MasterDirectory()
-        guard unsafe mount("tmpfs", directory.path, "tmpfs", 0, "size=512k") == 0 else {
-            print("skipped: no right to mount a tmpfs here (errno \(errno))")
-            return
-        }
+        let result = unsafe mount("tmpfs", directory.path, "tmpfs", 0, "size=512k")
+        try #require(result == 0, "mount: errno \(errno)")
         defer { unsafe umount2(directory.path, CInt(MNT_DETACH)) }
         let ballast = directory.path + "/ballast"
         try directory.store([UInt8](repeating: 1, count: 100 << 10), at: ballast)
@@ -42,13 +41,11 @@ import Testing
     }
 
     /// The disk fills up beside the ballast: the thread gives that back, compacts and goes on.
-    @Test(.enabled(if: geteuid() == 0, "mounting a small tmpfs needs root"))
+    @Test(.requires(.mounts))
     func `the storage thread makes room once and then ends`() throws {
         let directory = try MasterDirectory()
-        guard unsafe mount("tmpfs", directory.path, "tmpfs", 0, "size=24m") == 0 else {
-            print("skipped: no right to mount a tmpfs here (errno \(errno))")
-            return
-        }
+        let result = unsafe mount("tmpfs", directory.path, "tmpfs", 0, "size=24m")
+        try #require(result == 0, "mount: errno \(errno)")
         defer { unsafe umount2(directory.path, CInt(MNT_DETACH)) }
         let log = try directory.open()
         try log.grow(to: 200)

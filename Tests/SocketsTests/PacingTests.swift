@@ -18,16 +18,21 @@ import Testing
 
     private func makeSocket() -> CInt { socket(AF_INET, CInt(SOCK_STREAM.rawValue), 0) }
 
-    @Test func aListenerThatPacesStopsAndOthersGoOn() throws {
+    private static var hasBBR: Bool {
+        let tests = PacingTests()
+        let socket = tests.makeSocket()
+        defer { close(socket) }
+        return tests.control(socket, wanted: "bbr") == "bbr"
+    }
+
+    @Test(.enabled(if: hasBBR, "it needs a kernel with BBR congestion control"))
+    func aListenerThatPacesStopsAndOthersGoOn() throws {
         let (listener, remote) = (makeSocket(), makeSocket())
         defer {
             close(listener)
             close(remote)
         }
-        guard control(listener, wanted: "bbr") == "bbr" else {
-            print("skipped: this system has no congestion control that paces")
-            return
-        }
+        try #require(control(listener, wanted: "bbr") == "bbr")
         let pacing = try #require(Pacing.stop(on: listener))
         #expect(control(listener) == "reno")
         _ = control(remote, wanted: "reno")

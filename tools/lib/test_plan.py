@@ -48,7 +48,7 @@ def swift_tests(pattern: str, *flags: str, build: str = ".build") -> str:
 
 def target_tests(target: str, is_serial: bool, build: str = ".build", also_skipped: tuple[str, ...] = ()) -> str:
     """The command for the tests of one target that are in the quick suite."""
-    order = ["--no-parallel"] * is_serial
+    order = ["--no-parallel" if is_serial else "--parallel"]
     skipped = "|".join([SEED_TESTS, SIMULATOR_TESTS, SEAWEEDFS_TESTS, *also_skipped])
     return swift_tests(rf"^{target}\.", "--skip", skipped, *order, build=build)
 
@@ -82,8 +82,6 @@ def quick() -> list[Step]:
         *(Step(target, target_tests(target, target in SERIAL_TARGETS), BUILT, lane_of(target)) for target in targets()),
         Step("seeds", "SIMULATION_SEED=$TEST_SEED SIMULATION_COUNT=20 MASTERS_COUNT=20 CLUSTER_COUNT=10 "
              + swift_tests(SEED_TESTS), BUILT, Lane.BACKGROUND),
-        # Swift Testing leaves these tests out by itself, and tells no program about it.
-        Step("root", or_skip("[ $EUID = 0 ]", "the in-process tests that mount a file system: they need root")),
     ]
 
 

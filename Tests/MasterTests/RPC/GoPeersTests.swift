@@ -8,7 +8,7 @@ import Testing
 @testable import Master
 
 /// Volume servers and tools of the Go original with this master.
-@Suite(.serialized) struct GoPeersTests {
+@Suite(.requires(.seaweedFS), .serialized) struct GoPeersTests {
     /// A running program of the original.
     private struct Program: Sendable {
         let process: ChildProcess
@@ -55,9 +55,7 @@ import Testing
 
     /// Runs `body` with a master whose ports are 10000 apart, as the original expects.
     private func withCluster(_ body: (Cluster) async throws -> Void) async throws {
-        guard let weed = SeaweedFSBinary.path(neededFor: "Go peers") else {
-            try Test.cancel("the Go original is not installed")
-        }
+        let weed = try SeaweedFSBinary.path
         let directory = try TemporaryDirectory("go-peers")
         var configuration = MasterConfiguration(directory: directory.file("master"))
         configuration.host = "127.0.0.1"

@@ -12,7 +12,7 @@ import ReplicaControl
 @testable import Volume
 
 /// Our volume server under a master of the Go original, over gRPC alone.
-@Suite(.serialized, .timeLimit(.minutes(5))) struct GoMasterTests {
+@Suite(.requires(.seaweedFS), .serialized, .timeLimit(.minutes(5))) struct GoMasterTests {
     /// A master of the Go original, as a process.
     final class GoMaster: Sendable {
         let port: Int
@@ -72,9 +72,7 @@ import ReplicaControl
 
     @Test("It joins, gets volumes, is vacuumed, loses a collection, rejoins and leaves")
     func life() async throws {
-        guard let program = SeaweedFSBinary.path(neededFor: "the life under a Go master") else {
-            return
-        }
+        let program = try SeaweedFSBinary.path
         let (masterPort, volumePort) = try FreePorts.pair()
         let masterDirectory = try TemporaryDirectory("go-master")
         let volumeDirectory = try TemporaryDirectory("volume")
