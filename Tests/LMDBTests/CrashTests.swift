@@ -2,6 +2,7 @@ import Foundation
 import Glibc
 import LMDB
 import Synchronization
+import TestSupport
 import Testing
 
 @Suite struct CrashTests {
@@ -12,29 +13,32 @@ import Testing
     @Test(arguments: 0..<6) func `kill in mid-commit leaves N or N + 1`(round: Int) async throws {
         let directory = try TemporaryDirectory()
         let seed = UInt64.random(in: 0 ..< .max)
-        let result = await #expect(processExitsWith: .signal(SIGKILL)) {
-            [path = directory.path as String, seed = seed as UInt64, round = round as Int] in
-            var options = Environment.Options()
-            options.mapSize = 64 << 10
-            let environment = try Environment(path: path + "/data.mdb", options: options)
-            let report = unsafe open(path + "/done", O_WRONLY | O_CREAT, 0o644)
-            let started = Atomic<Bool>(false)
-            Thread {
-                while !started.load(ordering: .acquiring) { sched_yield() }
-                usleep(UInt32(1000 + round * 7000) + UInt32(seed % 5000))
-                kill(getpid(), SIGKILL)
-            }.start()
-            for number in UInt64(1)... {
-                try environment.write { txn throws(LMDBError) in
-                    for key in UInt64(0)..<50 {
-                        let salted = key &* 0x9E37_79B9_7F4A_7C15 &+ (number / 8)
-                        try txn.put16(number, ~number, for: salted, in: environment.main)
+        let result = try await ExitTestInput(path: directory.path, seed: seed, round: round).pass {
+            await #expect(processExitsWith: .signal(SIGKILL)) {
+                let input = try ExitTestInput.take()
+                let (path, seed, round) = (input.path, input.seed, input.round)
+                var options = Environment.Options()
+                options.mapSize = 64 << 10
+                let environment = try Environment(path: path + "/data.mdb", options: options)
+                let report = unsafe open(path + "/done", O_WRONLY | O_CREAT, 0o644)
+                let started = Atomic<Bool>(false)
+                Thread {
+                    while !started.load(ordering: .acquiring) { sched_yield() }
+                    usleep(UInt32(1000 + round * 7000) + UInt32(seed % 5000))
+                    kill(getpid(), SIGKILL)
+                }.start()
+                for number in UInt64(1)... {
+                    try environment.write { txn throws(LMDBError) in
+                        for key in UInt64(0)..<50 {
+                            let salted = key &* 0x9E37_79B9_7F4A_7C15 &+ (number / 8)
+                            try txn.put16(number, ~number, for: salted, in: environment.main)
+                        }
+                        try txn.put16(number, 0, for: 0, in: environment.main)
                     }
-                    try txn.put16(number, 0, for: 0, in: environment.main)
+                    var done = number
+                    guard unsafe pwrite(report, &done, 8, 0) == 8 else { exit(3) }
+                    started.store(true, ordering: .releasing)
                 }
-                var done = number
-                guard unsafe pwrite(report, &done, 8, 0) == 8 else { exit(3) }
-                started.store(true, ordering: .releasing)
             }
         }
         _ = result

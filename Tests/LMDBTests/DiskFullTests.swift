@@ -46,32 +46,36 @@ import Testing
     /// A size limit stands in for a quota: the write of the commit is cut short, the disk has room.
     @Test func `after a quota was reached writes go on when there is room`() async throws {
         let directory = try TemporaryDirectory()
-        await #expect(processExitsWith: .success) { [path = directory.file() as String] in
-            let environment = try Environment(path: path)
-            let table = environment.main
-            func write(_ keys: Range<UInt64>) -> LMDBError? {
-                failure { () throws(LMDBError) in
-                    try environment.write { txn throws(LMDBError) in
-                        for key in keys { try txn.put16(key, 1, for: key, in: table) }
+        try await ExitTestInput(path: directory.file()).pass {
+            await #expect(processExitsWith: .success) {
+                let path = try ExitTestInput.take().path
+                let environment = try Environment(path: path)
+                let table = environment.main
+                func write(_ keys: Range<UInt64>) -> LMDBError? {
+                    failure { () throws(LMDBError) in
+                        try environment.write { txn throws(LMDBError) in
+                            for key in keys { try txn.put16(key, 1, for: key, in: table) }
+                        }
                     }
                 }
+                func setLimit(_ bytes: rlim_t) {
+                    var limit = rlimit(rlim_cur: bytes, rlim_max: rlim_t.max)
+                    let name = __rlimit_resource_t(UInt32(RLIMIT_FSIZE.rawValue))
+                    guard unsafe setrlimit(name, &limit) == 0 else { exit(2) }
+                }
+                guard write(1..<2) == nil else { exit(3) }
+                signal(SIGXFSZ, SIG_IGN)
+                setLimit(66_000)
+                guard case .diskFull(let origin) = write(2..<20_000),
+                    origin.call == "mdb_txn_commit"
+                else { exit(4) }
+                guard try environment.value16(for: 1, in: table)?.0 == 1,
+                    try environment.statistics(of: table).entries == 1
+                else { exit(5) }
+                setLimit(rlim_t.max)
+                guard write(2..<20_000) == nil else { exit(6) }
+                exit(0)
             }
-            func setLimit(_ bytes: rlim_t) {
-                var limit = rlimit(rlim_cur: bytes, rlim_max: rlim_t.max)
-                let name = __rlimit_resource_t(UInt32(RLIMIT_FSIZE.rawValue))
-                guard unsafe setrlimit(name, &limit) == 0 else { exit(2) }
-            }
-            guard write(1..<2) == nil else { exit(3) }
-            signal(SIGXFSZ, SIG_IGN)
-            setLimit(66_000)
-            guard case .diskFull(let origin) = write(2..<20_000), origin.call == "mdb_txn_commit"
-            else { exit(4) }
-            guard try environment.value16(for: 1, in: table)?.0 == 1,
-                try environment.statistics(of: table).entries == 1
-            else { exit(5) }
-            setLimit(rlim_t.max)
-            guard write(2..<20_000) == nil else { exit(6) }
-            exit(0)
         }
         let environment = try Environment(path: directory.file())
         #expect(try environment.statistics(of: environment.main).entries == 19_999)

@@ -1,6 +1,7 @@
 import Glibc
 @testable import LMDB
 import Synchronization
+import TestSupport
 import Testing
 
 @Suite struct GrowthTests {
@@ -152,8 +153,11 @@ import Testing
         options.readOnly = true
         let reader = try Environment(path: directory.file(), options: options)
         #expect(try reader.value16(for: 1, in: reader.main) == nil)
-        await #expect(processExitsWith: .success) { [path = directory.file() as String] in
-            try writeMuchAndExit(path)
+        try await ExitTestInput(path: directory.file()).pass {
+            await #expect(processExitsWith: .success) {
+                let path = try ExitTestInput.take().path
+                try writeMuchAndExit(path)
+            }
         }
         for key in [UInt64(1), 25_000, 49_999] {
             #expect(try reader.value16(for: key, in: reader.main)?.1 == ~key)
@@ -171,8 +175,11 @@ import Testing
         let writer = try Environment(path: directory.file(), options: options)
         let before = try OpenedEnvironment(
             path: directory.file(), options: options, isResting: true)
-        await #expect(processExitsWith: .success) { [path = directory.file() as String] in
-            try writeMuchAndExit(path)
+        try await ExitTestInput(path: directory.file()).pass {
+            await #expect(processExitsWith: .success) {
+                let path = try ExitTestInput.take().path
+                try writeMuchAndExit(path)
+            }
         }
         #expect(try before.openTables() == [])
         try writer.write { txn throws(LMDBError) in

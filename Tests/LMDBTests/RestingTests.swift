@@ -1,6 +1,7 @@
 import Foundation
 import Glibc
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import LMDB
@@ -129,21 +130,24 @@ import Testing
         }
         try write(1)
         async let other: Void = {
-            await #expect(processExitsWith: .success) { [path = directory.path as String] in
-                var options = Environment.Options(tables: ["t"])
-                options.readOnly = true
-                let environment = try Environment(path: path + "/data.mdb", options: options)
-                let table = try environment.table("t")
-                try environment.read { txn throws(LMDBError) in
-                    guard try txn.value16(for: 0, in: table)?.0 == 1 else { exit(2) }
-                    close(unsafe Glibc.open(path + "/inside", O_CREAT | O_WRONLY, 0o644))
-                    while unsafe access(path + "/written", F_OK) != 0 { usleep(1000) }
-                    for key in UInt64(0)..<2000 {
-                        guard try txn.value16(for: key, in: table)?.0 == 1 else { exit(3) }
+            _ = try await ExitTestInput(path: directory.path).pass {
+                await #expect(processExitsWith: .success) {
+                    let path = try ExitTestInput.take().path
+                    var options = Environment.Options(tables: ["t"])
+                    options.readOnly = true
+                    let environment = try Environment(path: path + "/data.mdb", options: options)
+                    let table = try environment.table("t")
+                    try environment.read { txn throws(LMDBError) in
+                        guard try txn.value16(for: 0, in: table)?.0 == 1 else { exit(2) }
+                        close(unsafe Glibc.open(path + "/inside", O_CREAT | O_WRONLY, 0o644))
+                        while unsafe access(path + "/written", F_OK) != 0 { usleep(1000) }
+                        for key in UInt64(0)..<2000 {
+                            guard try txn.value16(for: key, in: table)?.0 == 1 else { exit(3) }
+                        }
                     }
+                    guard try environment.value16(for: 0, in: table)?.0 == 20 else { exit(4) }
+                    exit(0)
                 }
-                guard try environment.value16(for: 0, in: table)?.0 == 20 else { exit(4) }
-                exit(0)
             }
         }()
         while unsafe access(directory.file("inside"), F_OK) != 0 {
@@ -151,7 +155,7 @@ import Testing
         }
         for number in UInt64(2)...20 { try write(number) }
         try store([], at: directory.file("written"))
-        await other
+        try await other
     }
 
     @Test func `a table that is missing is made`() throws {

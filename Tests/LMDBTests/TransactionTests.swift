@@ -2,6 +2,7 @@ import Foundation
 import Glibc
 import LMDB
 import Synchronization
+import TestSupport
 import Testing
 
 /// What happened, in order, from several threads.
@@ -207,26 +208,32 @@ final class Order: Sendable {
         #expect(try environment.value16(for: 1, in: table)?.0 == 200)
     }
 
-    @Test func `a write inside a write of the same environment traps`() async {
+    @Test func `a write inside a write of the same environment traps`() async throws {
         let file = directory.file("trap")
-        await #expect(processExitsWith: .failure) { [file = file as String] in
-            let environment = try Environment(path: file)
-            // An alarm, so that a deadlock fails the test instead of hanging it.
-            signal(SIGALRM) { _ in _exit(0) }
-            alarm(20)
-            try environment.write { _ throws(LMDBError) in try environment.write { _ in } }
-            exit(0)
+        try await ExitTestInput(path: file).pass {
+            await #expect(processExitsWith: .failure) {
+                let file = try ExitTestInput.take().path
+                let environment = try Environment(path: file)
+                // An alarm, so that a deadlock fails the test instead of hanging it.
+                signal(SIGALRM) { _ in _exit(0) }
+                alarm(20)
+                try environment.write { _ throws(LMDBError) in try environment.write { _ in } }
+                exit(0)
+            }
         }
     }
 
-    @Test func `closing inside a write traps`() async {
+    @Test func `closing inside a write traps`() async throws {
         let file = directory.file("trap")
-        await #expect(processExitsWith: .failure) { [file = file as String] in
-            let environment = try Environment(path: file)
-            signal(SIGALRM) { _ in _exit(0) }
-            alarm(20)
-            try environment.write { _ in environment.close() }
-            exit(0)
+        try await ExitTestInput(path: file).pass {
+            await #expect(processExitsWith: .failure) {
+                let file = try ExitTestInput.take().path
+                let environment = try Environment(path: file)
+                signal(SIGALRM) { _ in _exit(0) }
+                alarm(20)
+                try environment.write { _ in environment.close() }
+                exit(0)
+            }
         }
     }
 

@@ -63,15 +63,17 @@ import Testing
         for key in NeedleKey(1)...3000 { try volume.put(key, pattern(key, 50)) }
         volume.close()
         let index = try #require(bench.indexFile)
-        await #expect(processExitsWith: .signal(SIGBUS)) {
-            [path = scratch.path as String, index = index as String] in
-            MappedFiles.watch()
-            let bench = Bench(Scratch(existing: path))
-            let volume = try bench.open().volume
-            guard try volume.get(1) != nil else { exit(2) }
-            guard unsafe truncate("\(path)/\(index)", 8192) == 0 else { exit(3) }
-            for key in NeedleKey(1)...3000 { _ = try volume.get(key) }
-            exit(4)
+        try await ExitTestInput(path: scratch.path).pass {
+            await #expect(processExitsWith: .signal(SIGBUS)) {
+                let path = try ExitTestInput.take().path
+                MappedFiles.watch()
+                let bench = Bench(Scratch(existing: path))
+                let volume = try bench.open().volume
+                guard try volume.get(1) != nil, let file = bench.indexFile else { exit(2) }
+                guard unsafe truncate("\(path)/\(file)", 8192) == 0 else { exit(3) }
+                for key in NeedleKey(1)...3000 { _ = try volume.get(key) }
+                exit(4)
+            }
         }
         #expect(!scratch.names.contains(index))
         let (again, report) = try bench.open()

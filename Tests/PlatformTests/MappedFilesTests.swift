@@ -19,11 +19,14 @@ import Testing
     func `what can be made anew is removed and named`(name: String) async throws {
         let directory = try TemporaryDirectory()
         let path = directory.path + "/" + name
-        let result = await #expect(
-            processExitsWith: .signal(SIGBUS), observing: [\.standardErrorContent]
-        ) { [path = path as String] in
-            MappedFiles.watch()
-            MappedFilesTests.readLostPage(path)
+        let result = try await ExitTestInput(path: path).pass {
+            await #expect(
+                processExitsWith: .signal(SIGBUS), observing: [\.standardErrorContent]
+            ) {
+                let path = try ExitTestInput.take().path
+                MappedFiles.watch()
+                MappedFilesTests.readLostPage(path)
+            }
         }
         #expect(unsafe access(path, F_OK) != 0)
         let text = String(decoding: result?.standardErrorContent ?? [], as: UTF8.self)
@@ -36,11 +39,14 @@ import Testing
     @Test func `another file is named and stays`() async throws {
         let directory = try TemporaryDirectory()
         let path = directory.path + "/data.mdb"
-        let result = await #expect(
-            processExitsWith: .signal(SIGBUS), observing: [\.standardErrorContent]
-        ) { [path = path as String] in
-            MappedFiles.watch()
-            MappedFilesTests.readLostPage(path)
+        let result = try await ExitTestInput(path: path).pass {
+            await #expect(
+                processExitsWith: .signal(SIGBUS), observing: [\.standardErrorContent]
+            ) {
+                let path = try ExitTestInput.take().path
+                MappedFiles.watch()
+                MappedFilesTests.readLostPage(path)
+            }
         }
         #expect(unsafe access(path, F_OK) == 0)
         let text = String(decoding: result?.standardErrorContent ?? [], as: UTF8.self)
@@ -51,13 +57,16 @@ import Testing
     @Test func `a signal that somebody sent removes nothing`() async throws {
         let directory = try TemporaryDirectory()
         let path = directory.path + "/3.1.lmdb"
-        await #expect(processExitsWith: .signal(SIGBUS)) { [path = path as String] in
-            MappedFiles.watch()
-            let file = unsafe open(path, O_RDWR | O_CREAT, 0o644)
-            ftruncate(file, 8192)
-            _ = unsafe mmap(nil, 8192, PROT_READ, MAP_SHARED, file, 0)
-            kill(getpid(), SIGBUS)
-            while true { pause() }
+        try await ExitTestInput(path: path).pass {
+            await #expect(processExitsWith: .signal(SIGBUS)) {
+                let path = try ExitTestInput.take().path
+                MappedFiles.watch()
+                let file = unsafe open(path, O_RDWR | O_CREAT, 0o644)
+                ftruncate(file, 8192)
+                _ = unsafe mmap(nil, 8192, PROT_READ, MAP_SHARED, file, 0)
+                kill(getpid(), SIGBUS)
+                while true { pause() }
+            }
         }
         #expect(unsafe access(path, F_OK) == 0)
     }

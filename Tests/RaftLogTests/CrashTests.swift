@@ -3,6 +3,7 @@ import Foundation
 import Glibc
 import RaftLog
 import Synchronization
+import TestSupport
 import Testing
 
 @Suite struct CrashTests {
@@ -14,22 +15,25 @@ import Testing
         let directory = try MasterDirectory()
         let seed = UInt64.random(in: 0 ... .max)
         print("seed \(seed)")
-        await #expect(processExitsWith: .signal(SIGKILL)) {
-            [path = directory.path as String, seed = seed as UInt64, round = round as Int] in
-            let log = try RaftLog(directory: path + "/raft")
-            try log.pledge(log.genesis())
-            let report = unsafe open(path + "/done", O_WRONLY | O_CREAT, 0o644)
-            let isStarted = Atomic<Bool>(false)
-            Thread {
-                while !isStarted.load(ordering: .acquiring) { sched_yield() }
-                usleep(UInt32(1000 + round * 9000) + UInt32(seed % 9000))
-                kill(getpid(), SIGKILL)
-            }.start()
-            for step in UInt64(2)... {
-                try log.step(step)
-                var done = step
-                guard unsafe pwrite(report, &done, 8, 0) == 8 else { exit(3) }
-                isStarted.store(true, ordering: .releasing)
+        try await ExitTestInput(path: directory.path, seed: seed, round: round).pass {
+            await #expect(processExitsWith: .signal(SIGKILL)) {
+                let input = try ExitTestInput.take()
+                let (path, seed, round) = (input.path, input.seed, input.round)
+                let log = try RaftLog(directory: path + "/raft")
+                try log.pledge(log.genesis())
+                let report = unsafe open(path + "/done", O_WRONLY | O_CREAT, 0o644)
+                let isStarted = Atomic<Bool>(false)
+                Thread {
+                    while !isStarted.load(ordering: .acquiring) { sched_yield() }
+                    usleep(UInt32(1000 + round * 9000) + UInt32(seed % 9000))
+                    kill(getpid(), SIGKILL)
+                }.start()
+                for step in UInt64(2)... {
+                    try log.step(step)
+                    var done = step
+                    guard unsafe pwrite(report, &done, 8, 0) == 8 else { exit(3) }
+                    isStarted.store(true, ordering: .releasing)
+                }
             }
         }
         let done = try directory.bytes(directory.path + "/done")
@@ -50,14 +54,17 @@ import Testing
     /// Killed while the directory is being made: the next start either begins or goes on.
     @Test(arguments: 0..<8) func `a birth cut short is repeated`(round: Int) async throws {
         let directory = try MasterDirectory()
-        await #expect(processExitsWith: .signal(SIGKILL)) {
-            [path = directory.path as String, round = round as Int] in
-            Thread {
-                usleep(UInt32(round) * 400)
-                kill(getpid(), SIGKILL)
-            }.start()
-            let log = try RaftLog(directory: path + "/raft")
-            while true { _ = log.nodeID }
+        try await ExitTestInput(path: directory.path, round: round).pass {
+            await #expect(processExitsWith: .signal(SIGKILL)) {
+                let input = try ExitTestInput.take()
+                let (path, round) = (input.path, input.round)
+                Thread {
+                    usleep(UInt32(round) * 400)
+                    kill(getpid(), SIGKILL)
+                }.start()
+                let log = try RaftLog(directory: path + "/raft")
+                while true { _ = log.nodeID }
+            }
         }
         let node = try directory.withLog { $0.nodeID }
         try directory.withLog { log throws in #expect(log.nodeID == node) }

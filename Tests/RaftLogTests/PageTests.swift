@@ -3,6 +3,7 @@ import Glibc
 import LMDB
 import Raft
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import RaftLog
@@ -109,25 +110,28 @@ import Testing
     /// A child saves and installs snapshots whose pages all name the snapshot's index, until it is killed.
     @Test(arguments: 0..<4) func `kill -9 leaves one whole snapshot`(round: Int) async throws {
         let directory = try MasterDirectory()
-        await #expect(processExitsWith: .signal(SIGKILL)) {
-            [path = directory.path as String, round = round as Int] in
-            let log = try RaftLog(directory: path + "/raft")
-            try log.grow(to: 2)
-            let thread = RaftStorageThread(log)
-            for index in stride(from: 2 as UInt64, to: 10_000, by: 2) {
-                let saved = Waiter<UInt64>()
-                thread.saveSnapshot(log.paged(at: index, largePages(index)), compactTo: index) {
-                    saved.set($0)
+        try await ExitTestInput(path: directory.path, round: round).pass {
+            await #expect(processExitsWith: .signal(SIGKILL)) {
+                let input = try ExitTestInput.take()
+                let (path, round) = (input.path, input.round)
+                let log = try RaftLog(directory: path + "/raft")
+                try log.grow(to: 2)
+                let thread = RaftStorageThread(log)
+                for index in stride(from: 2 as UInt64, to: 10_000, by: 2) {
+                    let saved = Waiter<UInt64>()
+                    thread.saveSnapshot(log.paged(at: index, largePages(index)), compactTo: index) {
+                        saved.set($0)
+                    }
+                    _ = try saved.value().get()
+                    if index == 2 {
+                        Thread {
+                            usleep(UInt32(3000 + round * 23_000))
+                            kill(getpid(), SIGKILL)
+                        }.start()
+                    }
+                    let theirs = log.paged(at: index + 1, largePages(index + 1))
+                    try log.persist([PersistBatch(snapshot: theirs, entries: [entry(index + 2)])])
                 }
-                _ = try saved.value().get()
-                if index == 2 {
-                    Thread {
-                        usleep(UInt32(3000 + round * 23_000))
-                        kill(getpid(), SIGKILL)
-                    }.start()
-                }
-                let theirs = log.paged(at: index + 1, largePages(index + 1))
-                try log.persist([PersistBatch(snapshot: theirs, entries: [entry(index + 2)])])
             }
         }
         let snapshot = try #require(try directory.withLog { try $0.snapshot })
