@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""Starts the current build on Tests/Fixtures/release-0.4.
+"""Starts the current build on the stored clusters of earlier releases. Those of 0.1 are in Tests/ProcessTests.
+
+Each cluster in Tests/Fixtures/clusters is upgraded, and restored from its backup. Tests/Fixtures/release-0.4 has three scenarios:
 
     whole         every directory is there
     lost_master   only the volume servers' directories are left
@@ -37,10 +39,10 @@ def check_rules(cluster, rules):
     check([{name: rule[name] for name in wanted} for rule, wanted in zip(found, rules, strict=True)] == rules, f"other rules: {found}")
 
 
-def whole(cluster, rules):
+def whole(cluster, expected):
     cluster.start(0, flags=[f"-mdir={cluster.base}/master"])
     start_stored_servers(cluster)
-    check_rules(cluster, rules)
+    check_rules(cluster, expected["rules"])
     cluster.run("volume verify 1 2 3")
     cluster.run("backup -dir=backup")
     check(not (left := list(cluster.base.glob("*/*/*.move*"))), f"the interrupted move has left {left}")
@@ -56,27 +58,42 @@ def lost_master(cluster, _):
     check((row := cluster.row(2))["replication"] == "010", f"the replication is lost: {row}")
 
 
-def backup_only(cluster, rules):
+def restored(cluster, _, racks=False):
     cluster.start(0)
-    cluster.join(*(cluster.new_server(f"-rack=r{number}") for number in range(3)))
+    cluster.join(*(cluster.new_server(*[f"-rack=r{number}"] * racks) for number in range(3)))
     cluster.offline("backup", "verify", "-dir=backup")
     cluster.run("restore -dir=backup")
+
+
+def backup_only(cluster, expected):
+    restored(cluster, expected, racks=True)
     cluster.run("collection set -yes -force -from=backup/rules.json")
-    check_rules(cluster, rules)
+    check_rules(cluster, expected["rules"])
+
+
+def upgraded(cluster, _):
+    cluster.start(0, flags=[f"-mdir={cluster.base}/master"])
+    cluster.join(*(cluster.new_server(f"-dir={cluster.base}/volume-{number}") for number in range(3)))
+    cluster.wait("a healthy cluster", lambda: cluster.run("status") and not cluster.active_jobs())
+    cluster.run("volume vacuum -garbageThreshold=0")
+    cluster.run("volume verify 1 2")
+    cluster.run("backup -dir=backup")
 
 
 def main():
     options = base_parser(__doc__.splitlines()[0]).parse_args()
     weed, base = find_weed(options.weed), Path(Scratch(options, "stored-formats").path).resolve()
-    for scenario in whole, lost_master, backup_only:
-        with contextlib.closing(Cluster(weed, base / scenario.__name__, timeout=120)) as cluster:
-            subprocess.run(["tar", "-xzf", ROOT / "Tests/Fixtures/release-0.4/store.tar.gz", "-C", cluster.base], check=True)
+    runs = [(f"clusters/{version}.tar.gz", scenario) for version in ("0.2.0", "0.3.0") for scenario in (upgraded, restored)]
+    runs += [("release-0.4/store.tar.gz", scenario) for scenario in (whole, lost_master, backup_only)]
+    for number, (archive, scenario) in enumerate(runs):
+        with contextlib.closing(Cluster(weed, base / str(number), timeout=120)) as cluster:
+            subprocess.run(["tar", "-xzf", ROOT / "Tests/Fixtures" / archive, "-C", cluster.base], check=True)
             expected, files = json.loads((cluster.base / "expected.json").read_text()), Files(cluster, random.Random(0))
             for fid, content in expected["files"].items():
                 files.expect(fid, {content})
-            scenario(cluster, expected["rules"])
+            scenario(cluster, expected)
             files.read_all()
-            say(f"{scenario.__name__}: {len(files.contents)} files are as they were stored")
+            say(f"{archive}, {scenario.__name__}: {len(files.contents)} files are as they were stored")
 
 
 if __name__ == "__main__":
