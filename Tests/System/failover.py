@@ -1,20 +1,23 @@
 #!/usr/bin/env python3
-"""Kills the leader of three masters, and checks that files survive and that uploads continue.
+"""Takes three masters and a volume server through uploads, a failover, a kill, a compaction and an index inspection.
 
 The binary is WEED_BINARY. The servers use free ports on loopback, so the check needs no privileges.
 """
 
 import hashlib
+import json
 import os
 import random
+import subprocess
 import sys
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../tools/lib"))
-from harness import LOOPBACK, Client, Scratch, assign, base_parser, fail, find_weed, free_ports, say, seeded, upload
-from masters import IdLog, Server, is_one_cluster, the_leader, wait_until
+from harness import LOOPBACK, ROOT, Client, Scratch, assign, base_parser, fail, find_weed, free_ports, say, seeded, upload
+from masters import IdLog, Server, ask, is_one_cluster, the_leader, wait_until
 
 SECONDS = 30
+FILE_BYTES = 50_000
 
 
 class Cluster:
@@ -41,7 +44,7 @@ class Cluster:
         """Uploads a file through each master, and reads all files from where that master says they are."""
         for master in masters:
             wait_until(f"an assign through {master.name}", lambda m=master: m.assign()[0] == 200, SECONDS, [*masters, volume])
-            (fid,), data = assign(Client(master.port)), self.random.randbytes(50_000)
+            (fid,), data = assign(Client(master.port)), self.random.randbytes(FILE_BYTES)
             self.ids.take(fid, 1, master.name)
             if (answer := upload(Client(volume.port), fid, data)).status != 201:
                 fail(f"the upload of {fid} returns {answer.status}: {answer.body}")
@@ -55,6 +58,51 @@ class Cluster:
                     fail(f"{fid} reads as {answer.status} with {len(answer.body)} bytes that are not the uploaded ones")
         if self.ids.faults:
             fail(self.ids.faults[0])
+
+    def delete_one(self, volume):
+        fid = self.random.choice(sorted(self.files))
+        if (answer := Client(volume.port).request("DELETE", f"/{fid}")).status != 202:
+            fail(f"the delete of {fid} returns {answer.status}: {answer.body}")
+        del self.files[fid]
+        return fid
+
+    def tool(self, name, *words):
+        """Runs one of the users' scripts on the volume server's directory."""
+        done = subprocess.run([f"{ROOT}/tools/{name}", *words, f"-dir={self.base}/volume"], capture_output=True, text=True,
+                              env={**os.environ, "WEED_BINARY": self.weed}, timeout=SECONDS, check=False)
+        if done.returncode != 0:
+            fail(f"tools/{name} {' '.join(words)} ends with {done.returncode}:\n{done.stdout}{done.stderr}")
+        return done.stdout
+
+    def check_index(self):
+        rows = map(json.loads, self.tool("inspect-index", "list", "-state=live", "-o=json").splitlines())
+        if (listed := sorted(row["fid"] for row in rows)) != sorted(self.files):
+            fail(f"the indexes list {listed} instead of {sorted(self.files)}")
+        self.tool("inspect-index", "verify")
+
+    def restart(self, volume, deleted):
+        """Starts the volume server again, and checks its files and, while it runs, its indexes."""
+        volume.start()
+        wait_until("the volume server", lambda: ask(volume.port, "/readyz")[0] == 200, SECONDS, [volume])
+        for master in self.masters:
+            wait_until(f"the volumes at {master.name}", lambda m=master: all(m.lookup(fid)[0] == 200 for fid in self.files),
+                       SECONDS, [master, volume])
+        self.store_and_read(self.masters, volume)
+        if (status := Client(volume.port).request("GET", f"/{deleted}").status) != 404:
+            fail(f"the deleted file {deleted} reads as {status}")
+        self.check_index()
+
+    def compact(self, deleted):
+        path = f"{self.base}/volume/{deleted.split(',')[0]}.dat"
+        before = os.path.getsize(path)
+        self.tool("compact-volume")
+        if (freed := before - os.path.getsize(path)) < FILE_BYTES:
+            fail(f"the compaction frees {freed} bytes after a delete of {FILE_BYTES}")
+
+
+def stop(server):
+    if (code := server.terminate()) != 0:
+        fail(f"{server.name} stopped with exit code {code}:\n{server.log()}")
 
 
 def main():
@@ -70,10 +118,16 @@ def main():
     leader.start()
     cluster.leader()
     cluster.store_and_read(cluster.masters, volume)
+
+    deleted = cluster.delete_one(volume)
+    volume.kill()
+    cluster.restart(volume, deleted)
+    stop(volume)
+    cluster.compact(deleted)
+    cluster.restart(volume, deleted)
     for server in [volume, *cluster.masters]:
-        if (code := server.terminate()) != 0:
-            fail(f"{server.name} stopped with exit code {code}:\n{server.log()}")
-    say(f"failover: {len(cluster.files)} files are intact after the leader was killed and had rejoined")
+        stop(server)
+    say(f"failover: {len(cluster.files)} files are intact after the leader and the volume server were killed, and after a compaction")
 
 
 if __name__ == "__main__":
