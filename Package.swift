@@ -2,8 +2,10 @@
 import PackageDescription
 
 /// Every target builds with these.
+///
+/// Warnings are not errors here, because each release of Swift has others. `tools/test` fails on them.
 let strict: [SwiftSetting] = [
-    .treatAllWarnings(as: .error), .strictMemorySafety(),
+    .strictMemorySafety(),
     .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"),
 ]
@@ -189,6 +191,13 @@ let package = Package(
                 "ReplicaControl", "Replication", "Shards", "TestSupport",
             ]),
         tests("FlagsTests", ["Flags"]),
+        tests(
+            "FuzzTests",
+            [
+                "Access", "Allocation", "Bytes", "Digests", "Erasure", "HTTPClient", "HTTPServer",
+                "Log", "Model", "Needles", "Platform", "Raft", "RaftNode", "ReplicaControl",
+                "Replication", "Shards", "TestSupport", "Volume", "WireMessages",
+            ]),
         tests("HTTPClientTests", ["Bytes", "HTTPClient", "HTTPServer", "Log", "Sockets"]),
         tests("HTTPServerTests", ["Bytes", "HTTPServer", "Log", "Platform", "Sockets"]),
         tests("ImagesTests", ["Bytes", "Images", "Log", "Model", "TestSupport"]),

@@ -61,8 +61,8 @@ final class MemoryFile: DiskFile {
         bytes.withLock { bytes in
             guard offset < UInt64(bytes.count) else { return 0 }
             let count = min(buffer.count, bytes.count - Int(offset))
-            bytes.withUnsafeBytes {
-                buffer.copyMemory(
+            unsafe bytes.withUnsafeBytes {
+                unsafe buffer.copyMemory(
                     from: UnsafeRawBufferPointer(rebasing: $0[Int(offset)...].prefix(count)))
             }
             return count
@@ -72,12 +72,12 @@ final class MemoryFile: DiskFile {
     func readCached(
         into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64
     ) throws(DiskError) -> Int? {
-        let count = try read(into: buffer, at: offset)
+        let count = try unsafe read(into: buffer, at: offset)
         return count == buffer.count ? count : nil
     }
 
     func write(_ span: RawSpan, at offset: UInt64) throws(DiskError) {
-        let new = span.withUnsafeBytes { Array($0) }
+        let new = unsafe span.withUnsafeBytes { unsafe Array($0) }
         bytes.withLock { bytes in
             let end = Int(offset) + new.count
             if bytes.count < end { bytes += [UInt8](repeating: 0, count: end - bytes.count) }
@@ -105,10 +105,10 @@ final class MemoryFile: DiskFile {
         from source: any DiskFile, at sourceOffset: UInt64, to offset: UInt64, length: UInt64
     ) throws(DiskError) {
         let piece = UnsafeMutableRawBufferPointer.allocate(byteCount: Int(length), alignment: 16)
-        defer { piece.deallocate() }
-        guard try source.read(into: piece, at: sourceOffset) == piece.count else {
+        defer { unsafe piece.deallocate() }
+        guard try unsafe source.read(into: piece, at: sourceOffset) == piece.count else {
             throw DiskError(call: "copy", path: path, code: EIO)
         }
-        try write(UnsafeRawBufferPointer(piece).bytes, at: offset)
+        try unsafe write(UnsafeRawBufferPointer(piece).bytes, at: offset)
     }
 }

@@ -167,14 +167,14 @@ final class Box {
     init(_ disk: MemoryDisk) {
         self.disk = disk
         let number = Box.serial.add(1, ordering: .relaxed).newValue
-        let base = access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp"
+        let base = unsafe access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp"
         index = "\(base)/fuzz-\(getpid())-\(number)"
-        mkdir(index, 0o755)
+        unsafe mkdir(index, 0o755)
     }
 
     deinit {
-        for name in (try? PosixDisk().list(index)) ?? [] { unlink("\(index)/\(name)") }
-        rmdir(index)
+        for name in (try? PosixDisk().list(index)) ?? [] { unsafe unlink("\(index)/\(name)") }
+        unsafe rmdir(index)
     }
 
     private var paths: VolumePaths {

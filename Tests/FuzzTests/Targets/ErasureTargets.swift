@@ -94,8 +94,8 @@ enum ErasureTargets {
 
     private static func read(_ source: any BaseSource, at offset: UInt64, count: Int) -> [UInt8]? {
         var bytes = [UInt8](repeating: 0, count: count)
-        let done: Void? = try? bytes.withUnsafeMutableBytes {
-            try source.read(into: $0, at: offset)
+        let done: Void? = try? unsafe bytes.withUnsafeMutableBytes {
+            try unsafe source.read(into: $0, at: offset)
         }
         return done == nil ? nil : bytes
     }
