@@ -28,8 +28,12 @@ struct CommandLineProcessTests {
         #expect(version.wait() == 0)
         let isDebug = hasNotice(version.output)
         // WEED_BINARY may name a binary of the other configuration.
-        if Repository.weed == Repository.builtWeed {
-            #expect(isDebug == _isDebugAssertConfiguration())
+        if URL(filePath: Repository.weed).resolvingSymlinksInPath().path == Repository.builtWeed {
+            #if DEBUG
+                #expect(isDebug)
+            #else
+                #expect(!isDebug)
+            #endif
         }
         let json = try Child(["version", "-o=json"])
         #expect(json.wait() == 0 && hasNotice(json.output) == isDebug)

@@ -17,13 +17,14 @@ LIBRARY = str(ROOT / "tools/lib")
 sys.dont_write_bytecode = True
 sys.path.insert(0, LIBRARY)
 import test_plan
+from test_command import choose
 from test_runner import Lane, Step
 
 # These scripts build, generate, measure or serve users. Any other script in tools/ is a check.
 NO_CHECKS = {
     "bench-compare", "cold-bench", "compact-volume", "count-instructions", "erasure-bench", "file-bench", "generate-docs",
-    "generate-manifest", "generate-messages", "image-bench", "inspect-index", "package", "quickstart", "replication-bench", "run-weed",
-    "screenshot", "test", "update-transcripts",
+    "generate-manifest", "generate-messages", "image-bench", "inspect-index", "package", "publish", "quickstart", "replication-bench",
+    "run-weed", "screenshot", "test", "update-transcripts",
 }
 PROGRAM = """
 import sys, pathlib, test_command
@@ -153,6 +154,13 @@ class Command(unittest.TestCase):
         self.assertEqual(self.run_steps(steps, "system", "c.py"), (0, ["a", "c"]))
         self.assertEqual(self.run_steps(steps, "c", "d"), (2, []))
 
+    def test_the_quick_suite_names_what_it_left_out(self):
+        steps = [Step("build", "true", prepares=True), Step("a", "true"), Step("b", "true")]
+        self.run_steps(steps)
+        self.assertIn("\nLeft out, for `tools/test full`: a, b.\n", self.output)
+        self.run_steps(steps, "full")
+        self.assertNotIn("Left out", self.output)
+
     def test_a_suite_does_not_run_twice_at_once(self):
         (self.root / ".build/test-steps/quick").mkdir(parents=True)
         with open(self.root / ".build/test-steps/quick/lock", "w") as lock:
@@ -175,6 +183,27 @@ class Plan(unittest.TestCase):
         declared = set(re.findall(r'(?:\btests\(|\.testTarget\(\s*name:)\s*"(\w+)"', manifest))
         self.assertIn("NeedlesTests", declared)
         self.assertEqual(declared - {step.name for step in self.suites["quick"] + self.suites["full"]}, set())
+
+    def commands(self, *words):
+        return {step.name: step.command for step in test_plan.fit_build(*choose(self.suites, words))}
+
+    def built_targets(self, *words):
+        return set(re.match(r"WEED_TARGETS=(\S+)", self.commands(*words)["build-tests"])[1].split(","))
+
+    def test_the_quick_suite_builds_its_own_targets_and_the_full_one_all(self):
+        quick = self.built_targets()
+        self.assertEqual(quick, {step.name for step in self.suites["quick"] if step.name.endswith("Tests")})
+        self.assertLessEqual({"NeedlesTests", "LMDBTests", "RaftTests", "RaftLogTests", "RaftNodeTests"}, quick)
+        self.assertEqual(self.built_targets("full"), {*test_plan.targets(), "ProcessTests"})
+
+    def test_only_test_targets_that_are_named_alone_build_incrementally(self):
+        for words, is_incremental in [(["NeedlesTests"], True), (["MasterTests", "VolumeTests"], True), ([], False), (["full"], False),
+                                      (["NeedlesTests", "api"], False), (["ProcessTests"], False), (["planted-bugs"], False)]:
+            commands = self.commands(*words)
+            self.assertEqual("--incremental" in commands["build-tests"], is_incremental, words)
+            programs = set(re.findall(r"(\S+)/debug/\w+\.xctest", " ".join(commands.values()).replace("=", " ")))
+            self.assertEqual(programs, {".build-edit" if is_incremental else ".build"}, words)
+        self.assertEqual(self.built_targets("NeedlesTests"), {"NeedlesTests"})
 
     def test_steps_have_their_own_names_and_follow_their_needs(self):
         for steps in self.suites.values():

@@ -1,10 +1,11 @@
 """Installs what is missing and runs the tests.
 
-  tools/test           lint, build, API check, in-process tests, a few seeds of each simulator, one failover
-  tools/test full      the rest of CI: real processes, planted bugs, more seeds, the fuzzer
-  tools/test system    every long check, on a release build; run it before a release
+  tools/test           lint, the tests of the engine, LMDB, Raft and the libraries, and one real cluster
+  tools/test full      the rest of CI: the tests of the servers, the simulators, real processes, the fuzzer's corpus
+  tools/test system    every long check on a release build, the fuzzer, and upgrades; run it before a release
 
 Names after the suite select steps: `tools/test NeedlesTests`, `tools/test system interop`.
+Test targets that are named alone build incrementally, in .build-edit.
 After a failure or an interruption, the same command skips the steps that have passed, unless a file has changed.
 A check that this machine cannot run is listed as skipped. With TEST_STRICT=1, as in CI, it fails and nothing is resumed.
 """
@@ -15,7 +16,8 @@ import os
 import random
 import signal
 import sys
-from collections.abc import Mapping, Sequence
+import textwrap
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 import test_plan
@@ -34,7 +36,16 @@ def choose(suites: Mapping[str, Sequence[Step]], words: Sequence[str]) -> tuple[
                       "`tools/test [full|system] --list` shows them")
 
 
-def run(steps: Sequence[Step], root: Path, state: Path, *, is_whole: bool, restarts: bool) -> int:
+def left_out(suites: Mapping[str, Sequence[Step]]) -> str:
+    """Names what the quick suite leaves to the others."""
+    def names(suite: str) -> str:
+        return ", ".join(step.name for step in suites[suite] if not step.prepares)
+
+    return "\n".join([textwrap.fill(f"Left out, for `tools/test full`: {names('full')}.", 120, break_on_hyphens=False),
+                      "`tools/test system --list` shows the longest checks."])
+
+
+def run(steps: Sequence[Step], root: Path, state: Path, *, is_whole: bool, restarts: bool, footnote: str) -> int:
     """Runs a whole suite or some of its steps, and returns the exit code. `state` is the suite's directory."""
     is_strict = os.environ.get("TEST_STRICT", "") not in ("", "0")
     record = Record(state / "passed", root)
@@ -52,7 +63,7 @@ def run(steps: Sequence[Step], root: Path, state: Path, *, is_whole: bool, resta
         if number == signal.SIGINT or signal.getsignal(number) != signal.SIG_IGN:
             signal.signal(number, signal.default_int_handler)
     # The quick suite answers at the first failure. The long ones report all failures of one run.
-    runner = Runner(root, state, record, resumes=is_whole, is_strict=is_strict, keeps_going=state.name != "quick")
+    runner = Runner(root, state, record, resumes=is_whole, is_strict=is_strict, keeps_going=state.name != "quick", footnote=footnote)
     try:
         is_green = runner.run(steps)
     except KeyboardInterrupt:
@@ -63,7 +74,8 @@ def run(steps: Sequence[Step], root: Path, state: Path, *, is_whole: bool, resta
     return 0 if is_green else 1
 
 
-def main(root: Path, suites: Mapping[str, Sequence[Step]]) -> int:
+def main(root: Path, suites: Mapping[str, Sequence[Step]], fit: Callable[[str, list[Step]], list[Step]] = lambda _, steps: steps) -> int:
+    """Runs the command. `fit` adapts the build to the suite's chosen steps."""
     parser = argparse.ArgumentParser("tools/test", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("words", nargs="*", metavar="[full|system] STEP")
     parser.add_argument("--list", action="store_true", help="print the steps and their commands")
@@ -73,6 +85,7 @@ def main(root: Path, suites: Mapping[str, Sequence[Step]]) -> int:
         suite, steps = choose(suites, options.words)
     except LookupError as error:
         parser.error(str(error))
+    steps, is_whole = fit(suite, steps), options.words in ([], [suite])
     if options.list:
         print(*(f"{step.name:24} {step.command}" for step in steps), sep="\n")
         return 0
@@ -84,8 +97,9 @@ def main(root: Path, suites: Mapping[str, Sequence[Step]]) -> int:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             parser.error(f"the {suite} suite is already running in this checkout; wait for it or stop it")
-        return run(steps, root, state, is_whole=options.words in ([], [suite]), restarts=options.restart)
+        return run(steps, root, state, is_whole=is_whole, restarts=options.restart,
+                   footnote=left_out(suites) if is_whole and suite == "quick" else "")
 
 
 if __name__ == "__main__":
-    sys.exit(main(test_plan.ROOT, test_plan.suites()))
+    sys.exit(main(test_plan.ROOT, test_plan.suites(), test_plan.fit_build))

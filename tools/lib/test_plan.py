@@ -1,5 +1,6 @@
 """The steps of the three suites of `tools/test`. `Tests/System/runner.py` fails if a check is in none of them."""
 
+import dataclasses
 import os
 import re
 import shlex
@@ -13,20 +14,26 @@ ROOT = Path(__file__).resolve().parents[2]
 # The upgrade checks start from these releases.
 EARLIER_RELEASE = "de21006"
 CATALOG_RELEASE = "1ff4f88"
-LAST_RELEASE = "f1ba986d"
+ERASURE_RELEASE = "f1ba986d"
+LAST_RELEASE = "1014c485"
 
+# These targets take the longest to compile or to run, so the quick suite leaves them to the full one.
+LONG_TARGETS = {"ClusterSimulationTests", "FuzzTests", "MasterTests", "SimulationTests", "VolumeTests"}
 # These targets only compute, so they may get the processor as late as the background does.
-COMPUTING_TARGETS = {"BytesTests", "ClusterSimulationTests", "RaftTests", "SimulationTests"}
+COMPUTING_TARGETS = {"BytesTests", "ClusterSimulationTests", "FuzzTests", "RaftTests", "SimulationTests"}
 # These targets use the processor for a fraction of their time.
 WAITING_TARGETS = {"HTTPClientTests", "RaftNodeTests", "RPCTests", "VolumeTests"}
 # The tests of these targets wait for timers and for each other's work, which a slow machine has no time for in parallel.
 SERIAL_TARGETS = {"HTTPServerTests", "MasterTests", "RaftNodeTests", "RPCTests", "VolumeTests"}
 
-# The quick suite leaves these Swift tests to steps of their own, and runs all others.
+# These Swift tests have steps of their own. The step of a target runs all others.
 SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|rulesHold)"
 SIMULATOR_TESTS = "/(plantedBugsAreCaught|unevenClustersCatchPlantedBugs|digestsHold|theSameSeedGivesTheSameRun)"
 SEAWEEDFS_TESTS = r"\.(GoMaster|GoPeers|GoVolumeServer)Tests/"
 PROCESS_TARGET = "ProcessTests"
+
+# SwiftPM links all test targets into this program.
+TEST_PROGRAM = ".build/debug/weedPackageTests.xctest"
 
 # The longest checks of the system suite take over half an hour on two slow cores.
 LONG_SECONDS = 5400
@@ -41,67 +48,109 @@ def lane_of(target: str) -> Lane:
     return Lane.BACKGROUND if target in COMPUTING_TARGETS else Lane.SIDE if target in WAITING_TARGETS else Lane.MAIN
 
 
-def swift_tests(pattern: str, *flags: str, build: str = ".build") -> str:
+def swift_tests(pattern: str, *, is_serial: bool = False, skipped: tuple[str, ...] = (), program: str = TEST_PROGRAM) -> str:
     """The command for the matching tests, which fails if there are none. `swift test` would lock the build directory."""
-    return shlex.join([f"{build}/debug/weedPackageTests.xctest", "--testing-library", "swift-testing", "--filter", pattern, *flags])
+    return shlex.join([program, "--testing-library", "swift-testing", "--filter", pattern,
+                       *["--skip", "|".join(skipped)] * bool(skipped), "--no-parallel" if is_serial else "--parallel"])
 
 
 def target_tests(target: str, is_serial: bool, build: str = ".build", also_skipped: tuple[str, ...] = ()) -> str:
-    """The command for the tests of one target that are in the quick suite."""
-    order = ["--no-parallel" if is_serial else "--parallel"]
-    skipped = "|".join([SEED_TESTS, SIMULATOR_TESTS, SEAWEEDFS_TESTS, *also_skipped])
-    return swift_tests(rf"^{target}\.", "--skip", skipped, *order, build=build)
+    """The command for the tests of one target that have no step of their own."""
+    return swift_tests(rf"^{target}\.", is_serial=is_serial, skipped=(SEED_TESTS, SIMULATOR_TESTS, SEAWEEDFS_TESTS, *also_skipped),
+                       program=TEST_PROGRAM.replace(".build", build))
+
+
+def target_step(target: str) -> Step:
+    return Step(target, target_tests(target, target in SERIAL_TARGETS), TESTS_BUILT, lane_of(target), targets=(target,))
 
 
 def process_checks(binary: str, needs: tuple[str, ...], commands: dict[str, str], lane: Lane = Lane.MAIN,
-                   limit_seconds: float = Step.limit_seconds) -> list[Step]:
+                   limit_seconds: float = Step.limit_seconds, targets: tuple[str, ...] = ()) -> list[Step]:
     """Steps that run real processes of a binary, or of the one that WEED_BINARY names."""
     setting = "" if os.environ.get("WEED_BINARY") else f"WEED_BINARY=$PWD/{binary} "
-    return [Step(name, setting + command, needs, lane, limit_seconds=limit_seconds) for name, command in commands.items()]
+    return [Step(name, setting + command, needs, lane, limit_seconds=limit_seconds, targets=targets) for name, command in commands.items()]
 
 
 def or_skip(condition: str, line: str) -> str:
     return f'{condition} || echo {shlex.quote(line)} >>"${skips.VARIABLE}"'
 
 
-SETUP = Step("setup", "tools/setup --test", prepares=True)
-BUILD = Step("build", "tools/lib/swift-build --build-tests --explicit-target-dependency-import-check error", ("setup",), prepares=True)
+# The quickstart makes the same build.
+BUILD = Step("build", "tools/lib/swift-build --product weed", ("setup",), prepares=True)
+# `fit_build` names the targets.
+BUILD_TESTS = Step("build-tests", "tools/lib/swift-build --build-tests", ("setup",), prepares=True)
 SEAWEEDFS = Step("install-seaweedfs", or_skip("tools/go-original", "SeaweedFS: it cannot be installed"), ("setup",), prepares=True)
-BUILT = ("build",)
+BUILT, TESTS_BUILT = (BUILD.name,), (BUILD_TESTS.name,)
+TOOLCHAIN = "python3 -B tools/lib/toolchain.py"
+WARNINGS = Step("warnings", f"{TOOLCHAIN} if-tested {TOOLCHAIN} warnings .build/debug", (*BUILT, *TESTS_BUILT))
+
+
+def fit_build(suite: str, steps: list[Step]) -> list[Step]:
+    """Builds only the test targets that the steps run; incrementally, if the steps are nothing but such targets."""
+    builds_weed = any(step.name == BUILD.name for step in steps)
+    if not builds_weed and all(step.prepares or step.targets == (step.name,) for step in steps):
+        program = TEST_PROGRAM.replace(".build", ".build-edit")
+        command = "tools/lib/swift-build --incremental --build-tests --scratch-path .build-edit"
+    else:
+        # The suite keeps a link to its program, because another suite or a simulation may link one with other targets.
+        program = f".build/debug/{suite}.xctest"
+        command = f"{BUILD_TESTS.command} && ln -f {TEST_PROGRAM} {program}"
+    if names := {target for step in steps for target in step.targets}:
+        command = f"WEED_TARGETS={','.join(sorted(names))} {command}"
+
+    def fitted(step: Step) -> Step:
+        if step.name != BUILD_TESTS.name:
+            return dataclasses.replace(step, command=step.command.replace(TEST_PROGRAM, program))
+        # Both builds lock the directory, and more steps wait for weed.
+        return dataclasses.replace(step, command=command, needs=step.needs + BUILT * builds_weed)
+
+    return list(map(fitted, steps))
 
 
 def quick() -> list[Step]:
     return [
-        SETUP,
-        Step("tidy", "tools/tidy && tools/lint-python", ("setup",), Lane.SIDE),
+        Step("setup", "tools/setup --quick", prepares=True),
+        Step("tidy", "tools/tidy --no-format && tools/lint-python", ("setup",), Lane.SIDE),
+        Step("format", f"{TOOLCHAIN} if-tested tools/tidy --format-only", ("setup",), Lane.SIDE),
         Step("runner", "Tests/System/runner.py", ("setup",), Lane.SIDE),
+        Step("scripts", "Tests/System/scripts.py", ("setup",), Lane.SIDE),
         Step("openapi-routes", "Tests/System/openapi_routes.py", ("setup",), Lane.SIDE),
         BUILD,
-        Step("api", "tools/api-check", BUILT),
+        BUILD_TESTS,
+        WARNINGS,
+        Step("api", f"{TOOLCHAIN} if-tested tools/api-check", BUILT),
         *process_checks(".build/debug/weed", BUILT, {"failover": "Tests/System/failover.py"}),
-        *(Step(target, target_tests(target, target in SERIAL_TARGETS), BUILT, lane_of(target)) for target in targets()),
-        Step("seeds", "SIMULATION_SEED=$TEST_SEED SIMULATION_COUNT=20 MASTERS_COUNT=20 CLUSTER_COUNT=10 "
-             + swift_tests(SEED_TESTS), BUILT, Lane.BACKGROUND),
+        *(target_step(target) for target in targets() if target not in LONG_TARGETS),
     ]
 
 
+def simulation(name: str, arguments: str, target: str) -> Step:
+    return Step(name, f"TEST_PROGRAM={TEST_PROGRAM} tools/simulate {arguments}", TESTS_BUILT, Lane.BACKGROUND, targets=(target,))
+
+
 def full() -> list[Step]:
+    # A step that chooses tests by their names may find them in any target.
+    every_target = tuple(targets())
     return [
-        SETUP,
+        Step("setup", "tools/setup --test", prepares=True),
         BUILD,
         SEAWEEDFS,
-        Step("build-fuzzer", "tools/fuzz 0", ("setup",), Lane.BACKGROUND, prepares=True),
-        Step("build-last-release", f"tools/build-release --quick {LAST_RELEASE}", ("setup",), Lane.BACKGROUND, prepares=True),
-        Step("planted-bugs", swift_tests(SIMULATOR_TESTS), BUILT, Lane.BACKGROUND),
-        Step("simulate-engine", "tools/simulate $TEST_SEED 500", BUILT, Lane.BACKGROUND),
+        # The checks of real processes mostly wait, so the tests compile beside them.
+        dataclasses.replace(BUILD_TESTS, lane=Lane.BACKGROUND),
+        WARNINGS,
+        *(target_step(target) for target in sorted(LONG_TARGETS)),
+        Step("seeds", "SIMULATION_SEED=$TEST_SEED SIMULATION_COUNT=20 MASTERS_COUNT=20 CLUSTER_COUNT=10 " + swift_tests(SEED_TESTS),
+             TESTS_BUILT, Lane.BACKGROUND, targets=every_target),
+        Step("planted-bugs", swift_tests(SIMULATOR_TESTS), TESTS_BUILT, Lane.BACKGROUND, targets=every_target),
+        simulation("simulate-engine", "$TEST_SEED 500", "SimulationTests"),
         # These seeds are the same for everyone, so what they find comes from the change under test.
-        Step("simulate-masters", "tools/simulate --masters 1 5000", ("setup",), Lane.BACKGROUND),
-        Step("simulate-cluster", "tools/simulate --cluster 1 200", BUILT, Lane.BACKGROUND),
-        *process_checks(".build/debug/weed", (*BUILT, SEAWEEDFS.name), {
-            PROCESS_TARGET: swift_tests(rf"^{PROCESS_TARGET}\."),
-            "seaweedfs-peers": swift_tests(SEAWEEDFS_TESTS, "--no-parallel"),
-            "shell": "Tests/System/shell.py --only encoded,tiered",
-        }),
+        simulation("simulate-masters", "--masters 1 200", "SimulationTests"),
+        simulation("simulate-cluster", "--cluster 1 200", "ClusterSimulationTests"),
+        *process_checks(".build/debug/weed", (*BUILT, *TESTS_BUILT, SEAWEEDFS.name), {
+            PROCESS_TARGET: swift_tests(rf"^{PROCESS_TARGET}\.")}, targets=(PROCESS_TARGET,)),
+        *process_checks(".build/debug/weed", (*BUILT, *TESTS_BUILT, SEAWEEDFS.name), {
+            "seaweedfs-peers": swift_tests(SEAWEEDFS_TESTS, is_serial=True)}, targets=every_target),
+        *process_checks(".build/debug/weed", (*BUILT, SEAWEEDFS.name), {"shell": "Tests/System/shell.py --only encoded,tiered"}),
         *process_checks(".build/debug/weed", BUILT, {
             "real-input": "tools/real-input --limit 400 --largest 4000000",
             "kill-loop": "tools/kill-loop --rounds 3 --threads 4",
@@ -117,6 +166,7 @@ def full() -> list[Step]:
             "erasure": "Tests/System/erasure.py --only three_servers,growth --megabytes 2 --repair-now",
             "rules": "Tests/System/rules.py --only secure,backup,unplaced",
             "stored-formats": "Tests/System/stored_formats.py",
+            "lmdb-version": "Tests/System/lmdb_version.py",
             "cache-check": "tools/cache-check",
             "metrics-check": "tools/metrics-check",
             "docs": "Tests/System/docs.py",
@@ -124,9 +174,6 @@ def full() -> list[Step]:
             "images": "Tests/System/images.py",
             "backup-clients": "Tests/System/backup_clients.py",
         }),
-        *process_checks(".build/debug/weed", (*BUILT, "build-last-release"), {
-            "upgrade": f"OLD_WEED=$(tools/build-release --quick {LAST_RELEASE}) Tests/System/upgrade.py"}),
-        Step("fuzz", "tools/fuzz 3", ("build-fuzzer",)),
     ]
 
 
@@ -134,7 +181,7 @@ def system() -> list[Step]:
     release = "true" if os.environ.get("WEED_BINARY") else "tools/build"
     binary = ".build/release/weed"
     checks = {path.stem: f"Tests/System/{path.name}" for path in sorted((ROOT / "Tests/System").glob("*.py"))
-              if path.stem not in ("runner", "library", "openapi_routes", "thread_sanitizer", "upgrade")}
+              if path.stem not in ("runner", "library", "openapi_routes", "scripts", "thread_sanitizer", "upgrade")}
     checks |= {name: f"tools/{name}" for name in [
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
         "metrics-check", "move-check", "package-check", "real-input"]}
@@ -148,6 +195,10 @@ def system() -> list[Step]:
         SEAWEEDFS,
         Step("earlier-release", f"tools/build-release {EARLIER_RELEASE} && tools/build-release {CATALOG_RELEASE}",
              ("setup",), Lane.BACKGROUND, prepares=True),
+        Step("recent-releases", f"tools/build-release --quick {ERASURE_RELEASE} && tools/build-release --quick {LAST_RELEASE}",
+             ("setup",), Lane.BACKGROUND, prepares=True),
+        Step("build-fuzzer", "tools/fuzz 0", ("setup",), Lane.BACKGROUND, prepares=True),
+        Step("simulate-masters", "tools/simulate --masters 1 5000", ("setup",), Lane.BACKGROUND),
         Step("mutants", "tools/mutants", ("setup",), Lane.BACKGROUND),
         Step("library", "Tests/System/library.py", ("setup",), Lane.BACKGROUND),
         Step("engine-check", "tools/engine-check", ("setup",), Lane.BACKGROUND),
@@ -156,6 +207,10 @@ def system() -> list[Step]:
         *process_checks(binary, ("release", "earlier-release"), {
             "upgrade-check": f"OLD_WEED=$(tools/build-release {EARLIER_RELEASE}) tools/upgrade-check",
             "upgrade-check-0.2": f"OLD_WEED=$(tools/build-release {CATALOG_RELEASE}) tools/upgrade-check --has-catalog"}),
+        *process_checks(binary, ("release", "recent-releases"), {
+            "upgrade": f"OLD_WEED=$(tools/build-release --quick {LAST_RELEASE}) Tests/System/upgrade.py",
+            "upgrade-0.3": f"OLD_WEED=$(tools/build-release --quick {ERASURE_RELEASE}) Tests/System/upgrade.py"}),
+        Step("fuzz", "tools/fuzz 3", ("build-fuzzer",)),
         *process_checks(binary, ("release",), {name: checks[name] for name in waiting}, Lane.SIDE),
         *process_checks(binary, ("release",), {name: checks[name] for name in checks if name not in waiting}),
         # Instrumented tests need the whole machine, which the other lanes have left by now.

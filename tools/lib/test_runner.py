@@ -17,7 +17,7 @@ import skips
 POLL_SECONDS = 0.05
 STOP_SECONDS = 10
 # Swift Testing prints two lines for each test. They stay in the log, and the terminal shows the rest.
-PROGRESS = re.compile(r"◇ |✔ (Suite|Test (?!run with))|↳ (Testing Library|Target Platform)|remark: Incremental compilation")
+PROGRESS = re.compile(r"◇ |✔ (Suite|Test (?!run with))|↳ (Testing Library|Target Platform)")
 # A build prints a line for each file, of which the terminal shows one in this many seconds.
 BUILD_PROGRESS, BUILD_PROGRESS_SECONDS = re.compile(r"\[\d+/\d+\] "), 10
 # These variables choose binaries, seeds or sizes, so a step that passed with other values proves nothing.
@@ -51,6 +51,8 @@ class Step:
     prepares: bool = False
     # Background steps get four times as long, because they wait for the processor.
     limit_seconds: float = 1800
+    # The build step has to compile these test targets of the package for this step.
+    targets: tuple[str, ...] = ()
 
 
 class Outcome(enum.Enum):
@@ -222,8 +224,9 @@ def with_needs(steps: Sequence[Step], names: Sequence[str]) -> list[Step]:
 class Runner:
     """Runs each step when its needs have passed and its lane is free; earlier steps go first."""
 
-    def __init__(self, root: Path, logs: Path, record: Record, *, resumes: bool, is_strict: bool, keeps_going: bool) -> None:
-        self.root, self.logs, self.record = root, logs, record
+    def __init__(self, root: Path, logs: Path, record: Record, *, resumes: bool, is_strict: bool, keeps_going: bool,
+                 footnote: str = "") -> None:
+        self.root, self.logs, self.record, self.footnote = root, logs, record, footnote
         self.resumes, self.is_strict, self.keeps_going = resumes, is_strict, keeps_going
         self.results: dict[str, Result] = {}
         self.running: list[RunningStep] = []
@@ -301,6 +304,8 @@ class Runner:
             print(f"The log of {name} is {self.logs / name}.log")
         if not self.record.is_tree_unchanged:
             print("Files were changed during the run, so its results may not hold for them.")
+        if self.footnote:
+            print(self.footnote)
         print(f"Total time: {seconds // 60:.0f} min {seconds % 60 // 1:.0f} s")
         print(f"steps: {len(self.names(Outcome.PASSED, Outcome.RESUMED))} passed, {len(self.names(Outcome.FAILED))} failed, "
               f"{len(self.names(Outcome.INCOMPLETE, Outcome.NOT_RUN))} skipped", flush=True)
