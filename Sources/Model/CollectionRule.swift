@@ -51,7 +51,7 @@ package struct CollectionRule: Sendable, Hashable {
     /// The value of a field as ``set(_:to:)`` takes it, or `nil` if the field is not set.
     package subscript(field: Field) -> String? {
         switch field {
-        case .replication: replication?.description
+        case .replication: replication.map(\.description)
         case .ttl: ttl.map { UnitScale.seconds.text($0.seconds) }
         case .disk: diskType.map(DiskTypeName.shown)
         case .quota: quotaBytes.map(UnitScale.bytes.text)
@@ -59,7 +59,7 @@ package struct CollectionRule: Sendable, Hashable {
         case .moveTo: moveTo.map(DiskTypeName.shown)
         case .encodeAfter:
             encodeAfter == .never ? "never" : encodeAfterSeconds.map(UnitScale.seconds.text)
-        case .shards: shards?.description
+        case .shards: shards.map(\.description)
         }
     }
 

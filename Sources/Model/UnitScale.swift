@@ -11,9 +11,11 @@ struct UnitScale {
     /// Ages; weeks and months come last, so that `7d` and `30d` are written as they were given.
     static let seconds = UnitScale(
         units: [
-            ("y", 365 * 86_400), ("d", 86_400), ("h", 3600), ("m", 60), ("s", 1), ("w", 7 * 86_400),
-            ("M", 30 * 86_400),
+            ("y", 365 * day), ("d", day), ("h", 3600), ("m", 60), ("s", 1), ("w", 7 * day),
+            ("M", 30 * day),
         ], limit: TimeToLive.longest.seconds, isLenient: false)
+
+    private static let day: UInt64 = 86_400
 
     private let units: [(name: String, size: UInt64)]
     private let limit: UInt64

@@ -13,9 +13,11 @@ import WireMessages
         heartbeat.locationUuids = ["u"]
         heartbeat.volumeDigest = 0
         // (field << 3 | wire type), then the value: written by hand from the list of fields
-        let expected: [UInt8] =
-            [0x0a, 1, 0x61] + [0x10, 1] + [0x28, 2] + [0x60, 1] + [0xa0, 0x01, 3]
-            + [0xaa, 0x01, 1, 0x75] + [0xd8, 0x01, 0]
+        let fields: [[UInt8]] = [
+            [0x0a, 1, 0x61], [0x10, 1], [0x28, 2], [0x60, 1], [0xa0, 0x01, 3],
+            [0xaa, 0x01, 1, 0x75], [0xd8, 0x01, 0],
+        ]
+        let expected = Array(fields.joined())
         #expect(heartbeat.serializedBytes() == expected)
         heartbeat.clearVolumeDigest()
         #expect(heartbeat.serializedBytes() == Array(expected.dropLast(3)))

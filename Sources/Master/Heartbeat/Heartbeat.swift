@@ -206,7 +206,7 @@ extension Topology {
             throw .unprintable(field: field, server: Topology.printable(server.url))
         }
         let changes = heartbeat.added.count + heartbeat.changed.count + heartbeat.removed.count
-        let most = [
+        let most: [(String, Int, Int)] = [
             ("volumes", heartbeat.volumes?.count ?? 0, Topology.serverVolumeLimit),
             ("changed volumes", changes, Topology.serverVolumeLimit),
             ("absent volumes", heartbeat.absences.count, Topology.serverVolumeLimit),

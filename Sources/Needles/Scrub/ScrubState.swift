@@ -23,7 +23,7 @@ struct ScrubState: Equatable {
 /// The format is in `docs/reference/format.md`.
 extension ScrubState {
     func line(of id: VolumeID) -> String {
-        var fields = [UInt64(id), firstSeen ?? 0, completed ?? 0]
+        var fields: [UInt64] = [UInt64(id), firstSeen ?? 0, completed ?? 0]
         if let progress {
             fields += [
                 progress.began, UInt64(progress.revision), progress.position, progress.gapEnd,

@@ -28,7 +28,7 @@ struct FrozenIndex {
         let votes: [UnconvertedSettings] = extraction.sources.compactMap { source in
             holders.first { $0.server == source.server }?.settings
         }.filter { $0 != UnconvertedSettings() }
-        let settings =
+        let settings: UnconvertedSettings =
             votes.filter { $0.encodedAt != 0 }.mostCommon ?? votes.mostCommon
             ?? UnconvertedSettings()
         let same = holders.filter { settings.matches(encodedAt: $0.settings.encodedAt) }

@@ -81,7 +81,9 @@ enum ErasureTargets {
         guard var encoder = ShardFormat(sized, of: 1).map({ ShardEncoder($0) }) else { return nil }
         let file = MemoryFile(path: "base", base)
         var shards = encoder.pieces
-        while (try? unsafe encoder.advance(reading: { _ = try file.read(into: $0, at: $1) })) == true {
+        while (try? unsafe encoder.advance(reading: { _ = try unsafe file.read(into: $0, at: $1) }))
+            == true
+        {
             for number in shards.indices { shards[number] += encoder.pieces[number] }
         }
         guard let format = ShardFormat(encoder.encoding, of: 1) else { return nil }
