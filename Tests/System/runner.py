@@ -154,6 +154,11 @@ class Command(unittest.TestCase):
         self.assertEqual(self.run_steps(steps, "system", "c.py"), (0, ["a", "c"]))
         self.assertEqual(self.run_steps(steps, "c", "d"), (2, []))
 
+    def test_the_terminal_shows_failures_but_not_the_arguments_of_passing_cases(self):
+        (self.root / "source").write_text('◇ Test case passing 1 argument a → "one\r\nlong" to f(_:) started.\n✘ Test f failed\n')
+        self.run_steps([Step("a", "cat source")])
+        self.assertIn("cat source\n✘ Test f failed\n", self.output)
+
     def test_the_quick_suite_names_what_it_left_out(self):
         steps = [Step("build", "true", prepares=True), Step("a", "true"), Step("b", "true")]
         self.run_steps(steps)

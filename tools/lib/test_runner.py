@@ -18,6 +18,8 @@ POLL_SECONDS = 0.05
 STOP_SECONDS = 10
 # Swift Testing prints two lines for each test. They stay in the log, and the terminal shows the rest.
 PROGRESS = re.compile(r"◇ |✔ (Suite|Test (?!run with))|↳ (Testing Library|Target Platform)")
+# The first line of a test case has its arguments, which may be long and have line breaks.
+CASE_START, CASE_END = "◇ Test case passing ", " started."
 # A build prints a line for each file, of which the terminal shows one in this many seconds.
 BUILD_PROGRESS, BUILD_PROGRESS_SECONDS = re.compile(r"\[\d+/\d+\] "), 10
 # These variables choose binaries, seeds or sizes, so a step that passed with other values proves nothing.
@@ -140,7 +142,7 @@ class RunningStep:
         self.step, self.began = step, time.monotonic()
         self.log, self.skips = logs / f"{step.name}.log", logs / f"{step.name}.skips"
         self.skips.unlink(missing_ok=True)
-        self.shown, self.progress_shown_at = 0, self.began
+        self.shown, self.progress_shown_at, self.is_in_arguments = 0, self.began, False
         with self.log.open("wb") as log:
             self.process = subprocess.Popen(
                 ["bash", "-euo", "pipefail", "-c", WATCHDOG + step.command], cwd=root, preexec_fn=self.detach,
@@ -163,6 +165,9 @@ class RunningStep:
             data = data[:data.rfind(b"\n") + 1]
         self.shown += len(data)
         for line in data.decode(errors="replace").splitlines():
+            if self.is_in_arguments or line.startswith(CASE_START):
+                self.is_in_arguments = not line.endswith(CASE_END)
+                continue
             if BUILD_PROGRESS.match(line):
                 if is_final or time.monotonic() < self.progress_shown_at + BUILD_PROGRESS_SECONDS:
                     continue
