@@ -57,7 +57,7 @@ import Testing
         }
         let good = sample.file(0)
         #expect(isIntact(good))
-        var changed = [[], good.dropLast(), good + [0], sample.file(1)]
+        var changed: [[UInt8]] = [[], good.dropLast(), good + [0], sample.file(1)]
         changed.append(Array([good[..<256], good[292...], good[256..<292]].joined()))
         // The last sample has valid pages, and differs only in the checksum of the whole shard.
         for other in try [

@@ -81,6 +81,7 @@ import Testing
         #expect(DirectoryStatus.ranges([]) == "")
         #expect(DirectoryStatus.ranges([3]) == " 3")
         #expect(
-            DirectoryStatus.ranges([1, 2, 9, .max - 1, .max]) == " 1-2 9 4294967294-4294967295")
+            DirectoryStatus.ranges([1, 2, 9, VolumeID.max - 1, .max])
+                == " 1-2 9 4294967294-4294967295")
     }
 }

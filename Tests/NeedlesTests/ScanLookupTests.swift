@@ -25,7 +25,8 @@ import Testing
         try volume.checkpoint()
         var lookup = ScanLookup()
         let ascending = Array(NeedleKey(1)...1250)
-        for key in ascending + ascending.shuffled(using: &random).prefix(300) + ascending {
+        let shuffled = Array(ascending.shuffled(using: &random).prefix(300))
+        for key in ascending + shuffled + ascending {
             if random.next() % 20 == 0 { try fill(volume, [key + random.next() % 8]) }
             if random.next() % 60 == 0 { try volume.checkpoint() }
             let (found, expected) = (try lookup.locate(key, in: volume), try volume.locate(key))
