@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Tests which binary the scripts choose, refuse and publish. It needs no build: the programs that they call are stand-ins."""
 
-import os
 import shutil
 import subprocess
 import sys
