@@ -14,7 +14,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      image: swift:6.3-bookworm
+      image: swift:6.3.1-bookworm
       # The checks mount file systems and create network namespaces, and their orphans need a parent.
       options: --privileged --init --shm-size=2g
     env:

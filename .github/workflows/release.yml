@@ -15,7 +15,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     # The package and the image need a binary that was built on Debian 12.
-    container: swift:6.3-bookworm
+    container: swift:6.3.1-bookworm
     steps:
       - uses: actions/checkout@v4
         with:

@@ -202,8 +202,9 @@ class Plan(unittest.TestCase):
         self.assertEqual(self.built_targets("full"), {*test_plan.targets(), "ProcessTests"})
 
     def test_only_test_targets_that_are_named_alone_build_incrementally(self):
-        for words, is_incremental in [(["NeedlesTests"], True), (["MasterTests", "VolumeTests"], True), ([], False), (["full"], False),
-                                      (["NeedlesTests", "api"], False), (["ProcessTests"], False), (["planted-bugs"], False)]:
+        for words, is_incremental in [(["NeedlesTests"], True), (["MasterTests", "NeedlesTests"], True), ([], False), (["full"], False),
+                                      (["NeedlesTests", "api"], False), (["ProcessTests"], False), (["planted-bugs"], False),
+                                      (["build-tests"], False)]:
             commands = self.commands(*words)
             self.assertEqual("--incremental" in commands["build-tests"], is_incremental, words)
             programs = set(re.findall(r"(\S+)/debug/\w+\.xctest", " ".join(commands.values()).replace("=", " ")))

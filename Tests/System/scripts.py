@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Tests which binary the scripts choose, refuse and publish. It needs no build: the programs that they call are stand-ins."""
 
+import os
 import shutil
 import subprocess
 import sys
@@ -8,6 +9,7 @@ import tarfile
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
@@ -27,11 +29,12 @@ class Checkout(unittest.TestCase):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="weed scripts ")))
         shutil.copytree(ROOT / "tools", self.root / "tools")
         (self.root / "system").mkdir()
-        for name in "awk bash cat cp dirname dpkg env grep gzip mkdir mktemp readlink rm sed tar".split():
+        for name in "awk bash cat cp dirname dpkg env grep gzip mkdir mktemp readlink rm sed seq setsid sleep tar".split():
             if path := shutil.which(name):
                 (self.root / "system" / name).symlink_to(path)
         (self.root / "system/python3").symlink_to(sys.executable)
-        self.environment = {"PATH": ":".join(str(self.root / name) for name in ["first", "second", "system"])}
+        self.environment = {"PATH": ":".join(str(self.root / name) for name in ["first", "second", "system"]), "WEED_O": "json"}
+        self.script("tools/setup", "echo installing")
 
     def script(self, path, body):
         (self.root / path).parent.mkdir(parents=True, exist_ok=True)
@@ -39,7 +42,8 @@ class Checkout(unittest.TestCase):
         (self.root / path).chmod(0o755)
 
     def weed(self, path, version):
-        self.script(path, f'if [[ $1 == version ]]; then echo "{version}"; else echo "{path} $*"; fi')
+        self.script(path, f'if [[ $1 != version ]]; then echo "{path} $*"; elif [[ $WEED_O == json ]]; then printf "{{\\n}}"; '
+                          f'else echo "{version}"; fi')
 
     def call(self, tool, *words, code=0):
         done = subprocess.run([self.root / "tools" / tool, *words], cwd=self.root, env=self.environment, capture_output=True,
@@ -52,7 +56,6 @@ class OfflineTools(Checkout):
     def setUp(self):
         super().setUp()
         self.weed("built", DEBUG)
-        self.script("tools/setup", "echo installing")
         self.script("tools/lib/swift-build", "echo building; mkdir -p .build/debug; cp built .build/debug/weed")
 
     def test_they_use_the_best_binary_that_exists_and_build_nothing(self):
@@ -77,6 +80,28 @@ class OfflineTools(Checkout):
         (self.root / "first").mkdir()
         (self.root / "first/weed").symlink_to(self.root / "tools/run-weed")
         self.assertEqual(self.call("../first/weed", "status"), "second/weed status")
+        (self.root / "first/inspect").symlink_to(self.root / "tools/inspect-index")
+        self.assertEqual(self.call("../first/inspect"), "second/weed index")
+
+
+class Quickstart(Checkout):
+    def setUp(self):
+        super().setUp()
+        self.script("tools/lib/swift-build", "")
+        self.script("tools/build", "")
+        self.script("first/curl", "exit 7")
+        self.script(".build/debug/weed", 'echo "debug $*" >&2; exit 3')
+
+    def test_it_starts_the_debug_build_unless_there_is_a_release_and_passes_on_the_exit_code(self):
+        self.assertEqual(self.call("quickstart", "-a", code=3), "debug server -dir=./data -ip=127.0.0.1 -a\n")
+        self.script("release", 'echo "release $*" >&2; exit 4')
+        self.script("tools/build", "mkdir -p .build/release; cp release .build/release/weed")
+        for words in ["--release", "-a"], ["-a"]:
+            self.assertEqual(self.call("quickstart", *words, code=4), "release server -dir=./data -ip=127.0.0.1 -a\n")
+
+    def test_it_leaves_another_server_at_its_ports_alone(self):
+        self.script("first/curl", "")
+        self.assertIn("already responds", self.call("quickstart", code=78))
 
 
 class DebugBuilds(Checkout):
@@ -102,8 +127,11 @@ class Toolchains(Checkout):
         self.call("check", code=3)
 
     def test_a_warning_is_found_after_the_build_that_printed_it(self):
-        if toolchain.release() != toolchain.TESTED_RELEASE:
-            return self.skipTest("warnings fail only with the tested release of Swift")
+        if toolchain.release() != toolchain.TESTED_RELEASE or not toolchain.libclang().exists():
+            return self.skipTest("warnings fail only with the tested release of Swift, and its libclang")
+        # A version manager puts a proxy on the PATH.
+        self.script("first/swiftc", f'exec "{shutil.which("swiftc")}" "$@"')
+        self.enterContext(mock.patch.dict(os.environ, PATH=f"{self.root}/first:{os.environ['PATH']}"))
         (self.root / "A.build").mkdir()
         for declaration, expected in ("let", 0), ("var", 1):
             (self.root / "a.swift").write_text(f"func one() -> Int {{ {declaration} value = 1; return value }}")

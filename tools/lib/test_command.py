@@ -32,6 +32,10 @@ def choose(suites: Mapping[str, Sequence[Step]], words: Sequence[str]) -> tuple[
     for suite in candidates:
         if set(names) <= {step.name for step in suites[suite]}:
             return suite, with_needs(suites[suite], names) if names else list(suites[suite])
+    # CI's two suites share their build, so their steps can be mixed.
+    both = {step.name: step for suite in ("quick", "full") for step in suites[suite]}
+    if len(candidates) > 1 and set(names) <= set(both):
+        return "full", with_needs(list(both.values()), names)
     raise LookupError(f"{' and '.join(names)}: not among the steps of {' or '.join(candidates)}; "
                       "`tools/test [full|system] --list` shows them")
 

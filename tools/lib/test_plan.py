@@ -88,14 +88,15 @@ WARNINGS = Step("warnings", f"{TOOLCHAIN} if-tested {TOOLCHAIN} warnings .build/
 def fit_build(suite: str, steps: list[Step]) -> list[Step]:
     """Builds only the test targets that the steps run; incrementally, if the steps are nothing but such targets."""
     builds_weed = any(step.name == BUILD.name for step in steps)
-    if not builds_weed and all(step.prepares or step.targets == (step.name,) for step in steps):
+    names = {target for step in steps for target in step.targets}
+    if names and not builds_weed and all(step.prepares or step.targets == (step.name,) for step in steps):
         program = TEST_PROGRAM.replace(".build", ".build-edit")
         command = "tools/lib/swift-build --incremental --build-tests --scratch-path .build-edit"
     else:
         # The suite keeps a link to its program, because another suite or a simulation may link one with other targets.
         program = f".build/debug/{suite}.xctest"
         command = f"{BUILD_TESTS.command} && ln -f {TEST_PROGRAM} {program}"
-    if names := {target for step in steps for target in step.targets}:
+    if names:
         command = f"WEED_TARGETS={','.join(sorted(names))} {command}"
 
     def fitted(step: Step) -> Step:

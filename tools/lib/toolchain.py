@@ -5,9 +5,9 @@
 """
 
 import ctypes
+import json
 import os
 import re
-import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -26,6 +26,12 @@ def release() -> str:
     return match[1] if (match := re.search(r"Swift version (\d+\.\d+)", output)) else "of an unknown version"
 
 
+def libclang() -> Path:
+    """Where the toolchain has this library, if it does. The swiftc on the PATH may be a version manager's proxy."""
+    paths = json.loads(subprocess.run(["swiftc", "-print-target-info"], capture_output=True, check=True).stdout)["paths"]
+    return Path(paths["runtimeResourcePath"]).with_name("libclang.so")
+
+
 class ClangString(ctypes.Structure):
     _fields_ = [("data", ctypes.c_void_p), ("flags", ctypes.c_uint)]
 
@@ -35,12 +41,12 @@ def warnings(directory: Path) -> Iterator[str]:
 
     -warnings-as-errors would either fail a user's build, or make the tests compile that build again.
     """
-    clang = ctypes.CDLL(str(Path(shutil.which("swiftc") or "").resolve().parents[1] / "lib/libclang.so"))
+    clang = ctypes.CDLL(str(libclang()))
     clang.clang_loadDiagnostics.restype = clang.clang_getDiagnosticInSet.restype = ctypes.c_void_p
     clang.clang_formatDiagnostic.restype, clang.clang_getCString.restype = ClangString, ctypes.c_char_p
-    if not (paths := sorted(directory.glob("*.build/*.dia"))):
+    if not (files := sorted(directory.glob("*.build/*.dia"))):
         sys.exit(f"{directory} has no diagnostics of the compiler; build first")
-    for path in paths:
+    for path in files:
         if not (saved := ctypes.c_void_p(clang.clang_loadDiagnostics(os.fsencode(path), None, None))):
             sys.exit(f"{path} cannot be read; delete {directory} and build again")
         for index in range(clang.clang_getNumDiagnosticsInSet(saved)):
@@ -55,6 +61,8 @@ def main() -> None:
             if (found := release()) == TESTED_RELEASE:
                 os.execvp(command[0], command)
             skips.skip(" ".join(command), f"its result holds for Swift {TESTED_RELEASE}, and this is Swift {found}")
+        case ["warnings", _] if not libclang().exists():
+            skips.skip("the compiler's warnings", f"this toolchain has no {libclang()}")
         case ["warnings", directory]:
             if found_warnings := sorted(set(warnings(Path(directory)))):
                 sys.exit("\n".join(found_warnings))
