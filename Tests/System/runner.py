@@ -17,7 +17,7 @@ LIBRARY = str(ROOT / "tools/lib")
 sys.dont_write_bytecode = True
 sys.path.insert(0, LIBRARY)
 import test_plan
-from test_command import choose
+from test_command import choose, left_out
 from test_runner import Lane, Step
 
 # These scripts build, generate, measure or serve users. Any other script in tools/ is a check.
@@ -160,9 +160,11 @@ class Command(unittest.TestCase):
         self.assertIn("cat source\n✘ Test f failed\n", self.output)
 
     def test_the_quick_suite_names_what_it_left_out(self):
-        steps = [Step("build", "true", prepares=True), Step("a", "true"), Step("b", "true")]
+        steps = [Step("a", "true")]
+        self.assertIn("`tools/test full`: b, c.", left_out({
+            "quick": steps, "full": [Step("build", "", prepares=True), *steps, Step("b", ""), Step("c", "")]}))
         self.run_steps(steps)
-        self.assertIn("\nLeft out, for `tools/test full`: a, b.\n", self.output)
+        self.assertIn("\nLeft out, for", self.output)
         self.run_steps(steps, "full")
         self.assertNotIn("Left out", self.output)
 

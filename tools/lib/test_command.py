@@ -42,10 +42,9 @@ def choose(suites: Mapping[str, Sequence[Step]], words: Sequence[str]) -> tuple[
 
 def left_out(suites: Mapping[str, Sequence[Step]]) -> str:
     """Names what the quick suite leaves to the others."""
-    def names(suite: str) -> str:
-        return ", ".join(step.name for step in suites[suite] if not step.prepares)
-
-    return "\n".join([textwrap.fill(f"Left out, for `tools/test full`: {names('full')}.", 120, break_on_hyphens=False),
+    included = {step.name for step in suites["quick"]}
+    names = ", ".join(step.name for step in suites["full"] if not step.prepares and step.name not in included)
+    return "\n".join([textwrap.fill(f"Left out, for `tools/test full`: {names}.", 120, break_on_hyphens=False),
                       "`tools/test system --list` shows the longest checks."])
 
 
