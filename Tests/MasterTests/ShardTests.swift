@@ -219,6 +219,8 @@ extension Encoding {
             var report = empty.report
             report.url = "s\(index):1"
             try await core.take(Heartbeat(report), from: ServerLink(empty))
+            // Such a job may have chosen this address while the disk was still there.
+            await settled { core.shared.withLock { $0.leader?.scheduler.running.isEmpty } == true }
             for _ in 0..<2 {
                 #expect(try await core.startDrain(report.url, "/data").state == .away)
             }
