@@ -146,12 +146,17 @@ def full() -> list[Step]:
         simulation("simulate-engine", "$TEST_SEED 500", "SimulationTests"),
         # These seeds are the same for everyone, so what they find comes from the change under test.
         simulation("simulate-masters", "--masters 1 200", "SimulationTests"),
-        simulation("simulate-cluster", "--cluster 1 200", "ClusterSimulationTests"),
+        simulation("simulate-cluster", "--cluster 1 50", "ClusterSimulationTests"),
         *process_checks(".build/debug/weed", (*BUILT, *TESTS_BUILT, SEAWEEDFS.name), {
             PROCESS_TARGET: swift_tests(rf"^{PROCESS_TARGET}\.")}, targets=(PROCESS_TARGET,)),
         *process_checks(".build/debug/weed", (*BUILT, *TESTS_BUILT, SEAWEEDFS.name), {
             "seaweedfs-peers": swift_tests(SEAWEEDFS_TESTS, is_serial=True)}, targets=every_target),
-        *process_checks(".build/debug/weed", (*BUILT, SEAWEEDFS.name), {"shell": "Tests/System/shell.py --only encoded,tiered"}),
+        *process_checks(".build/debug/weed", (*BUILT, SEAWEEDFS.name), {"shell": "Tests/System/shell.py --only encoded,tiered"}, Lane.SIDE),
+        *process_checks(".build/debug/weed", BUILT, {
+            "addresses": "Tests/System/addresses.py --only shuffle,clone,hung_follower,full_server --rounds 1",
+            "rules": "Tests/System/rules.py --only secure,backup,unplaced",
+            "stored-formats": "Tests/System/stored_formats.py",
+        }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
             "real-input": "tools/real-input --limit 400 --largest 4000000",
             "kill-loop": "tools/kill-loop --rounds 3 --threads 4",
@@ -160,13 +165,10 @@ def full() -> list[Step]:
             "hostile-clients": "tools/hostile-clients --quick",
             "masters-check": "tools/masters-check --rounds 1 --genesis 2 --kills 3 --stops 1 --minutes 0.1 --busy",
             "crash-images": "tools/crash-images --lives 1 --images 25",
-            "addresses": "Tests/System/addresses.py --only shuffle,clone,hung_follower,full_server --rounds 1",
             "shortages": "Tests/System/shortages.py",
             "cluster-check": "tools/cluster-check --only placement,loss,wipe --limit 300",
             "move-check": "tools/move-check --only move,crash --moves 4 --crashes 3",
             "erasure": "Tests/System/erasure.py --only three_servers,growth --megabytes 2 --repair-now",
-            "rules": "Tests/System/rules.py --only secure,backup,unplaced",
-            "stored-formats": "Tests/System/stored_formats.py",
             "lmdb-version": "Tests/System/lmdb_version.py",
             "cache-check": "tools/cache-check",
             "metrics-check": "tools/metrics-check",
@@ -200,6 +202,7 @@ def system() -> list[Step]:
              ("setup",), Lane.BACKGROUND, prepares=True),
         Step("build-fuzzer", "tools/fuzz 0", ("setup",), Lane.BACKGROUND, prepares=True),
         Step("simulate-masters", "tools/simulate --masters 1 5000", ("setup",), Lane.BACKGROUND),
+        Step("simulate-cluster", "tools/simulate --cluster 1 200", ("release",), Lane.BACKGROUND),
         Step("mutants", "tools/mutants", ("setup",), Lane.BACKGROUND),
         Step("library", "Tests/System/library.py", ("setup",), Lane.BACKGROUND),
         Step("engine-check", "tools/engine-check", ("setup",), Lane.BACKGROUND),
