@@ -135,10 +135,12 @@ class Toolchains(Checkout):
         (self.root / "A.build").mkdir()
         for declaration, expected in ("let", 0), ("var", 1):
             (self.root / "a.swift").write_text(f"func one() -> Int {{ {declaration} value = 1; return value }}")
-            subprocess.run(["swiftc", "-frontend", "-typecheck", "a.swift", "-serialize-diagnostics-path", "A.build/A.dia"],
+            subprocess.run(["swiftc", "-frontend", "-typecheck", self.root / "a.swift", "-serialize-diagnostics-path", "A.build/A.dia"],
                            cwd=self.root, capture_output=True, check=True)
             found = list(toolchain.warnings(self.root))
-            self.assertEqual([line.split(" warning: ")[0] for line in found], ["a.swift:1:25:"] * expected)
+            self.assertEqual([line.split(" warning: ")[0] for line in found], [f"{self.root}/a.swift:1:25:"] * expected)
+        os.utime(self.root / "A.build/A.dia", (0, 0))
+        self.assertEqual(list(toolchain.warnings(self.root)), [])
 
 
 @unittest.skipUnless(shutil.which("dpkg"), "needs dpkg")

@@ -36,6 +36,15 @@ class ClangString(ctypes.Structure):
     _fields_ = [("data", ctypes.c_void_p), ("flags", ctypes.c_uint)]
 
 
+def is_outdated(warning: str, saved: Path) -> bool:
+    """Whether the warning's file has been edited or removed since, as happens to a target that this suite does not build."""
+    if not (match := re.match(r"(/.*?):\d+:\d+: ", warning)):
+        return False
+    # The expansion of a macro has a path, but no file.
+    source = Path(match[1])
+    return source.stat().st_mtime_ns > saved.stat().st_mtime_ns if source.exists() else "swift-generated-sources" not in source.parts
+
+
 def warnings(directory: Path) -> Iterator[str]:
     """Yields the warnings that the compiler has saved beside its output, in Clang's format.
 
@@ -51,8 +60,9 @@ def warnings(directory: Path) -> Iterator[str]:
             sys.exit(f"{path} cannot be read; delete {directory} and build again")
         for index in range(clang.clang_getNumDiagnosticsInSet(saved)):
             diagnostic = ctypes.c_void_p(clang.clang_getDiagnosticInSet(saved, index))
-            if clang.clang_getDiagnosticSeverity(diagnostic) >= WARNING:
-                yield clang.clang_getCString(clang.clang_formatDiagnostic(diagnostic, WITH_LOCATION)).decode()
+            text = clang.clang_getCString(clang.clang_formatDiagnostic(diagnostic, WITH_LOCATION)).decode()
+            if clang.clang_getDiagnosticSeverity(diagnostic) >= WARNING and not is_outdated(text, path):
+                yield text
 
 
 def main() -> None:
