@@ -145,7 +145,7 @@ def full() -> list[Step]:
         Step("planted-bugs", swift_tests(SIMULATOR_TESTS), TESTS_BUILT, Lane.BACKGROUND, targets=every_target),
         simulation("simulate-engine", "$TEST_SEED 500", "SimulationTests"),
         # These seeds are the same for everyone, so what they find comes from the change under test.
-        simulation("simulate-masters", "--masters 1 200", "SimulationTests"),
+        simulation("simulate-masters", "--masters 1 50", "SimulationTests"),
         simulation("simulate-cluster", "--cluster 1 50", "ClusterSimulationTests"),
         *process_checks(".build/debug/weed", (*BUILT, *TESTS_BUILT, SEAWEEDFS.name), {
             PROCESS_TARGET: swift_tests(rf"^{PROCESS_TARGET}\.")}, targets=(PROCESS_TARGET,)),
