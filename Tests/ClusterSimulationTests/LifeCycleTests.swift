@@ -33,6 +33,15 @@ import Testing
         }
     }
 
+    @Test func aVolumeChangesItsRackIfOnlyAnotherHasEnoughDisksOfTheType() {
+        let racks = [[Self.hdd, Self.hdd, Self.hdd], [Self.both, Self.both, Self.ssd]]
+        World.play(disks: racks, seeds: 1...1) { world in
+            let id = try world.makeVolume(2, on: [3, 4, 5])
+            try world.setRule([.moveAfter: "1s", .moveTo: "hdd"])
+            try world.wait(for: "the move") { world.holders(of: id) == [0, 1, 2] }
+        }
+    }
+
     @Test func aMoveNeverPutsBothMembersIntoOneRack() {
         World.play(disks: [[Self.ssd, Self.hdd], [Self.hdd, Self.ssd]]) { world in
             let id = try world.makeVolume(10, on: [0, 3])

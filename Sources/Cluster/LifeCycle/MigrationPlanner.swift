@@ -50,11 +50,22 @@ struct MigrationPlanner<Map: ClusterMap> {
         for leaving: [ObservedReplica], beside staying: [ObservedReplica],
         planned: [ConnectedServer]
     ) throws(Obstacle) -> ConnectedServer {
+        let centers = set.members.map(\.server.location.dataCenter)
+        let pool = planner.map.connectedServers.filter { server in
+            server.supports(.directives) && centers.contains(server.location.dataCenter)
+                && planner.targets.whyIneligible(server, for: set) == nil
+                && !planned.contains { $0.key == server.key }
+        }
+        // If the rack of the staying members has too few such disks, the others lead the way to
+        // a rack that has enough, and the correction of the placement makes the rest follow.
+        let relocation = Relocation(
+            set.row.replication, members: staying.map(\.server.location) + planned.map(\.location),
+            pool: pool.map(\.location), isDrained: true)
         do {
             return try planner.targets.choose(
                 for: set, staying: staying, near: leaving[0].server.location.dataCenter,
-                mustComplete: true, level: .directives,
-                within: set.members.map(\.server.location.dataCenter), planned: planned)
+                mustComplete: true, level: .directives, toward: relocation, within: centers,
+                planned: planned)
         } catch {
             let reasons = [error.description] + leaving.compactMap(whyNotWithinServer)
             throw Obstacle(
