@@ -57,7 +57,7 @@ package struct CatalogVolume: Sendable, Decodable {
     /// What an encoded volume must survive, and what any volume does; `nil` from an earlier release.
     package var failureDomain: String?
     package var survives: Protection?
-    var isFull: Bool?
+    var isFull, isNearlyFull: Bool?
     package var encodings: [ListedEncoding]?
     var seaweedFSShards: [UnconvertedHolder]?
 

@@ -14,6 +14,8 @@ package struct ListedJob: Sendable, Decodable {
     package var state: Reported<JobState>
     package var bytes, copied, asked: UInt64
     package var step, source, target, error, remark: String?
+    /// The disk types of a move if they differ, or else its directories within one server.
+    package var sourceDisk, targetDisk: String?
     /// The category of `error`.
     var cause: Reported<CauseName>?
     /// The leader's value for ``isQueued``; a leader of release 0.2 does not send it.

@@ -28,7 +28,8 @@ package struct ListedVolume: Sendable {
     /// The reason why the volume is not writable, or `nil` if it is.
     package internal(set) var reason: String?
     let limit: UInt64
-    var isFullToLeader: Bool?
+    var isFullToLeader = false
+    var isNearlyFullToLeader: Bool?
     /// The volume's row in the catalog, set only if a replica of the volume is missing.
     package internal(set) var entry: CatalogVolume?
     /// The volume's row in the catalog, set only if the volume is encoded.
@@ -60,10 +61,10 @@ package struct ListedVolume: Sendable {
     }
     /// The number of live files.
     package var files: UInt64 { info.files }
-    /// Whether the volume has reached the size limit.
-    package var isFull: Bool { info.size >= limit }
-    /// Whether the leader has stopped filling the volume; earlier releases go by the size limit alone.
-    package var isNearlyFull: Bool { isFullToLeader ?? (info.size >= limit - limit / 20) }
+    /// Whether the volume has reached its size limit, which is lower on a small disk.
+    package var isFull: Bool { isFullToLeader || info.size >= limit }
+    /// Whether the volume is in its last tenth; earlier releases go by the size limit alone.
+    package var isNearlyFull: Bool { isNearlyFullToLeader ?? (info.size >= limit - limit / 20) }
     package var isUnderReplicated: Bool {
         entry != nil || unconverted == nil && replicas.count < info.replication.copies
     }

@@ -92,7 +92,9 @@ extension AdminSession {
                         )))
             }
             guard !unconverted.contains(entry.volume) else { continue }
-            found[entry.volume]?.isFullToLeader = entry.isFull
+            // Release 0.4 calls a volume full that is nearly so.
+            found[entry.volume]?.isNearlyFullToLeader = entry.isNearlyFull ?? entry.isFull
+            found[entry.volume]?.isFullToLeader = entry.isNearlyFull != nil && entry.isFull == true
             defer { if entry.ratio != nil { found[entry.volume]?.encoded = entry } }
             let isUnlisted = found[entry.volume] == nil && !entry.isDeleted && isExhaustive
             guard isUnlisted || absences.contains(where: entry.has) else { continue }

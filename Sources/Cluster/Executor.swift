@@ -329,21 +329,3 @@ extension Catalog {
         return rows.sorted { $0.id < $1.id }.prefix(Scheduler.pageLimit).map { .putDirectory($0) }
     }
 }
-
-extension Scheduler {
-    /// Returns the volumes to vacuum in one catalog page, and the first id of the next page.
-    fileprivate func vacuumCandidates(
-        from first: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
-    ) -> (ids: [VolumeID], next: VolumeID?) {
-        guard conditions.periodicVacuum != .off else { return ([], nil) }
-        let rows = map.catalog.rows(from: first, limit: Scheduler.pageLimit)
-        let ids = rows.map(\.id).filter { id in
-            notes[id]?.backOffs[.vacuum]?.retryAt ?? .zero <= conditions.now
-                && map.replicas(of: id).contains {
-                    (conditions.periodicVacuum == .all || $0.base != nil)
-                        && $0.reclaimableShare > settings.garbageThreshold
-                }
-        }
-        return (ids, rows.count < Scheduler.pageLimit ? nil : rows.last.map { $0.id + 1 })
-    }
-}

@@ -38,9 +38,13 @@ struct RulesCommand: Runnable {
     static func text(_ reports: [RuleReport]) -> String {
         let lines = reports.flatMap { report in
             let rule = report.rule
+            let replaced = report.replacedPattern.map {
+                "  \($0.pattern.shellWord) no longer applies; to keep its fields, set \($0.lostFields)"
+            }
             return [
-                "\(rule.name.text.shellWord): \(rule.isEmpty ? "no rule of its own" : rule.flags)"
-            ]
+                "\(rule.name.text.shellWord): \(rule.isEmpty ? "no rule of its own" : rule.flags)",
+                replaced,
+            ].compactMap(\.self)
                 + (report.collections ?? []).flatMap { self.lines(of: $0, rule) }
         }
         return lines.isEmpty ? "no rules" : lines.map(Terminal.line).joined(separator: "\n")

@@ -28,6 +28,10 @@ struct SetRuleCommand: Previewable {
         let fields: [(field: CollectionRule.Field, value: String)]
         let isCleared: Bool
 
+        /// The rules with a name come first and then the longest patterns, so that no pattern
+        /// applies for a while to a collection that a later rule exempts.
+        var precedence: Int { name.utf8.last == UInt8(ascii: "*") ? name.utf8.count : .max }
+
         var parameters: [(String, String)] {
             fields.map { ($0.field.rawValue, $0.value) } + [("clear", "\(isCleared)")]
         }
@@ -125,20 +129,25 @@ struct SetRuleCommand: Previewable {
     private func send(_ changes: [Change], isDryRun: Bool) throws -> [RuleReport] {
         let options = [("force", "\(isForced)"), ("dryRun", "\(isDryRun)")]
         return try AdminSession.with(admin.masters) { [file] cluster async throws(CommandFailure) in
-            var reports: [RuleReport] = []
-            for change in changes {
+            var reports: [(position: Int, report: RuleReport)] = []
+            for (position, change) in changes.enumerated().sorted(by: {
+                $0.element.precedence > $1.element.precedence
+            }) {
                 do throws(CommandFailure) {
                     reports.append(
-                        try await cluster.changeRule(change.name, change.parameters + options))
+                        (
+                            position,
+                            try await cluster.changeRule(change.name, change.parameters + options)
+                        ))
                 } catch {
                     guard file != nil else { throw error }
                     let state =
-                        isDryRun ? "nothing was changed" : "the \(reports.count) before it were set"
+                        isDryRun ? "nothing was changed" : "\(reports.count) others were set"
                     throw CommandFailure(
                         "the rule for \(change.name.shellWord): \(error); \(state)")
                 }
             }
-            return reports
+            return reports.sorted { $0.position < $1.position }.map(\.report)
         }
     }
 

@@ -76,10 +76,15 @@ extension VolumeAdmin {
             for job in jobs {
                 let details = [job.progress, job.error, job.remark]
                 table.add(
-                    "\(job.id)", "\(job.kind)", "\(job.volume)", job.source ?? "", job.target ?? "",
+                    "\(job.id)", "\(job.kind)", "\(job.volume)",
+                    Jobs.place(job.source, job.sourceDisk), Jobs.place(job.target, job.targetDisk),
                     "\(job.state)", details.compactMap(\.self).joined(separator: "; "))
             }
             Terminal.out(table.isEmpty ? "no jobs" : table.text)
+        }
+
+        private static func place(_ server: String?, _ disk: String?) -> String {
+            (server ?? "") + (disk.map { " (\($0))" } ?? "")
         }
 
         private static func json(_ jobs: [ListedJob]) -> String {
@@ -97,6 +102,7 @@ extension VolumeAdmin {
                         if let left = job.stepSecondsLeft { json.field("stepSecondsLeft", left) }
                         let texts = [
                             ("step", job.step), ("source", job.source), ("target", job.target),
+                            ("sourceDisk", job.sourceDisk), ("targetDisk", job.targetDisk),
                             ("error", job.error), ("remark", job.remark),
                         ]
                         for case (let name, let text?) in texts { json.field(name, text) }

@@ -88,10 +88,12 @@ enum VolumeAdmin {
 
         private static func table(_ volumes: [ListedVolume]) -> String {
             var table = TextTable(
-                "VOLUME#", "COLLECTION", "REPLICATION", "TTL", "FILES#", "SIZE#", "GARBAGE#",
+                "VOLUME#", "COLLECTION", "REPLICATION", "TTL", "DISK", "FILES#", "SIZE#",
+                "GARBAGE#",
                 "REPLICAS", "SHARDS", "SURVIVES", "STATE")
+            let hasDiskTypes = volumes.contains { $0.diskTypes != "hdd" }
             for volume in volumes {
-                let info = volume.info
+                let (info, disk) = (volume.info, hasDiskTypes ? volume.diskTypes : "")
                 let holders = "on \(Quantity.count(volume.shardHolders.count, "server"))"
                 let state =
                     ([volume.reason ?? "writable", volume.encoded?.shardProblem].compactMap(\.self)
@@ -100,7 +102,7 @@ enum VolumeAdmin {
                 guard volume.unconverted == nil, volume.unserved == nil else {
                     // Servers report neither the settings nor the files of these volumes.
                     table.add(
-                        "\(volume.id)", info.collection, "", "", "", "", "",
+                        "\(volume.id)", info.collection, "", "", disk, "", "", "",
                         volume.unserved?.place ?? "", volume.unserved == nil ? holders : "", "",
                         state)
                     continue
@@ -108,12 +110,13 @@ enum VolumeAdmin {
                 table.add(
                     "\(volume.id)", info.collection,
                     volume.encoded?.decodedReplication ?? "\(info.replication)", "\(info.ttl)",
-                    "\(volume.files)", Quantity.size(info.size),
+                    disk, "\(volume.files)", Quantity.size(info.size),
                     Quantity.size(volume.shownGarbage),
                     volume.replicas.map(\.node.http).joined(separator: ", "),
                     volume.encoded?.ratio.map { "\($0) \(holders)" } ?? "",
                     volume.encoded?.survives?.description ?? "", state)
             }
+            table.omitIfBlank("DISK")
             table.omitIfBlank("SHARDS")
             table.omitIfBlank("SURVIVES")
             return table.text
@@ -133,6 +136,12 @@ extension ListedVolume {
     /// The garbage without the 32-byte record that ends every thin replica, which no vacuum removes.
     fileprivate var shownGarbage: UInt64 {
         info.deletedByteCount - (encoded == nil ? 0 : min(32, info.deletedByteCount))
+    }
+
+    /// The types of the replicas' disks, of which a volume has two while it moves.
+    fileprivate var diskTypes: String {
+        let types = (replicas.map(\.info) + [info]).map { DiskTypeName.shown($0.diskType) }
+        return Set(types).sorted().joined(separator: ", ")
     }
 
     fileprivate func write(to json: inout JSONWriter) {
@@ -157,6 +166,7 @@ extension ListedVolume {
                 for replica in replicas {
                     $0.object {
                         $0.field("node", replica.node.http)
+                        $0.field("diskType", DiskTypeName.shown(replica.info.diskType))
                         $0.field("files", replica.info.files)
                         $0.field("bytes", replica.info.size)
                         $0.field("isReadOnly", replica.info.isReadOnly)

@@ -9,11 +9,12 @@ extension VolumeAdmin {
     /// `weed volume move`.
     struct Move: Previewable {
         static let command = Command(
-            "move", "Move online volumes to another server.",
+            "move", "Move online volumes to another server or disk type.",
             details: """
                 weed volume move -to=10.0.0.2:8080 3
                 weed volume move -from=10.0.0.1:8080 3-7
 
+                weed volume move -disk=hdd 3
                 Without -to, the master chooses the target. Moves continue if this command is \
                 interrupted. The shards of an erasure-coded volume stay where they are. To empty \
                 a whole server, use `weed drain`.
@@ -22,6 +23,7 @@ extension VolumeAdmin {
         let admin: AdminFlags
         let source: PeerAddress?
         let target: PeerAddress?
+        let diskType: String?
         let timeout: Int
         let selection: ClusterVolumes
 
@@ -30,6 +32,11 @@ extension VolumeAdmin {
             source = flags.node(
                 "from", "Source server (host:port). Required if a volume has several replicas.")
             target = flags.node("to", "Target server (host:port).")
+            // A variable such as WEED_DISK is meant for servers and uploads.
+            diskType = flags.commandLineOnly {
+                $0.optional(
+                    "disk", as: String.self, "Move all replicas to this disk type, such as hdd.")
+            }
             timeout = MoveReports.timeout(flags)
             selection = ClusterVolumes(flags)
         }
@@ -37,6 +44,9 @@ extension VolumeAdmin {
         func check() throws {
             guard timeout >= 0 else {
                 throw UsageError("-timeout or -patience must not be negative")
+            }
+            guard diskType == nil || source == nil && target == nil else {
+                throw UsageError("-disk takes neither -from nor -to")
             }
             try selection.check()
         }
@@ -48,6 +58,12 @@ extension VolumeAdmin {
                 for id in ids {
                     await preview.ask(volume: id) {
                         guard known.contains(id) else { throw CommandFailure.unknownVolume }
+                        if let diskType {
+                            return try await cluster.planned("migrate", id, ["disk": diskType]) {
+                                $0?.steps.isEmpty == true
+                                    ? "is already on \(diskType)" : "would be moved to \(diskType)"
+                            }
+                        }
                         return try await cluster.planned(
                             "move", id, ["source": source?.http, "target": target?.http]
                         ) { plan in
@@ -63,6 +79,7 @@ extension VolumeAdmin {
 
         func run() throws {
             let (ids, outcomes) = (try selection.ids(admin.masters), Outcomes(admin.format))
+            if let diskType { return try move(ids, to: diskType, outcomes) }
             let timeout = Duration.seconds(timeout)
             let endpoints =
                 (source.map { [("source", $0.http)] } ?? [])
@@ -82,6 +99,22 @@ extension VolumeAdmin {
                 try await JobProgress.showing("move", of: Array(moves.keys), client) {
                     progress async throws(CommandFailure) in
                     try await Move.monitor(moves, endpoints, timeout, client, outcomes, progress)
+                }
+            }
+            try outcomes.finish()
+        }
+
+        private func move(_ ids: [VolumeID], to diskType: String, _ outcomes: Outcomes) throws {
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.requireJobs()
+                await outcomes.record(jobs: "move", of: ids, cluster) {
+                    id async throws(CommandFailure) in
+                    do throws(JobFailure) {
+                        let job = try await cluster.perform("migrate", id, [("disk", diskType)])
+                        return job?.remark ?? "moved to \(diskType)"
+                    } catch {
+                        throw CommandFailure("not moved: \(error)")
+                    }
                 }
             }
             try outcomes.finish()

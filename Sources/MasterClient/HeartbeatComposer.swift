@@ -27,6 +27,7 @@ struct HeartbeatComposer {
     private var sentFailedReload = false
     private var sentClock = ClockStatus()
     private var sentHeld: [VolumeID] = []
+    private var sentNearlyFull: [Bool] = []
     private var sentState: UInt32 = 0
     /// The replicas as of the last message that had their statuses and marks.
     private var sentStatuses = ReplicaTable()
@@ -78,6 +79,7 @@ struct HeartbeatComposer {
         sentFailedReload = report.hasFailedReload
         sentClock = report.clock
         sentHeld = report.heldVolumes
+        sentNearlyFull = report.rooms.map(\.isNearlyFull)
         sentState = report.stateVersion
         sentClosed = report.closedDirectories
         var message = head(report)
@@ -92,6 +94,9 @@ struct HeartbeatComposer {
                 guard let room = report.rooms.dropFirst(number).first else { return }
                 ($0.fileSystem, $0.isOpen) = (room.fileSystem, room.isOpen)
                 ($0.freeBytes, $0.usableBytes) = (room.freeBytes, room.usableBytes)
+                ($0.isNearlyFull, $0.lendsReserve) = (room.isNearlyFull, room.lendsReserve)
+                guard let reserve = room.reserve else { return }
+                ($0.replicaReserve, $0.shardReserve) = (reserve.replica, reserve.shards)
             }
         }
         // Leave out keys at or above `masterKeyLimit`, which only clients choose. The master
@@ -132,6 +137,7 @@ struct HeartbeatComposer {
             || report.closedDirectories != sentClosed || report.peerFailures != sentPeerFailures
             || report.keyHashes != sentKeyHashes || report.hasFailedReload != sentFailedReload
             || report.unconvertedShards != sentUnconvertedShards || report.clock != sentClock
+            || report.rooms.map(\.isNearlyFull) != sentNearlyFull
     }
 
     /// Returns a heartbeat with the full volume list.

@@ -1,11 +1,15 @@
 /// The units in which operators write an amount, for parsing it and writing it back exactly.
 struct UnitScale {
-    /// Sizes, in which case does not matter and a fraction is allowed.
+    /// Sizes, in which case does not matter, a fraction is allowed, and the `B` may be left out.
     static let bytes = UnitScale(
         units: [
             ("PB", 1_000_000_000_000_000), ("PiB", 1 << 50), ("TB", 1_000_000_000_000),
             ("TiB", 1 << 40), ("GB", 1_000_000_000), ("GiB", 1 << 30), ("MB", 1_000_000),
             ("MiB", 1 << 20), ("kB", 1000), ("KiB", 1 << 10), ("B", 1),
+            ("P", 1_000_000_000_000_000), ("Pi", 1 << 50), ("T", 1_000_000_000_000),
+            ("Ti", 1 << 40),
+            ("G", 1_000_000_000), ("Gi", 1 << 30), ("M", 1_000_000), ("Mi", 1 << 20), ("k", 1000),
+            ("Ki", 1 << 10),
         ], limit: 1 << 62, isLenient: true)
 
     /// Ages; weeks and months come last, so that `7d` and `30d` are written as they were given.

@@ -17,9 +17,9 @@ public struct VolumeInfo: Sendable, Hashable {
     /// The number of needles in the data file, including deleted and overwritten ones that await
     /// compaction.
     public var fileCount: UInt64
-    /// Needles replaced or deleted since the last compaction.
+    /// Needles that were replaced or deleted, or have expired, since the last compaction.
     public var deleteCount: UInt64
-    /// Bytes of replaced and deleted needles.
+    /// Bytes of replaced, deleted and expired needles.
     public var deletedByteCount: UInt64
     /// Largest needle key in the volume.
     public var maxKey: NeedleKey
@@ -66,12 +66,17 @@ public struct VolumeInfo: Sendable, Hashable {
     /// The number of live files.
     public var files: UInt64 { fileCount - min(deleteCount, fileCount) }
 
+    /// The number of files by which replicas can be compared.
+    ///
+    /// Some servers count expired files as deleted, each at its own time, and others do not.
+    package var comparableFiles: UInt64 { ttl.isNone ? files : fileCount }
+
     /// The bytes of the live files' records, without the superblock of an empty volume.
     package var liveBytes: UInt64 {
         let live = size - min(deletedByteCount, size)
         return live > 8 ? live : 0
     }
 
-    /// Bytes of replaced and deleted needles as a share of all bytes, 0 to 1.
+    /// Bytes of replaced, deleted and expired needles as a share of all bytes, 0 to 1.
     public var garbageRatio: Double { size > 8 ? Double(deletedByteCount) / Double(size - 8) : 0 }
 }

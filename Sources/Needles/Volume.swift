@@ -203,12 +203,12 @@ public final class Volume: Sendable {
     /// A snapshot of the volume's settings and counters.
     public var info: VolumeInfo {
         state.withLock { state in
-            let readOnly = refusesWrites(state)
+            let (readOnly, garbage) = (refusesWrites(state), garbage(in: state))
             return VolumeInfo(
                 id: id, collection: collection, replication: state.replication,
                 ttl: state.generation.data.superBlock.ttl, diskType: diskType, diskID: diskID,
                 size: state.end, fileCount: state.counts.files,
-                deleteCount: state.counts.deletes, deletedByteCount: state.counts.deletedBytes,
+                deleteCount: garbage.records, deletedByteCount: garbage.bytes,
                 maxKey: state.counts.maxKey,
                 modifiedAtSecond: Int64(clamping: state.counts.lastWrite / 1_000_000_000),
                 version: state.generation.data.version,

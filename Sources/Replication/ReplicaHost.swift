@@ -432,6 +432,7 @@ package final class ReplicaHost: Sendable {
         status.isIncomplete = volume.isIncomplete
         status.damagedFiles = UInt32(clamping: volume.damagedFileCount)
         status.base = volume.base
+        (status.history.firstWrite, status.history.formerSize) = volume.history
         if status.base != nil { status.localSize = volume.localSize }
         let scrub = volume.scrubStatus
         (status.scrubbedAt, status.isScrubOverdue) = (scrub.scrubbedAt ?? 0, scrub.isOverdue)

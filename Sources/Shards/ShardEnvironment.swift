@@ -75,11 +75,16 @@ package struct ShardDirectory: Sendable {
 package struct ShardRoom: Sendable {
     /// The free bytes above the minimum free space.
     package var usableBytes: UInt64
-    /// Why the directory takes no writes, or `nil` if it does.
+    /// The free bytes that shards may take if they replace others, even on a full disk.
+    package var borrowableBytes: UInt64
+    /// Why the directory takes no new data, or `nil` if it does.
     package var refusal: String?
 
-    package init(usableBytes: UInt64, refusal: String? = nil, isDraining: Bool = false) {
-        self.usableBytes = usableBytes
+    package init(
+        usableBytes: UInt64, borrowableBytes: UInt64 = 0, refusal: String? = nil,
+        isDraining: Bool = false
+    ) {
+        (self.usableBytes, self.borrowableBytes) = (usableBytes, isDraining ? 0 : borrowableBytes)
         self.refusal = refusal ?? (isDraining ? "is being drained" : nil)
     }
 }

@@ -33,7 +33,7 @@ final class ShardIntake: Sendable {
         let types = ["", "hdd"].contains(upload.diskType) ? ["", "hdd"] : [upload.diskType]
         let measured = claims.withLock { Set($0.filter(\.value.isMeasured).keys) }
         let rooms = directories.filter { types.contains($0.diskType) }
-            .map { ($0, room(in: $0.number)) }
+            .map { ($0, room(in: $0.number, for: name.id)) }
         let siblings = format.encoding.checksums.indices.filter { $0 != upload.number }
             .compactMap { store.copies(of: format.id(of: $0)).first?.directory.number }
         let (token, now) = (store.environment.random(), store.wallSeconds)
@@ -69,10 +69,16 @@ final class ShardIntake: Sendable {
     }
 
     /// Measures a usable directory anew, because a vacuum may just have written a full replica.
-    private func room(in directory: Int) -> ShardRoom {
+    ///
+    /// The shards of a new encoding may use the reserve where they replace those of an earlier one.
+    private func room(in directory: Int, for shard: ShardID) -> ShardRoom {
         let environment = store.environment
         if !environment.isStalled(directory) { _ = environment.measure(directory) }
-        return environment.room(in: directory)
+        let room = environment.room(in: directory)
+        guard room.borrowableBytes > 0,
+            store.hasOtherEncoding(than: shard, in: directory)
+        else { return room }
+        return ShardRoom(usableBytes: room.borrowableBytes)
     }
 
     /// Notes that a shard's file has its full size.

@@ -41,6 +41,13 @@ final class ShardStore: Sendable {
             .filter { $0.directory.number == directory }
     }
 
+    /// Returns whether a directory has a shard of the same volume, but of another encoding.
+    func hasOtherEncoding(than shard: ShardID, in directory: Int) -> Bool {
+        state.withLock { $0.registry.ids(in: directory) }.contains {
+            $0.volume == shard.volume && $0.encoding != shard.encoding
+        }
+    }
+
     /// Returns the present state of a file, or `nil` if it has been removed or replaced.
     func current(_ copy: ShardCopy) -> ShardCopy? {
         copies(of: copy.id).first { $0.identity == copy.identity }

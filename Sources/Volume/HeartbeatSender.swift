@@ -151,7 +151,7 @@ extension VolumeService {
             DirectoryRoom(
                 fileSystem: UInt32(
                     store.fileSystems.first { $0.contains(number) }?.first ?? number),
-                freeBytes: status.free, usableBytes: store.usableBytes(inDirectory: number),
+                freeBytes: status.free, store.space(inDirectory: number),
                 isOpen: status.problem == nil && !closed.contains(store.directoryIDs[number]))
         }
     }

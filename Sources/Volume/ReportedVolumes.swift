@@ -82,7 +82,8 @@ struct ReportedVolumes {
         entry.info.maxKey = key ?? 0
         replicas[info.id] = entry
         let times: [UInt64?] = [
-            Expiry.time(of: info, updatedAt), status.isScrubOverdue ? nil : volume.scrubDeadline,
+            Expiry.time(of: info, updatedAt), volume.nextExpiry(after: updatedAt),
+            status.isScrubOverdue ? nil : volume.scrubDeadline,
             key == nil || status.hints > 0 ? 0 : nil,
         ]
         deadlines.set(info.id, to: times.compactMap(\.self).min())

@@ -34,8 +34,13 @@ struct VolumePeer: Sendable {
     func vacuumCheck(_ id: VolumeID) async throws(PeerError) -> Double {
         try await run(for: id) { store in
             let volume = try volume(id, store)
-            return volume.info.reclaimableShare(
-                on: volume.base, hasDamage: volume.damagedFileCount > 0)
+            // Any share above 0 lets a vacuum without a threshold find the files that are not
+            // counted yet.
+            let least = volume.mayHaveExpiredFiles() ? 1e-9 : 0
+            let info = volume.info
+            return max(
+                least,
+                info.reclaimableShare(on: volume.base, hasDamage: volume.damagedFileCount > 0))
         }
     }
 

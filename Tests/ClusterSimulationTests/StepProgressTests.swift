@@ -16,6 +16,14 @@ import Testing
         #expect(progress.share == 0.75 && progress.secondsLeft == 2)
     }
 
+    @Test func aStalledStepHasNoEstimate() {
+        var progress = StepProgress()
+        for (share, second) in [(0.0, 0), (0.001, 1), (0.001, 60)] {
+            progress.record(share, on: 1, now: .seconds(second))
+        }
+        #expect(progress.share == 0.001 && progress.secondsLeft == nil)
+    }
+
     @Test func aPassThatBeginsAnewForgetsItsRate() {
         var progress = StepProgress()
         progress.record(0.25, on: 1, now: .seconds(0))

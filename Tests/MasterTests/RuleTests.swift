@@ -73,6 +73,21 @@ import Testing
         #expect(found == ["logs-1", "logs-*", "logs-*", "log*", "*", "*", "\u{e9}", "*"])
     }
 
+    @Test func aFirstRuleNamesTheFieldsOfThePatternThatItReplaces() throws {
+        let rules = Self.state(
+            try Self.rule("*", [.disk: "ssd"]),
+            try Self.rule("user-*", [.replication: "001", .quota: "10G"]),
+            try Self.rule("user-b", [.quota: "1GB"])
+        ).catalog.rules
+        let lost = try ["user-a", "user-a*", "user-b", "", "u*"].map { name in
+            rules.fieldsLost(toNew: try Self.rule(name, [.quota: "50GB"])).map {
+                "\($0.name.text) \($0.flags)"
+            }
+        }
+        let (tenant, all) = ("user-* -replication=001", "* -disk=ssd")
+        #expect(lost == [tenant, tenant, nil, all, all])
+    }
+
     @Test func theTableRefusesRulesBeyondItsLimitsButStillChangesThem() throws {
         var catalog = Catalog()
         func add(_ name: String) throws -> CatalogOutcome {

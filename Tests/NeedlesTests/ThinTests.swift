@@ -339,7 +339,7 @@ import Testing
         let scratch = Scratch()
         let store = try makeStore(scratch)
         defer { store.close() }
-        store.setShardSlots(1, inDirectory: 0)
+        store.setShards(slots: 1, largestSet: 0, inDirectory: 0)
         #expect(failure { try IncomingTests.copy(volume, to: store) } != nil)
         let (local, reads) = (volume.snapshot.local, bases.reads)
         let incoming = try store.receive(

@@ -22,6 +22,11 @@ package struct RuleTable: Sendable, Hashable {
         (Array(named.values) + patterns).sorted { $0.name < $1.name }
     }
 
+    /// The disk types to which rules move volumes.
+    package var moveTargets: Set<String> {
+        Set(named.values.compactMap(\.moveTo) + patterns.compactMap(\.moveTo))
+    }
+
     /// The rule with this name or pattern, which is empty if there is none.
     package subscript(name: String) -> CollectionRule {
         let empty = CollectionRule(name: name)
@@ -32,6 +37,20 @@ package struct RuleTable: Sendable, Hashable {
     package func rule(for collection: String) -> CollectionRule? {
         guard !isEmpty else { return nil }
         return named[ExactName(collection)] ?? patterns.first { $0.matches(collection) }
+    }
+
+    /// Returns the pattern that a first rule with this name takes over from, with only the fields
+    /// that the new rule lacks; `nil` if there are none.
+    package func fieldsLost(toNew rule: CollectionRule) -> CollectionRule? {
+        let covered = String(
+            decoding: rule.name.text.utf8.dropLast(rule.isPattern ? 1 : 0), as: UTF8.self)
+        guard !rule.isEmpty, self[rule.name.text].isEmpty,
+            var lost = patterns.first(where: { $0.matches(covered) })
+        else { return nil }
+        for field in CollectionRule.Field.allCases where rule[field] != nil {
+            try? lost.set(field, to: CollectionRule.removal)
+        }
+        return lost.isEmpty ? nil : lost
     }
 
     /// Stores `new`, or removes the rule if that is empty, provided that `old` is the stored one.

@@ -134,7 +134,7 @@ struct EncodingPlanner<Map: ClusterMap> {
 
     /// Plans to return the space of deleted files: by a new encoding, or a decode if none is left.
     private func rewrite() throws(Obstacle) -> Job {
-        guard let base = set.base, set.members.contains(where: { $0.info.files > 0 }) else {
+        guard let base = set.base, set.hasFiles else {
             return try DecodingPlanner(planner: planner, set: set).decode(force: false)
         }
         return try encodeAnew(base.encoding.ratio, nil)
@@ -203,6 +203,9 @@ struct EncodingPlanner<Map: ClusterMap> {
         case .encoding(let ratio, let domain): return try encodeAnew(ratio, domain)
         case .decoding: return try DecodingPlanner(planner: planner, set: set).decode(force: false)
         case .vacuum: return try rewrite()
+        case .diskType(let type):
+            guard set.isActive else { throw Obstacle(.busy, "its replicas are being reconciled") }
+            return try MigrationPlanner(planner: planner, set: set.targeting(type)).requestedMove()
         case .repair: return try repair()
         case .completion, .protection:
             // A member that has gone missing meanwhile is entitled to the repair delay.

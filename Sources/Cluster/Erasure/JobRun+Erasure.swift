@@ -53,7 +53,9 @@ extension JobRun {
         case .success(nil): return []
         case .success(let part?):
             updateJob { job in
-                (job.source, job.target) = (part.source, part.target)
+                (job.source, job.target, job.directories) = (
+                    part.source, part.target, part.directories
+                )
                 job.replication = part.replication ?? job.replication
                 guard !part.shards.isEmpty else { return }
                 (job.ratio, job.shards, job.bytes) = (part.ratio, part.shards, part.bytes)
@@ -107,7 +109,7 @@ extension JobRun {
 }
 
 extension Scheduler {
-    fileprivate mutating func startPart(
+    mutating func startPart(
         toward goal: Goal, of id: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
     ) -> Result<Job?, Obstacle> {
         Result { () throws(Obstacle) in

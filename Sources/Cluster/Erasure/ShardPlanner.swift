@@ -34,9 +34,11 @@ struct ShardPlanner<Map: ClusterMap> {
     }
 
     /// Returns how many shards of a base of `bytes` a server can take, or throws why it takes none.
+    ///
+    /// The shards of a new encoding (`isNew`) may use the reserve where they replace older ones.
     private func room(
         on server: ConnectedServer, _ ratio: ShardRatio, bytes: UInt64,
-        beside claim: RoomClaim? = nil
+        beside claim: RoomClaim? = nil, isNew: Bool = false
     )
         throws(Obstacle) -> Int
     {
@@ -46,28 +48,36 @@ struct ShardPlanner<Map: ClusterMap> {
         guard !map.isDrained(server) else { throw refusal("is being drained") }
         let capacity = map.capacity(of: server.key, diskType: set.row.diskType)
         guard !capacity.isClosed else { throw refusal("is in maintenance") }
-        var room = planner.room(on: server, for: set)
+        var room = Room(of: server, for: set, planner)
         if let claim, claim.server == server.key { room.take(claim) }
         let size = fileSize(ratio, bytes: bytes)
+        let old = isNew ? set.base?.copies.filter { $0.server.key == server.key } ?? [] : []
+        let replacing = room.shardCount(
+            ofSize: size, replacing: old, isSameRatio: set.base?.encoding.ratio == ratio)
+        // Only a rebuild may take what a vacuum would need.
+        let adding = room.shardCount(ofSize: size, keepsReserve: set.bases.allSatisfy(\.isComplete))
+        // One volume slot holds as many shards as a volume has data shards.
+        let count = max(replacing, min(min(capacity.freeVolumes, ratio.total) * ratio.data, adding))
+        guard count == 0 else { return count }
         if let shortage = room.shortage(of: size, needsSlot: false) {
             throw Obstacle(.refused, shortage)
         }
-        guard capacity.freeVolumes > 0 else {
-            throw refusal("has no free volume slot: raise its -max")
-        }
-        // One volume slot holds as many shards as a volume has data shards.
-        return min(min(capacity.freeVolumes, ratio.total) * ratio.data, room.count(ofSize: size))
+        throw refusal(
+            adding == 0
+                ? "has too little free space for a shard of \(Quantity.size(size)), and to vacuum it"
+                : "has no free volume slot: raise its -max")
     }
 
     /// Returns the servers that have room for shards, or are among the `holders` of some.
     private func candidates(
         _ ratio: ShardRatio, bytes: UInt64, beside claim: RoomClaim? = nil,
-        holders: [ConnectedServer] = []
+        holders: [ConnectedServer] = [], isNew: Bool = false
     ) -> [ShardPlacement.Candidate] {
         let centers = (set.members.map(\.server) + holders).map(\.groups.dataCenter)
         return map.connectedServers.compactMap { server in
             let held = holders.count { $0.key == server.key }
-            let free = (try? room(on: server, ratio, bytes: bytes, beside: claim)) ?? 0
+            let free =
+                (try? room(on: server, ratio, bytes: bytes, beside: claim, isNew: isNew)) ?? 0
             guard held + free > 0 else { return nil }
             return ShardPlacement.Candidate(
                 server: server, room: held + free, held: held,
@@ -83,10 +93,12 @@ struct ShardPlanner<Map: ClusterMap> {
     }
 
     /// Returns an obstacle that also says why servers take no shard.
-    private func obstacle(_ text: String, _ ratio: ShardRatio, bytes: UInt64) -> Obstacle {
+    private func obstacle(_ text: String, _ ratio: ShardRatio, bytes: UInt64, isNew: Bool = false)
+        -> Obstacle
+    {
         let reasons = map.connectedServers.compactMap { server -> String? in
             do throws(Obstacle) {
-                let count = try room(on: server, ratio, bytes: bytes)
+                let count = try room(on: server, ratio, bytes: bytes, isNew: isNew)
                 let size = Quantity.size(fileSize(ratio, bytes: bytes))
                 return count < ratio.parity
                     ? "\(server.url) has room for only \(Quantity.count(count, "shard")) of \(size)"
@@ -109,7 +121,7 @@ struct ShardPlanner<Map: ClusterMap> {
         _ ratio: ShardRatio, _ asked: FailureDomain? = nil, bytes: UInt64,
         beside claim: RoomClaim? = nil
     ) -> Layout? {
-        let all = candidates(ratio, bytes: bytes, beside: claim)
+        let all = candidates(ratio, bytes: bytes, beside: claim, isNew: true)
         for pool in note?.failedTargets.isEmpty == false ? [trusted(all), all] : [all] {
             var placement = ShardPlacement(ratio, asked ?? domain)
             let targets = placement.place(Array(0..<ratio.total), on: pool)
@@ -144,7 +156,7 @@ struct ShardPlanner<Map: ClusterMap> {
             "\(ratio) needs \(needed) \(domain.noun)s with room to survive the loss of one"
                 + (domain == .server || asked != nil ? "" : ", as the volume does now")
                 + ": \(advice)",
-            ratio, bytes: bytes)
+            ratio, bytes: bytes, isNew: true)
     }
 
     // MARK: Rebuilding
@@ -160,7 +172,8 @@ struct ShardPlanner<Map: ClusterMap> {
             let old = shards.damaged.first {
                 $0.number == number && !map.isDrained($0)
                     && note?.failedTargets.contains($0.server.key) != true
-                    && planner.room(on: $0.server, for: set).count(ofSize: $0.status.size) > 0
+                    && Room(of: $0.server, for: set, planner).shardCount(
+                        ofSize: $0.status.size, keepsReserve: false) > 0
             }
             guard let old else { continue }
             placement.add(old.server)

@@ -2,6 +2,13 @@ internal import Allocation
 package import Model
 package import ReplicaControl
 
+extension Scheduler {
+    /// The volumes that cannot take the step that their rule asks for, as last checked, by id.
+    package var blockedSteps: [(volume: VolumeID, reason: String)] {
+        notes.keys.compactMap { id in notes[id]?.blockedStep.map { (id, $0) } }
+    }
+}
+
 extension RuleReport.Collection {
     /// The number of due volumes for which a job is planned, in search of an obstacle.
     private static let plannedLimit = 8

@@ -15,6 +15,9 @@ struct LifeCycle<Map: ClusterMap> {
         case encodeFullVolume
     }
 
+    /// How far a file may be dated ahead of the leader's clock before its date is ignored.
+    private static var toleratedLead: UInt64 { 3600 }
+
     let planner: Planner<Map>
     let set: ReplicaSet
     private let rule: CollectionRule?
@@ -32,6 +35,25 @@ struct LifeCycle<Map: ClusterMap> {
         return moved > 0 && moved < self.set.members.count
     }
 
+    /// The disk type for a volume without files that has to leave its disk, if the rule names one.
+    var refugeWhileEmpty: String? {
+        self.set.hasFiles ? nil : rule?.moveTo
+    }
+
+    /// The seconds for which the volume may stay empty, or `nil` if it is kept.
+    ///
+    /// A volume with a TTL normally expires with its last file. One that the rule has moved, and a
+    /// vacuum has emptied, is on a disk type that gets no uploads.
+    var emptyLifetime: UInt64? {
+        let set = self.set
+        guard set.row.ttl.isNone else { return set.row.ttl.seconds }
+        guard let rule, rule.moveTo == set.row.diskType, rule.moveTo != rule.diskType ?? "",
+            set.row.encodings.listed.isEmpty,
+            set.members.allSatisfy({ $0.info.compactRevision > 0 })
+        else { return nil }
+        return rule.moveAfterSeconds
+    }
+
     var dueStep: DueStep? {
         let (set, quiet) = (self.set, planner.scheduler.settings.encodeAfter)
         guard rule != nil || quiet != nil, set.row.encodings.listed.isEmpty, !set.isEncoded else {
@@ -39,20 +61,29 @@ struct LifeCycle<Map: ClusterMap> {
         }
         // Shards stay on their disk type, so no encoding may overtake a move.
         if let type = rule?.moveTo, set.members.contains(where: { $0.diskType != type }) {
-            return isHalfMoved || isAsOld(as: rule?.moveAfterSeconds) ? .move(to: type) : nil
+            let isDue =
+                isHalfMoved || isAsOld(as: rule?.moveAfterSeconds)
+                || planner.scheduler.earlyMoves.contains(set)
+            return isDue ? .move(to: type) : nil
         }
         guard rule?.encodeAfter == nil else {
             return isAsOld(as: rule?.encodeAfterSeconds) ? .encode : nil
         }
+        // A volume that has had no upload for so long is not going to fill its last tenth.
         let isQuiet = isAsOld(as: quiet.map { UInt64($0.components.seconds) })
-        return isQuiet && set.isFull(limit: planner.map.sizeLimit(of: set))
-            ? .encodeFullVolume : nil
+        return isQuiet && Intake(set, in: planner.map).isNearlyFull ? .encodeFullVolume : nil
     }
 
     /// Returns whether the volume has files, and no upload, overwrite or decode is more recent.
     private func isAsOld(as seconds: UInt64?) -> Bool {
-        guard let seconds, set.members.contains(where: { $0.info.files > 0 }) else { return false }
+        guard let seconds, set.hasFiles else { return false }
         let conditions = planner.conditions
+        if isMisdated {
+            guard let (files, since) = planner.scheduler.notes[set.id]?.misdated else {
+                return false
+            }
+            return files >= fileCount && conditions.now - since >= .seconds(seconds)
+        }
         let now =
             Int64(clamping: conditions.wallSeconds) - Int64(clamping: conditions.untrustedSeconds)
         let decodedAt = Int64(clamping: set.row.encodings.decodedAt ?? 0)
@@ -60,16 +91,34 @@ struct LifeCycle<Map: ClusterMap> {
             - Int64(clamping: seconds)
     }
 
+    /// Whether a clock was ahead during an upload, so that the leader has to time the volume itself.
+    private var isMisdated: Bool {
+        let latest = Int64(clamping: planner.conditions.wallSeconds + Self.toleratedLead)
+        return self.set.members.contains { $0.info.modifiedAtSecond > latest }
+    }
+
+    private var fileCount: UInt64 { self.set.members.map(\.info.fileCount).max() ?? 0 }
+
     /// Returns the job for the step that is due, if it can start.
     func nextJob(_ note: inout VolumeSchedulingState) -> Job? {
-        guard !planner.conditions.isWarmingUp, let step = dueStep, set.isWhole,
-            note.mayTry(step.kind, now: planner.conditions.now)
-        else { return nil }
+        let now = planner.conditions.now
+        let since = note.misdated.flatMap { $0.files >= fileCount ? $0.since : nil }
+        note.misdated = isMisdated && !set.isEncoded ? (fileCount, since ?? now) : nil
+        guard !planner.conditions.isWarmingUp, let step = dueStep, set.isWhole else { return nil }
+        guard note.mayTry(step.kind, now: now) else {
+            if step != .encodeFullVolume { note.blockedStep = note.errors[step.kind] }
+            return nil
+        }
         guard step == .encodeFullVolume else {
-            var job = try? plan(step)
-            // A move that has begun does not yield, because its reservations end soon after a job.
-            job?.followsRule = !isHalfMoved
-            return job
+            do {
+                var job = try plan(step)
+                // A move that has begun does not yield, because its reservations end soon after a job.
+                job?.followsRule = !isHalfMoved
+                return job
+            } catch {
+                if error.kind != .busy { note.blockedStep = error.description }
+                return nil
+            }
         }
         do throws(Obstacle) {
             let job = try planner.plan(.encode(nil, force: false), for: set.id)
@@ -81,14 +130,17 @@ struct LifeCycle<Map: ClusterMap> {
         }
     }
 
-    /// Returns whether every member has a place on the disk type.
-    func canMove(to type: String) -> Bool { (try? plan(.move(to: type))) != nil }
+    /// Whether every member has a place on the disk type that the rule moves volumes to.
+    var canMove: Bool { rule?.moveTo.flatMap { try? plan(.move(to: $0)) } != nil }
 
     /// Returns why a due step does not happen, or `nil` if it is under way or only queued.
     func obstacle(to step: DueStep) -> String? {
         guard planner.scheduler.running[set.id] == nil else { return nil }
         do throws(Obstacle) {
-            _ = try plan(step)
+            guard try plan(step) != nil else {
+                return "encoding it would save no space, because its files are too small or the "
+                    + "ratio has too much parity"
+            }
         } catch {
             if error.kind != .busy { return error.description }
         }
@@ -99,7 +151,8 @@ struct LifeCycle<Map: ClusterMap> {
         return note?.errors[step.kind] ?? lock
     }
 
-    private func plan(_ step: DueStep) throws(Obstacle) -> Job {
+    /// Returns `nil` for an encode that is not worthwhile.
+    private func plan(_ step: DueStep) throws(Obstacle) -> Job? {
         if case .move(let type) = step {
             return try planner.waitingForRoom { planner throws(Obstacle) in
                 try MigrationPlanner(planner: planner, set: set.targeting(type)).nextMove()
@@ -108,13 +161,7 @@ struct LifeCycle<Map: ClusterMap> {
         let job = try planner.plan(
             .encode(rule?.shards ?? planner.scheduler.settings.encodeRatio, force: false),
             for: set.id)
-        guard isWorthwhile(job) else {
-            throw Obstacle(
-                .refused,
-                "encoding it would save no space, because its files are too small or the ratio "
-                    + "has too much parity")
-        }
-        return job
+        return isWorthwhile(job) ? job : nil
     }
 
     /// A single replica gains protection from its shards, but several gain only space.

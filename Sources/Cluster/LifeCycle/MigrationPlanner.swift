@@ -18,6 +18,28 @@ struct MigrationPlanner<Map: ClusterMap> {
         return try nextMove(avoidingDisksOf: nil)
     }
 
+    /// Plans the next move that an operator's request needs, or returns `nil` if none is left.
+    func requestedMove() throws(Obstacle) -> Job? {
+        guard set.members.contains(where: { $0.diskType != set.diskType }) else { return nil }
+        guard !set.isEncoded else {
+            throw Obstacle(
+                .refused,
+                "shards stay on their disk type: decode it first (weed volume decode \(set.id))")
+        }
+        if let type = planner.map.catalog.rules.rule(for: set.row.collection)?.moveTo,
+            type != set.diskType
+        {
+            throw Obstacle(
+                .refused,
+                "the rule of its collection would move it to \(DiskTypeName.shown(type)): change "
+                    + "the rule first")
+        }
+        var job = try nextMove()
+        job.kind = .move
+        job.steps.append(.plan(.diskType(set.diskType)))
+        return job
+    }
+
     /// Prefers the other disks of a member's own server, which take no network and keep its place.
     private func nextMove(avoidingDisksOf avoided: ServerKey?) throws(Obstacle) -> Job {
         var (staying, leaving) = ([ObservedReplica](), [ObservedReplica]())
@@ -65,13 +87,10 @@ struct MigrationPlanner<Map: ClusterMap> {
             return try planner.targets.choose(
                 for: set, staying: staying, near: leaving[0].server.location.dataCenter,
                 mustComplete: true, level: .directives, toward: relocation, within: centers,
-                planned: planned)
+                planned: planned, otherReasons: leaving.compactMap(whyNotWithinServer))
         } catch {
-            let reasons = [error.description] + leaving.compactMap(whyNotWithinServer)
             throw Obstacle(
-                error.kind,
-                "it cannot move to \(DiskTypeName.shown(set.diskType)): "
-                    + reasons.joined(separator: "; "))
+                error.kind, "it cannot move to \(DiskTypeName.shown(set.diskType)): \(error)")
         }
     }
 

@@ -79,13 +79,15 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
     package let isSilent: Bool
     /// The error for each peer that the server cannot replicate to, keyed by `host:port`.
     package let peerFailures: [String: String]
+    /// The directories whose disks are nearly full.
+    let nearlyFull: [DirectoryID]
 
     package init(
         key: ServerKey, id: String, address: PeerAddress, publicURL: String = "",
         location: Location, host: String = "",
         directories: [(name: String, path: String)], diskTypes: [String] = [""],
         level: ProtocolLevel, isSilent: Bool = false,
-        peerFailures: [String: String] = [:]
+        peerFailures: [String: String] = [:], nearlyFull: [DirectoryID] = []
     ) {
         self.key = key
         self.id = id
@@ -103,7 +105,7 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
         self.diskTypes = diskTypes
         self.level = level
         self.isSilent = isSilent
-        self.peerFailures = peerFailures
+        (self.peerFailures, self.nearlyFull) = (peerFailures, nearlyFull)
     }
 
     /// Returns whether replication between the two servers fails in either direction.
@@ -206,15 +208,6 @@ extension ClusterMap {
     package func directoryRows(of server: ConnectedServer) -> [DirectoryRow] { server.directories }
     package var erasureBlocker: String? { nil }
     package func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64? { nil }
-
-    /// Returns the size that a volume should not exceed on its members' disks.
-    package func sizeLimit(of set: ReplicaSet) -> UInt64 {
-        set.members.reduce(volumeSizeLimit) { limit, member in
-            min(
-                limit, preferredVolumeSize(on: member.server.key, diskType: member.diskType) ?? .max
-            )
-        }
-    }
 
     package var volumeIDs: [VolumeID] {
         let open = connectedServers.flatMap { volumes(on: $0.key) + shardVolumes(on: $0.key) }

@@ -19,8 +19,8 @@ enum LegacyEvidence {
 
     /// Returns whether two replicas appear to have received the same changes.
     static func areAlike(_ one: VolumeInfo, _ other: VolumeInfo) -> Bool {
-        (one.compactRevision, one.size, one.files, one.modifiedAtSecond)
-            == (other.compactRevision, other.size, other.files, other.modifiedAtSecond)
+        (one.compactRevision, one.size, one.comparableFiles, one.modifiedAtSecond)
+            == (other.compactRevision, other.size, other.comparableFiles, other.modifiedAtSecond)
     }
 
     /// Returns whether `one` appears to have newer changes than `other`.
@@ -35,8 +35,9 @@ enum LegacyEvidence {
         let isLater = gap > clockSlack
         if one.compactRevision != other.compactRevision {
             return one.compactRevision > other.compactRevision
-                && (isLater || one.files < other.files)
+                && (isLater || one.comparableFiles < other.comparableFiles)
         }
-        return one.size > other.size && (isLater || one.files != other.files) && gap >= -clockSlack
+        return one.size > other.size && (isLater || one.comparableFiles != other.comparableFiles)
+            && gap >= -clockSlack
     }
 }

@@ -210,13 +210,6 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     /// The bytes that a copy of a member takes.
     var replicaSize: UInt64 { members.map(\.localSize).max() ?? 0 }
 
-    /// Returns whether new files should go to other volumes, and this one may be encoded.
-    ///
-    /// `limit` is the volume's ``ClusterMap/sizeLimit(of:)``.
-    package func isFull(limit: UInt64) -> Bool {
-        members.contains { Double($0.info.size) >= Double(limit) * 0.9 }
-    }
-
     /// The members whose servers are sending heartbeats.
     var responsive: [ObservedReplica] { members.filter { !$0.server.isSilent } }
 

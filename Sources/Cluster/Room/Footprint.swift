@@ -24,6 +24,12 @@ struct Footprint {
         UInt64(copies) * (bytes + files * Self.fingerprintedEntryBytes)
     }
 
+    /// What a disk has to keep free to vacuum a full replica, and to delete half of its files before.
+    var reserve: (replica: UInt64, deletes: UInt64) {
+        // Servers allow for partly filled index pages, and for a tombstone of 32 bytes.
+        (bytes + files * 104, files * 120)
+    }
+
     /// The space of one thin replica without a tail.
     var thin: UInt64 { files * (Self.tableRowBytes + Self.fingerprintedEntryBytes) }
 
@@ -56,10 +62,15 @@ extension ObservedReplica {
     /// The room that the replica needs on another disk.
     var movedSize: UInt64 { min(localSize, 1 << 52) + overhead }
     /// The room that a compacted full copy needs.
-    var rewrittenSize: UInt64 { boundedLiveSize + overhead }
+    var rewrittenSize: UInt64 {
+        boundedLiveSize + 1024 + (Footprint.fingerprintedEntryBytes + 4) * boundedFiles
+    }
 }
 
 extension ReplicaSet {
+    /// Whether a member has a file that is neither deleted nor expired.
+    var hasFiles: Bool { members.contains { $0.info.files > 0 } }
+
     /// Returns the room that a copy of the largest member, or of the largest thin one, needs.
     func copySize(isThin: Bool = false) -> UInt64 {
         members.filter { !isThin || $0.base != nil }.map(\.movedSize).max() ?? Footprint(self).thin

@@ -21,14 +21,18 @@ struct RewritePlanner<Map: ClusterMap> {
     let isTemporary: Bool
 
     /// Returns the bytes to be written for a member; a decode leaves a full one as it is.
+    ///
+    /// A volume without files needs no room, because a server's reserve file holds what is left.
     private func bytes(for member: ObservedReplica) -> UInt64 {
-        member.base != nil || isTemporary && member.info.deletedByteCount > 0
-            ? member.rewrittenSize : 0
+        let isRewritten = member.base != nil || isTemporary && member.info.deletedByteCount > 0
+        return isRewritten && set.hasFiles ? member.rewrittenSize : 0
     }
 
     /// The room for a thin replica and its full copy.
     private var totalSize: UInt64 { fullSize + (self.set.members.map(\.movedSize).max() ?? 0) }
     private var fullSize: UInt64 { self.set.members.map(\.rewrittenSize).max() ?? 0 }
+
+    private func room(on server: ConnectedServer) -> Room { Room(of: server, for: set, planner) }
 
     /// Returns a member's own directory, whether or not it has room.
     func home(of member: ObservedReplica) -> RewriteSite {
@@ -39,7 +43,7 @@ struct RewritePlanner<Map: ClusterMap> {
 
     /// Returns the sites on a member's server, its own directory first.
     func sites(for member: ObservedReplica) -> [RewriteSite] {
-        let (bytes, room) = (bytes(for: member), planner.room(on: member.server, for: set))
+        let (bytes, room) = (bytes(for: member), room(on: member.server))
         guard bytes > 0, let own = room.disk(member.directory)?.space else {
             return [home(of: member)]
         }
@@ -65,7 +69,7 @@ struct RewritePlanner<Map: ClusterMap> {
         let bytes = totalSize
         return planner.map.connectedServers.filter {
             planner.targets.whyIneligible($0, for: set) == nil
-                && planner.room(on: $0, for: set).shortage(of: bytes, needsSlot: false) == nil
+                && room(on: $0).shortage(of: bytes, needsSlot: false) == nil
         }
         .sorted {
             planner.targets.rank(of: $0, for: set, beside: [])
@@ -94,8 +98,7 @@ struct RewritePlanner<Map: ClusterMap> {
     /// Returns the refusal of a job that finds no room for `what`.
     func shortage(for what: String) -> Obstacle {
         let reasons = planner.map.connectedServers.compactMap {
-            planner.room(on: $0, for: set).shortage(
-                of: totalSize, needsSlot: false)
+            room(on: $0).shortage(of: totalSize, needsSlot: false)
         }
         return Obstacle(
             planner.conditions.isWarmingUp ? .busy : .refused,

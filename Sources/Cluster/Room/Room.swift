@@ -24,6 +24,8 @@ struct Room {
     let server: ConnectedServer
     private let diskType: String
     private(set) var disks: [DiskRoom]
+    /// The most that ``keepReserve(for:volumeSize:)`` has deducted from a disk.
+    private var addedReserve: UInt64 = 0
 
     init(of server: ConnectedServer, for set: ReplicaSet, _ planner: Planner<some ClusterMap>) {
         diskType = set.diskType
@@ -31,12 +33,28 @@ struct Room {
         for (index, disk) in disks.enumerated() {
             // The server learns of a drain only with the next response to a heartbeat.
             guard let id = disk.directory, planner.map.isDrained(id, of: server) else { continue }
-            disks[index].space.isOpen = false
+            (disks[index].space.isOpen, disks[index].space.lendsReserve) = (false, false)
         }
         for claim in planner.scheduler.claims.on(server.key, now: planner.conditions.now)
         where claim.diskType == diskType && claim.reservedFor != set.id {
             // A measurement may or may not include a claim, and the job may free as much again.
             if planner.awaitsOtherJobs { giveBack(claim) } else { take(claim) }
+        }
+    }
+
+    /// Deducts what each disk would add to its reserve for vacuums if it got a replica of `set`.
+    ///
+    /// `volumeSize` is the size at which volumes are full on the server's disks.
+    fileprivate mutating func keepReserve(for set: ReplicaSet, volumeSize: UInt64?) {
+        let (replica, deletes) = Footprint(set).reserve
+        let needed = VacuumReserve(
+            compaction: set.isThin ? 0 : replica, decoding: set.isThin ? replica : 0, shards: 0,
+            volumeSize: volumeSize ?? replica)
+        for index in disks.indices {
+            guard let kept = disks[index].space.reserve?.replica else { continue }
+            let added = needed.replica - min(kept, needed.replica) + deletes
+            disks[index].space.usableBytes -= min(added, disks[index].space.usableBytes)
+            addedReserve = max(addedReserve, added)
         }
     }
 
@@ -72,12 +90,37 @@ struct Room {
             .max { $0.space.usableBytes < $1.space.usableBytes }
     }
 
-    /// Returns how many files of `size` bytes fit; a file cannot span file systems.
-    func count(ofSize size: UInt64) -> Int {
+    /// Returns how many shards of `size` bytes fit; a shard cannot span file systems.
+    ///
+    /// With `keepsReserve`, a disk must also have room to replace them in a vacuum.
+    func shardCount(ofSize size: UInt64, keepsReserve: Bool) -> Int {
+        count { space in
+            guard space.isOpen else { return 0 }
+            guard keepsReserve, let kept = space.reserve?.shards else {
+                return space.usableBytes / max(1, size)
+            }
+            return min(space.usableBytes, (space.usableBytes + kept) / 2) / max(1, size)
+        }
+    }
+
+    /// Returns how many shards of `size` bytes can replace the `old` ones, even on a full disk.
+    ///
+    /// They take no more space in the end, except that each of `isSameRatio` replaces one.
+    func shardCount(ofSize size: UInt64, replacing old: [ObservedShard], isSameRatio: Bool) -> Int {
+        count { space in
+            let own = old.filter { disk($0.directory)?.space.fileSystem == space.fileSystem }
+            guard space.lendsReserve else { return 0 }
+            let freed = own.reduce(0) { $0 &+ $1.status.size } / max(1, size)
+            return min(
+                max(freed, isSameRatio ? UInt64(own.count) : 0), space.freeBytes / max(1, size))
+        }
+    }
+
+    /// Adds up a count over the file systems.
+    private func count(_ count: (DirectoryRoom) -> UInt64) -> Int {
         var counts: [UInt32: UInt64] = [:]
-        for space in disks.map(\.space) where space.isOpen {
-            counts[space.fileSystem] = max(
-                counts[space.fileSystem] ?? 0, space.usableBytes / max(1, size))
+        for space in disks.map(\.space) {
+            counts[space.fileSystem] = max(counts[space.fileSystem] ?? 0, count(space))
         }
         return Int(clamping: counts.values.reduce(0, &+))
     }
@@ -97,6 +140,7 @@ struct Room {
         }
         return "\(server.url) has too little free space: \(Quantity.size(bytes)) needed, "
             + "\(Quantity.size(found)) found above its -minFreeSpace"
+            + (addedReserve > bytes / 10 ? " and the room to vacuum the volume" : "")
     }
 }
 
@@ -107,8 +151,13 @@ extension ConnectedServer {
 }
 
 extension Planner {
+    /// Returns the room for a new replica; only a repair may take what a vacuum would need.
     func room(on server: ConnectedServer, for set: ReplicaSet) -> Room {
-        Room(of: server, for: set, self)
+        var room = Room(of: server, for: set, self)
+        guard set.isWhole else { return room }
+        room.keepReserve(
+            for: set, volumeSize: map.preferredVolumeSize(on: server.key, diskType: set.diskType))
+        return room
     }
 
     /// A planner that counts on the room which other jobs may leave when they have ended.

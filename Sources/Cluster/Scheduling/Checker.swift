@@ -72,7 +72,7 @@ struct Checker<Map: ClusterMap> {
     }
 
     private mutating func expireNoteEntries() {
-        (note.wakeAt, note.obstacle) = (nil, "")
+        (note.wakeAt, note.obstacle, note.blockedStep) = (nil, "", nil)
         for (kind, backOff) in note.backOffs where note.hasReached(backOff.forgetAt, now: now) {
             (note.backOffs[kind], note.errors[kind]) = (nil, nil)
         }
@@ -254,22 +254,21 @@ struct Checker<Map: ClusterMap> {
         return job
     }
 
-    /// Returns a job that deletes a TTL volume which has stayed empty.
-    ///
-    /// TTL volumes normally expire with their last file, so an unused one would remain forever.
+    /// Returns a job that deletes a volume which has stayed empty, and would remain forever.
     private mutating func expiry() -> Job? {
         let haveOthersExpired =
             !set.members.isEmpty && !set.missing.isEmpty
             && set.missing.allSatisfy { $0.absence == .expired }
-        guard !set.row.ttl.isNone, set.isWhole || haveOthersExpired,
-            set.members.allSatisfy({ $0.info.fileCount == 0 && $0.info.size <= 8 })
+        guard set.isWhole || haveOthersExpired,
+            set.members.allSatisfy({ $0.info.fileCount == 0 && $0.info.size <= 8 }),
+            let seconds = LifeCycle(planner: planner, set: set).emptyLifetime
         else {
             note.emptySince = nil
             return nil
         }
         let since = note.emptySince ?? now
         note.emptySince = since
-        let lifetime = Duration.seconds(max(600, Int64(clamping: set.row.ttl.seconds)))
+        let lifetime = Duration.seconds(max(600, Int64(clamping: seconds)))
         guard note.hasReached(since + lifetime, now: now) else { return nil }
         let removals = set.members.map { Step.remove($0.directory, .ifEmpty) }
         return job(.expire, [.pause(.seconds(60))] + removals)

@@ -8,6 +8,8 @@ package enum JobRequest: Sendable, Hashable {
     case create(VolumeInfo, on: [ServerKey], preallocate: UInt64, timeout: Duration)
     /// Moves a replica; `from` defaults to the only replica, `to` to the emptiest eligible server.
     case move(from: ServerKey?, to: ServerKey?)
+    /// Moves every replica to a disk of the given type.
+    case changeDiskType(String)
     /// Replaces missing replicas now, without the repair delay.
     case repair
     case setReplication(ReplicaPlacement)
@@ -178,6 +180,10 @@ package struct Job: Sendable {
     package internal(set) var state = JobState.waiting
     package internal(set) var collection = ""
     package internal(set) var diskType = ""
+    /// The disk type that a move leaves, if it is not ``diskType``.
+    var formerDiskType: String?
+    /// The directories between which a replica moves within its server.
+    var directories: (from: DirectoryID, to: DirectoryID)?
     /// The servers from which and to which the job copies or moves a replica.
     package internal(set) var source, target: ConnectedServer?
     /// The volume's size, and how much of it is copied.
@@ -231,6 +237,17 @@ package struct Job: Sendable {
     var awaitsSlot = false
 
     package var step: Step? { state == .running && position < steps.count ? steps[position] : nil }
+
+    /// What tells the disks of a move apart: their types if those differ, or else their paths.
+    package var disks: (source: String, target: String)? {
+        if let formerDiskType {
+            return (DiskTypeName.shown(formerDiskType), DiskTypeName.shown(diskType))
+        }
+        func path(_ id: DirectoryID) -> String {
+            source?.directories.first { $0.id == id }?.path ?? ""
+        }
+        return directories.map { (path($0.from), path($0.to)) }
+    }
 
     /// The change, if committing it is all that this control job does.
     var recordedChange: CatalogChange? {

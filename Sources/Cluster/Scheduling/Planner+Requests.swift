@@ -15,7 +15,7 @@ extension JobRequest {
     var kind: Job.Kind {
         switch self {
         case .create: .create
-        case .move: .move
+        case .move, .changeDiskType: .move
         case .repair: .repair
         case .setReplication: .replication
         case .join: .join
@@ -88,7 +88,15 @@ extension Planner {
         case .setReplication(let replication): return try change(set, to: replication)
         case .join(let server): return try join(server, set)
         case .merge(let server): return try merge(set, including: server)
-        case .vacuum(let threshold, _): return try vacuum(set, threshold)
+        case .changeDiskType(let type):
+            try requireWhole(set)
+            let migration = MigrationPlanner(planner: self, set: set.targeting(type))
+            var idle = Job(.move, set, [])
+            idle.remark = "it is already on \(DiskTypeName.shown(type))"
+            return try migration.requestedMove() ?? idle
+        case .vacuum(let threshold, let isAutomatic):
+            let policy = VacuumPolicy(map: map, conditions: conditions, usual: threshold)
+            return try vacuum(set, isAutomatic ? policy.threshold(for: set) : threshold)
         case .audit: return Job(.audit, set, [.audit], load: .differences)
         case .encode(let ratio, _, let domain): return try encodings.encode(ratio, domain: domain)
         case .decode(let force):

@@ -103,9 +103,9 @@ final class Planner<Map: ClusterMap> {
         of set: ReplicaSet, usually usual: String, _ plan: (ReplicaSet) throws(Obstacle) -> Job
     ) throws(Obstacle) -> Job {
         let lifeCycle = LifeCycle(planner: self, set: set)
-        var others = Set(set.members.map(\.diskType))
+        var others = Set(set.members.map(\.diskType) + [lifeCycle.refugeWhileEmpty ?? usual])
         if case .move(let due) = lifeCycle.dueStep, due != usual {
-            if lifeCycle.isHalfMoved || lifeCycle.canMove(to: due),
+            if lifeCycle.isHalfMoved || lifeCycle.canMove,
                 let job = try? plan(set.targeting(due))
             {
                 return job
@@ -348,6 +348,7 @@ final class Planner<Map: ClusterMap> {
         var job = Job(kind, set, steps, load: .transfer)
         (job.source, job.target, job.servers) = (member.server, target, [member.server.key, key])
         job.claims = [RoomClaim(set.copySize(), on: key, for: set)]
+        if member.diskType != set.diskType { job.formerDiskType = member.diskType }
         return job
     }
 
@@ -360,6 +361,8 @@ final class Planner<Map: ClusterMap> {
             kind, set, [.moveToDirectory(from: member.directory, to: directory)], load: .transfer)
         (job.source, job.target, job.servers) = (server, server, [server.key])
         job.claims = [RoomClaim(member.movedSize, on: server.key, in: directory, for: set)]
+        job.directories = (member.directory, directory)
+        if member.diskType != set.diskType { job.formerDiskType = member.diskType }
         return job
     }
 

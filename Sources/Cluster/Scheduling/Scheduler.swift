@@ -56,6 +56,7 @@ package struct Scheduler: Sendable {
 
     package let settings: SchedulerSettings
     package internal(set) var balance = Balance()
+    package private(set) var earlyMoves = EarlyMoves()
     /// The running jobs, excluding control jobs.
     package private(set) var running: [VolumeID: Job] = [:]
     /// The queued requests, oldest first.
@@ -213,6 +214,11 @@ package struct Scheduler: Sendable {
         _ map: some ClusterMap, _ conditions: Conditions
     ) -> (jobs: [Job], wakeAt: Duration) {
         advanceSweep(map, conditions)
+        if nextPatrol <= conditions.now {
+            var moves = earlyMoves
+            markDirty(moves.survey(planner(map, conditions)))
+            earlyMoves = moves
+        }
         collectDue(map, conditions.now)
         var started = startRequests(map, conditions)
         var checked = 0

@@ -5,18 +5,22 @@ package struct StepProgress: Sendable {
         let time: Duration
     }
 
-    /// The first and the latest report of each server that is still working.
-    private var reports: [ServerKey: (first: Sample, last: Sample)] = [:]
+    /// The time without progress after which the rate so far says nothing about the rest.
+    private static let stallTime = Duration.seconds(10)
+
+    /// The first and the latest report of each server that is still working, and when it last advanced.
+    private var reports: [ServerKey: (first: Sample, last: Sample, advancedAt: Duration)] = [:]
     /// Whether a copy has arrived, and the figures are those of its check.
     package internal(set) var isChecking = false
 
     /// The part that the slowest server has done, from 0 to 1; `nil` until a server reports one.
     package var share: Double? { reports.values.map(\.last.share).min() }
 
-    /// The time until the last server is done, at the rates so far; `nil` until they are known.
+    /// The time until the last server is done, at the rates so far; `nil` unless they are known.
     package var secondsLeft: UInt64? {
         var longest: Double?
-        for (first, last) in reports.values where last.share > first.share {
+        for (first, last, advancedAt) in reports.values where last.share > first.share {
+            guard last.time - advancedAt < Self.stallTime || last.share == 1 else { return nil }
             let seconds = (last.time - first.time) / .seconds(1)
             longest = max(longest ?? 0, seconds * (1 - last.share) / (last.share - first.share))
         }
@@ -27,7 +31,10 @@ package struct StepProgress: Sendable {
     mutating func record(_ share: Double, on server: ServerKey, now: Duration) {
         let sample = Sample(share: min(share, 1), time: now)
         let first = reports[server].flatMap { $0.last.share <= sample.share ? $0.first : nil }
-        reports[server] = (first ?? sample, sample)
+        let advancedAt = reports[server].flatMap {
+            $0.last.share == sample.share ? $0.advancedAt : nil
+        }
+        reports[server] = (first ?? sample, sample, advancedAt ?? now)
     }
 
     mutating func end(on server: ServerKey) { reports[server] = nil }

@@ -13,11 +13,11 @@ struct Targets<Map: ClusterMap> {
     ///
     /// With `mustComplete`, this throws unless all other missing replicas could be placed too. Only
     /// servers that support `level` are eligible, and only those in `centers` if that is given.
-    /// The servers in `planned` are going to get a replica too.
+    /// The servers in `planned` are going to get a replica too. A refusal lists `otherReasons` first.
     func choose(
         for set: ReplicaSet, staying: [ObservedReplica], near center: String, mustComplete: Bool,
         level: ProtocolLevel, toward relocation: Relocation? = nil, within centers: [String]? = nil,
-        planned: [ConnectedServer] = []
+        planned: [ConnectedServer] = [], otherReasons: [String] = []
     ) throws(Obstacle) -> ConnectedServer {
         let replication = set.row.replication
         let places = staying.map(\.server.location) + planned.map(\.location)
@@ -49,19 +49,27 @@ struct Targets<Map: ClusterMap> {
             let best = ranked.min(by: { $0.rank == $1.rank ? $0.tie < $1.tie : $0.rank < $1.rank }),
             best.completes || !mustComplete
         else {
-            let reasons = planner.map.connectedServers.filter { server in
-                !set.members.contains { $0.server.key == server.key }
-            }.map { server -> String in
-                if let reason = whyIneligible(server, for: set) { return reason }
-                guard server.supports(level) else { return Planner<Map>.cannotMove(server) }
-                return wanted.contains { $0.key == server.key }
-                    ? "\(server.url) could take one replica, but the others would have no place"
-                    : Targets.misplaced(server)
+            let reasons =
+                otherReasons
+                + planner.map.connectedServers.filter { server in
+                    !set.members.contains { $0.server.key == server.key }
+                }.map { server -> String in
+                    if let reason = whyIneligible(server, for: set) { return reason }
+                    guard server.supports(level) else { return Planner<Map>.cannotMove(server) }
+                    return wanted.contains { $0.key == server.key }
+                        ? "\(server.url) could take one replica, but the others would have no place"
+                        : Targets.misplaced(server)
+                }
+            let hasOneType = planner.map.connectedServers.allSatisfy {
+                $0.diskTypes == [set.diskType]
             }
+            let advice =
+                hasOneType
+                ? "add one" : "add one with the disk type \(DiskTypeName.shown(set.diskType))"
             throw Obstacle(
                 planner.conditions.isWarmingUp ? .busy : .refused,
                 "no eligible server for replication \(replication): "
-                    + (reasons.isEmpty ? "add one" : reasons.listed(8, separator: "; ")))
+                    + (reasons.isEmpty ? advice : reasons.listed(8, separator: "; ")))
         }
         return best.server
     }

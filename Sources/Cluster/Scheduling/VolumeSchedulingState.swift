@@ -64,6 +64,10 @@ package struct VolumeSchedulingState: Sendable {
     package internal(set) var shardsMissingSince: Duration?
     /// Why a needed job, such as a repair, cannot start; empty if the job is merely queued.
     package internal(set) var obstacle = ""
+    /// Why the step that the volume's rule asks for cannot be taken.
+    var blockedStep: String?
+    /// For a volume whose files are dated in the future: their number, and since when it has not grown.
+    var misdated: (files: UInt64, since: Duration)?
     /// Connected members that the last reconfiguration could not reconcile.
     package internal(set) var failing: [DirectoryID] = []
     /// The last failure of each kind of job, until one succeeds.
@@ -86,7 +90,7 @@ package struct VolumeSchedulingState: Sendable {
     /// `completeSince`: a volume in the adopting stage has all its replicas. After the wait it
     /// becomes established.
     ///
-    /// `emptySince`: a volume with a TTL is empty. After the wait it is deleted.
+    /// `emptySince`: a volume that is not going to get files is empty. After the wait it is deleted.
     ///
     /// `abandonedSince`: a joining replica is missing from its server. After the wait it is
     /// retired.
@@ -100,7 +104,8 @@ package struct VolumeSchedulingState: Sendable {
         degradedSince == nil && obstacle.isEmpty && comparisons.isEmpty && failing.isEmpty
             && resets.isEmpty && backOffs.isEmpty && completeSince == nil
             && emptySince == nil && shardsMissingSince == nil
-            && abandonedSince == nil && nextComparison == nil && wakeAt == nil
+            && blockedStep == nil && misdated == nil && abandonedSince == nil
+            && nextComparison == nil && wakeAt == nil
     }
 
     /// Returns how many files and deletes the replica in `directory` has that the members lack.

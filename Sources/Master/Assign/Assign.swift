@@ -19,6 +19,8 @@ struct AssignRequest: Sendable {
     var preallocate: UInt64 = 0
     /// Whether the response lists the volume's other replicas.
     var listsReplicas = false
+    /// See ``GrowthPlan/sparesFullDisks``; ``AssignFallbacks`` clears it.
+    var sparesFullDisks = true
 
     /// The maximum number of file ids per request.
     static let countLimit: UInt64 = 1_000_000
@@ -86,6 +88,14 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
             "\(limit) requests are already waiting for new volumes: try again"
         case .notLeader(let cause): "this master is not the leader: \(cause)"
         case .log(let error): "\(error)"
+        }
+    }
+
+    /// Whether the refusal comes from a lack of volumes, and not from the state of the leader.
+    fileprivate var isLackOfVolumes: Bool {
+        switch self {
+        case .noFreeSlots, .growing, .impossible: true
+        case .warmingUp, .overQuota, .overloaded, .notLeader, .log: false
         }
     }
 
@@ -249,7 +259,8 @@ extension MasterCore {
     /// Assigns file ids, creating volumes and reserving keys as needed.
     func assign(_ request: AssignRequest) async throws(AssignRefusal) -> Assigned {
         var keys: (window: Range<NeedleKey>, term: LeaderTerm?)?
-        var waits = 0
+        var (request, waits) = (request, 0)
+        var (fallbacks, firstRefusal) = (AssignFallbacks(), AssignRefusal?.none)
         let warmDeadline = ContinuousClock.now + configuration.warmUpTimeout
         while true {
             let (attempt, term, stateVersion) = shared.withLock { shared in
@@ -289,22 +300,31 @@ extension MasterCore {
             case .noVolume:
                 counters.failedPicks.add()
                 if try await awaitHeartbeat(after: stateVersion, until: warmDeadline) { continue }
+                let layout = shared.withLock { $0.topology.uploadLayout(for: request.layout) }
                 do {
-                    try await awaitVolume(for: request, earlierWaits: waits)
+                    try await awaitVolume(in: layout, for: request, earlierWaits: waits)
                     waits += 1
                 } catch {
+                    guard error.isLackOfVolumes else {
+                        noteRefusal(of: request.layout)
+                        throw error
+                    }
+                    (waits, firstRefusal) = (0, firstRefusal ?? error)
+                    let hasFallback = shared.withLock {
+                        fallbacks.takeNext(for: &request, after: layout, in: &$0.topology)
+                    }
+                    if hasFallback { continue }
                     noteRefusal(of: request.layout)
-                    throw error
+                    throw firstRefusal ?? error
                 }
             }
         }
     }
 
     /// Waits until the creation of volumes has made progress, or throws why it has not.
-    private func awaitVolume(for request: AssignRequest, earlierWaits: Int)
+    private func awaitVolume(in layout: LayoutKey, for request: AssignRequest, earlierWaits: Int)
         async throws(AssignRefusal)
     {
-        let layout = layout(for: request.layout)
         guard earlierWaits < MasterCore.growthWaitLimit else { throw .growing(layout, why: nil) }
         switch try await growth.awaitVolume(in: layout, for: request) {
         case .progressed: break
@@ -349,6 +369,7 @@ extension MasterCore {
     /// Replenishes keys and volumes in the background if the assign found them running low.
     private func follow(_ assigned: Assigned, _ request: RequestedLayout) {
         if assigned.needsKeys { refillKeys() }
-        if assigned.needsVolumes { growth.growAhead(layout(for: request), count: 0) }
+        guard assigned.needsVolumes else { return }
+        growth.growAhead(shared.withLock { $0.topology.uploadLayout(for: request) }, count: 0)
     }
 }

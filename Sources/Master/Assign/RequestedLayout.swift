@@ -54,8 +54,15 @@ struct RequestedLayout: Sendable {
     }
 }
 
+extension Topology {
+    /// Returns the settings that an assign gets now, which differ while its uploads are diverted.
+    func uploadLayout(for request: RequestedLayout) -> LayoutKey {
+        request.key(under: collections.uploadRule(for: request.key.collection, catalog.rules))
+    }
+}
+
 extension MasterCore {
-    /// Returns the settings that a request gets now.
+    /// Returns the settings that a request gets under its rule.
     func layout(for request: RequestedLayout) -> LayoutKey {
         request.key(
             under: shared.withLock { $0.topology.catalog.rules.rule(for: request.key.collection) })

@@ -173,7 +173,7 @@ final class LeaderEnvironment: ClusterEnvironment {
 
 extension MasterShared {
     /// Refreshes the volumes affected by committed catalog changes, and wakes waiting jobs.
-    fileprivate mutating func noteCommitted(_ changes: [CatalogChange]) {
+    mutating func noteCommitted(_ changes: [CatalogChange]) {
         let ids = changes.compactMap { change -> VolumeID? in
             switch change {
             case .put(let row): row.id
@@ -185,6 +185,9 @@ extension MasterShared {
             leader?.pendingLegacyUpdates.insert(id)
         }
         topology.update(ids)
+        for case .replaceRule(let old, let new) in changes {
+            topology.noteChange(from: old, to: new)
+        }
         stateVersion += 1
     }
 }

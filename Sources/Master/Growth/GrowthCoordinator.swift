@@ -26,6 +26,7 @@ final class GrowthCoordinator: Sendable {
 
     struct Growth {
         var constraint = PlacementConstraint()
+        var sparesFullDisks = true
         /// Whether the timeout has passed; further assigns then fail without waiting.
         var isOverdue = false
         var waiters: [Waiter] = []
@@ -67,10 +68,7 @@ final class GrowthCoordinator: Sendable {
     func awaitVolume(in layout: LayoutKey, for request: AssignRequest) async throws(AssignRefusal)
         -> Outcome
     {
-        let plan = GrowthPlan(
-            layout: layout, constraint: request.constraint,
-            volumes: volumeCount(for: layout, asked: request.volumes),
-            preallocate: request.preallocate)
+        let plan = shared.withLock { $0.growthPlan(for: layout, request) }
         var admission = Admission.join(hasSameConstraint: true)
         let outcome = await withCheckedContinuation { (waiter: Waiter) in
             // The waiter is registered first, so that it receives even an immediate failure.
@@ -127,7 +125,7 @@ final class GrowthCoordinator: Sendable {
             return key
         }
         guard let key else { return }
-        start(GrowthPlan(layout: layout, volumes: volumeCount(for: layout, asked: count)), key)
+        start(shared.withLock { $0.growthPlan(aheadFor: layout, count: count) }, key)
     }
 
     /// Forgets the growths of a term that has ended, and fails their waiters.
@@ -150,31 +148,21 @@ final class GrowthCoordinator: Sendable {
                 return .refuse(.overloaded(limit: Self.waiterLimit))
             }
             growths[key]?.waiters.append(waiter)
-            return .join(hasSameConstraint: growth.constraint == plan.constraint)
+            return .join(
+                hasSameConstraint: growth.constraint == plan.constraint
+                    && growth.sparesFullDisks == plan.sparesFullDisks)
         }
         if let joined { return joined }
         if let seconds = state.warmUpSecondsLeft { return .refuse(.warmingUp(seconds: seconds)) }
         if state.topology.free(plan.layout.diskType) == 0 {
             return .refuse(.noFreeSlots(plan.layout, why: state.whyFull(plan.layout.diskType)))
         }
-        growths.withLock { $0[key] = Growth(constraint: plan.constraint, waiters: [waiter]) }
-        return .start(key)
-    }
-
-    /// Returns the number of volumes to create; `asked` is 0 or less if the request names none.
-    private func volumeCount(for layout: LayoutKey, asked: Int) -> Int {
-        shared.withLock { state in
-            let left = state.topology.collections.withState(
-                of: layout.collection, state.topology.catalog.rules
-            ) { $0.bytesLeft }
-            let limit = GrowthRule.volumes(toHold: left, each: state.topology.volumeSizeLimit)
-            guard asked <= 0 else { return min(limit, asked) }
-            let others = state.topology.layouts.count { $0.volumeCount > 0 && $0.key != layout }
-            let free = state.topology.free(layout.diskType)
-            return min(
-                limit,
-                GrowthRule.volumes(copies: layout.replication.copies, free: free, others: others))
+        growths.withLock {
+            $0[key] = Growth(
+                constraint: plan.constraint, sparesFullDisks: plan.sparesFullDisks,
+                waiters: [waiter])
         }
+        return .start(key)
     }
 
     /// Runs a registered growth in the background.

@@ -1,3 +1,4 @@
+import Allocation
 import Cluster
 import Model
 import Platform
@@ -14,6 +15,8 @@ struct GrowthPlan: Sendable {
     var bytes: UInt64 = 0
     /// The servers, as `host:port`, that must not get a replica.
     var excluded: Set<String> = []
+    /// Whether to leave out the servers whose disks are nearly full.
+    var sparesFullDisks = false
 }
 
 /// The servers chosen for the replicas of one new volume.
@@ -60,6 +63,9 @@ extension MasterShared {
             plan.layout.replication.copies > 1 ? PeerFailure.serversToAvoid(in: topology) : [:]
         let candidates = topology.servers.values.map { server in
             var obstacle = failing[server.key]
+            if plan.sparesFullDisks, server.isNearlyFull(disk) {
+                obstacle = "\(server.url) has too little free space"
+            }
             if plan.excluded.contains(server.url) { obstacle = "was excluded" }
             if let space = server.diskSpace[disk]?.free, space < plan.bytes {
                 obstacle = "has only \(Quantity.size(space)) free"
@@ -103,12 +109,18 @@ extension MasterShared {
     ///
     /// Each layout counts its volumes that have room for more files. A layout is chosen if this
     /// count is below half of its peak at an assign, and stays so for ``fewVolumesGrace``. An idle
-    /// collection thus gets no empty volumes when its own are encoded.
+    /// collection thus gets no empty volumes when its own are encoded. A layout whose volumes close
+    /// by their age is instead chosen if it has fewer than are in demand.
     mutating func layoutsToGrow(now: ContinuousClock.Instant) -> [(LayoutKey, Int)] {
         var wanting: [(LayoutKey, Int)] = []
         for index in topology.layouts.indices {
             topology.layouts[index].isGrowthPaused = false
             let layout = topology.layouts[index]
+            guard !topology.isAging(layout.key) else {
+                let missing = layout.volumesInDemand - layout.roomy
+                if missing > 0 { wanting.append((layout.key, missing)) }
+                continue
+            }
             guard layout.isShortOfVolumes, layout.wasUsedInShortage else {
                 topology.layouts[index].endShortage()
                 continue
@@ -121,6 +133,35 @@ extension MasterShared {
             wanting.append((layout.key, layout.peakVolumesWithRoom - layout.roomy))
         }
         return wanting
+    }
+
+    /// Returns the growth for an assign that has found no volume.
+    mutating func growthPlan(for layout: LayoutKey, _ request: AssignRequest) -> GrowthPlan {
+        GrowthPlan(
+            layout: layout, constraint: request.constraint,
+            volumes: volumeCount(for: layout, asked: request.volumes),
+            preallocate: request.preallocate, sparesFullDisks: request.sparesFullDisks)
+    }
+
+    /// Returns a growth ahead of demand; a `count` of 0 selects the default number of volumes.
+    mutating func growthPlan(aheadFor layout: LayoutKey, count: Int) -> GrowthPlan {
+        GrowthPlan(
+            layout: layout, volumes: volumeCount(for: layout, asked: count), sparesFullDisks: true)
+    }
+
+    /// Returns the number of volumes to create; `asked` is 0 or less if the request names none.
+    private mutating func volumeCount(for layout: LayoutKey, asked: Int) -> Int {
+        let left = topology.collections.withState(of: layout.collection, topology.catalog.rules) {
+            $0.bytesLeft
+        }
+        let limit = GrowthRule.volumes(toHold: left, each: topology.volumeSizeLimit)
+        guard asked <= 0 else { return min(limit, asked) }
+        guard !topology.isAging(layout) else { return 1 }
+        let others = topology.layouts.count { $0.volumeCount > 0 && $0.key != layout }
+        let free = topology.free(layout.diskType)
+        return min(
+            limit, GrowthRule.volumes(copies: layout.replication.copies, free: free, others: others)
+        )
     }
 
     /// The maximum number of servers named in an error.

@@ -211,6 +211,11 @@ extension LeaderView {
         case "repair": return .repair
         case "delete": return .delete
         case "forget": return .forget
+        case "migrate":
+            guard case let type = parameters["disk"], (1...64).contains(type.utf8.count) else {
+                throw Refusal(400, "disk is required: a disk type, such as hdd", cause: .invalid)
+            }
+            return .changeDiskType(DiskTypeName.inner(type))
         case "merge": return .merge(including: try server(parameters, "node"))
         case "accept": return .accept(try server(parameters, "node"))
         case "remove":
@@ -228,7 +233,7 @@ extension LeaderView {
         default:
             throw Refusal(
                 400,
-                "kind is required: repair, replication, remove, discard, delete, merge, accept, "
+                "kind is required: repair, replication, migrate, remove, discard, delete, merge, accept, "
                     + "forget, encode, decode, verifyShards or discardShards"
             )
         }

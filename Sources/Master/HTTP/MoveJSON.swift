@@ -88,6 +88,10 @@ extension Job: JSONFields {
         }
         if let source { json.field("source", source.url) }
         if let target { json.field("target", target.url) }
+        if let disks {
+            json.field("sourceDisk", disks.source)
+            json.field("targetDisk", disks.target)
+        }
         writeProgress(to: &json)
         if state == .failed, let failure { json.field("cause", CauseName(failure).rawValue) }
         if state == .waiting { json.field("queued", isQueued) }

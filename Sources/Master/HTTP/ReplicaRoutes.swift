@@ -124,7 +124,9 @@ extension LeaderView {
         write(volume.set.row, volume.issues.map(\.kind), to: &json)
         if volume.set.isLive {
             json.object("survives", volume.set.protection.write)
-            json.field("isFull", volume.set.isFull(limit: topology.sizeLimit(of: volume.set)))
+            let intake = Intake(volume.set, in: topology)
+            json.field("isFull", intake.isFull)
+            json.field("isNearlyFull", intake.isNearlyFull)
         }
         if let base = volume.set.base {
             json.field("failureDomain", volume.set.row.encodings.domain.description)

@@ -180,12 +180,14 @@ extension VolumeEntry {
         switch reason {
         case nil: "writable"
         case .full: "full"
+        case .aged, .lowOnSpace: "closed"
         case .missingReplicas: "under-replicated"
         case .readOnly: "read-only"
         case .staleReplicas: "only stale replicas"
         case .extraReplicas: "over-replicated"
         case .twiceOnServer: "duplicate on a server"
         case .replicasDiffer: "replicas differ"
+        case .onTwoDiskTypes: "partly moved"
         case .idNotAccepted: "id too high"
         case .retiring: "pending deletion"
         case .some(let reason): reason.description

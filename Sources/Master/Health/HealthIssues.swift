@@ -60,7 +60,7 @@ extension MasterCore {
             in: leader.view.topology, now: leader.view.conditions.now)
         let all =
             first + advice.volumes + leader.view.unknownServers + told + unplaced
-            + RuleSurvey(leader.view).issues(advice)
+            + RuleSurvey(leader.view).issues(advice) + SpaceIssues(advice: advice).all
         return all.filter { $0.effect != .note } + all.filter { $0.effect == .note }
     }
 

@@ -32,7 +32,8 @@ struct RemedyText {
         case .decode(let force): "volume decode\(force ? " -force" : "") \(id)"
         case .verifyShards: "volume verify \(id)"
         case .discardShards: "volume delete -yes -unlistedShards \(id)"
-        case .create, .move, .join, .delete, .deleteInCollection, .vacuum, .audit: "cluster status"
+        case .create, .move, .changeDiskType, .join, .delete, .deleteInCollection, .vacuum, .audit:
+            "cluster status"
         }
     }
 }

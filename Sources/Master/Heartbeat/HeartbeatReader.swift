@@ -26,9 +26,17 @@ struct HeartbeatReader {
             heartbeat.directorySlots[directory.diskID] = DirectorySlots(
                 diskType: directory.type, maxVolumes: Int(directory.maxVolumeCount))
             guard message.level >= .directories else { continue }
-            heartbeat.rooms[directory.diskID] = DirectoryRoom(
+            var room = DirectoryRoom(
                 fileSystem: directory.fileSystem, freeBytes: directory.freeBytes,
                 usableBytes: directory.usableBytes, isOpen: directory.isOpen)
+            (room.isNearlyFull, room.lendsReserve) = (
+                directory.isNearlyFull, directory.lendsReserve
+            )
+            if directory.hasReplicaReserve {
+                room.reserve = VacuumReserve(
+                    replica: directory.replicaReserve, shards: directory.shardReserve)
+            }
+            heartbeat.rooms[directory.diskID] = room
         }
         for (type, total) in message.diskTotalBytes {
             let free = min(message.diskFreeBytes[type] ?? 0, total)

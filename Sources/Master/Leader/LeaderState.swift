@@ -77,6 +77,7 @@ extension MasterShared {
         let mayHaveVolumes =
             state.maxVolumeID > 0 || isSuccessor || !topology.previousLocations.isEmpty
         topology.reset(to: state)
+        topology.advance(to: WallClock.seconds)
         let awaited =
             state.maxVolumeID == 0
             ? nil : WarmUp.servers(in: state.catalog, remembered: topology.previousLocations.urls)

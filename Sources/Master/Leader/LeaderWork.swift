@@ -39,6 +39,7 @@ extension MasterCore {
                 }
                 let witnesses = shared.withLock { ClusterClocks.witnesses(in: $0.topology) }
                 clock.update { $0.hear(witnesses) }
+                change { $0.topology.advance(to: WallClock.seconds) }
                 seconds += 1
                 if seconds.isMultiple(of: MasterCore.growthSeconds) { tick(now: .now) }
             }
@@ -73,6 +74,7 @@ extension MasterCore {
     func tick(now: ContinuousClock.Instant) {
         let (wanting, isLate) = shared.withLock { shared in
             let isLate = shared.leader?.warmUp.expire(now: now) ?? false
+            shared.topology.endFallbacks()
             return (shared.layoutsToGrow(now: now), isLate)
         }
         if isLate {

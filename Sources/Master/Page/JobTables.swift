@@ -13,8 +13,12 @@ extension Table<Job> {
                 Column("Job") { "\($0.id)" },
                 Column("Kind", "kind", by: { $0.kind.rawValue }) { "\($0.kind.rawValue)" },
                 Column("Volume") { VolumePage.link($0.volume) },
-                Column("From") { "\($0.source?.url ?? "")" },
-                Column("To") { "\($0.target?.url ?? "")" },
+                Column("From") {
+                    "\($0.source?.url ?? "")\($0.disks.map { " (\($0.source))" } ?? "" as String)"
+                },
+                Column("To") {
+                    "\($0.target?.url ?? "")\($0.disks.map { " (\($0.target))" } ?? "" as String)"
+                },
                 Column("State", "state", by: { $0.state.rawValue }) { job in
                     let step = job.step?.name
                     let progress = step == nil ? nil : job.stepProgress

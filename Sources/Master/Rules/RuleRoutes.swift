@@ -35,11 +35,14 @@ struct RuleRoutes {
             let (old, new) = try edit(rules, parameters)
             if !isForced { try requireServers(for: new, changing: old, view.topology) }
             if old != new { try requireFormat(view.topology) }
+            let lost = rules.fieldsLost(toNew: new)
             guard rules.replace(old, with: new) == .applied else {
                 throw Refusal(406, "\(RuleTable.limits): remove one first", cause: .refused)
             }
             if old != new, !isDryRun, try await !commit(new, replacing: old) { continue }
-            return RuleSurvey(view, rules, where: new.matches).reports(of: [new])[0]
+            var report = RuleSurvey(view, rules, where: new.matches).reports(of: [new])[0]
+            report.replacedPattern = lost.map { .init(pattern: $0.name.text, lostFields: $0.flags) }
+            return report
         }
         throw Refusal(503, "the rule keeps changing: try again", cause: .busy)
     }

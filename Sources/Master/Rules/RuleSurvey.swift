@@ -75,5 +75,12 @@ struct RuleSurvey {
         text.gauge("weed_collection_quota_bytes", "The quota of a collection.") {
             for one in quotas { $0.add(["collection": one.name], one.quota) }
         }
+        text.gauge("weed_blocked_rule_steps", "Volumes that cannot take the step that is due.") {
+            $0.add(view.scheduler.blockedSteps.count)
+        }
+        text.gauge(
+            "weed_diverted_collections",
+            "Collections whose uploads have recently gone to -moveTo, for lack of room."
+        ) { $0.add(view.topology.collections.divertedCollections(now: view.topology.now).count) }
     }
 }

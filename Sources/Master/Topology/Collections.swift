@@ -21,11 +21,8 @@ struct Collections {
         var ruleVersion: UInt64 = 0
 
         @inline(__always)
-        mutating func withState<Result>(
-            at version: UInt64, rule: () -> CollectionRule?, _ body: (CollectionState) -> Result
-        ) -> Result {
-            if ruleVersion != version { (state.rule, ruleVersion) = (rule(), version) }
-            return body(state)
+        mutating func lend<Result>(to body: (CollectionState) -> Result) -> Result {
+            body(state)
         }
     }
 
@@ -33,6 +30,45 @@ struct Collections {
     private var ruleVersion: UInt64 = 1
     /// The entry of the last lookup, which spares a series of assigns the hashing of its name.
     private var lastUsed: [ExactName: Entry].Index?
+
+    /// The collections whose uploads now follow their rule's ``CollectionRule/diverted`` form.
+    private var diverted: Set<ExactName> = []
+    private var recentlyDiverted = RecentEvents<ExactName>()
+
+    /// The maximum number of ``diverted`` collections between two checks of the leader.
+    private static let diversionLimit = 65_536
+
+    /// Sends a collection's uploads to the disk type that its rule moves volumes to.
+    ///
+    /// Returns `false` if too many collections are diverted.
+    mutating func divert(_ collection: String) -> Bool {
+        guard diverted.count < Self.diversionLimit else { return false }
+        if diverted.insert(ExactName(collection)).inserted { forgetRules() }
+        return true
+    }
+
+    mutating func endDiversion(of collection: String) {
+        if diverted.remove(ExactName(collection)) != nil { forgetRules() }
+    }
+
+    /// Has the next uploads try the disk type of their rule again.
+    mutating func endDiversions(now: UInt64) {
+        guard !diverted.isEmpty else { return }
+        for name in diverted.sorted() { recentlyDiverted.note(name, now: now) }
+        diverted = []
+        forgetRules()
+    }
+
+    /// Returns the collections whose uploads are diverted, or recently were.
+    func divertedCollections(now: UInt64) -> [ExactName] {
+        diverted.union(recentlyDiverted.subjects(now: now)).sorted()
+    }
+
+    /// Returns the rule that a collection's uploads follow now.
+    func uploadRule(for collection: String, _ rules: RuleTable) -> CollectionRule? {
+        let rule = rules.rule(for: collection)
+        return diverted.contains(ExactName(collection)) ? rule?.diverted : rule
+    }
 
     /// Adds or subtracts a volume with its live bytes.
     mutating func count(_ bytes: UInt64, in collection: String, isAdded: Bool) {
@@ -51,7 +87,7 @@ struct Collections {
     /// Has every collection's rule looked up again, because the rules may have changed.
     mutating func forgetRules() { ruleVersion += 1 }
 
-    /// Lends a collection's state to `body`, because a copy of the rule would slow every assign.
+    /// Lends a collection's state, with its ``uploadRule(for:_:)``, to `body`, because a copy of the rule would slow every assign.
     @inline(__always)
     mutating func withState<Result>(
         of collection: String, _ rules: RuleTable, _ body: (CollectionState) -> Result
@@ -59,9 +95,15 @@ struct Collections {
         if lastUsed.map({ entries.keys[$0].text.isExactly(collection) }) != true {
             lastUsed = entries.index(forKey: ExactName(collection))
         }
-        guard let lastUsed else { return body(CollectionState(rule: rules.rule(for: collection))) }
-        return entries.values[lastUsed].withState(
-            at: ruleVersion, rule: { rules.rule(for: collection) }, body)
+        guard let lastUsed else {
+            return body(CollectionState(rule: uploadRule(for: collection, rules)))
+        }
+        if entries.values[lastUsed].ruleVersion != ruleVersion {
+            let rule = uploadRule(for: collection, rules)
+            entries.values[lastUsed].state.rule = rule
+            entries.values[lastUsed].ruleVersion = ruleVersion
+        }
+        return entries.values[lastUsed].lend(to: body)
     }
 
     /// Returns the selected collections that have volumes, sorted by name.

@@ -46,13 +46,16 @@ final class AssignTarget: Sendable {
 /// A layout's entry for a volume that accepts new files.
 struct WritableSlot {
     let volume: VolumeID
-    /// Whether the volume has reached 90% of its size limit.
+    /// Whether the volume needs a successor, because it is nearly full or was reopened.
     var isCrowded: Bool
     /// The bytes left below the size limit, minus an estimate for recently assigned files.
     var remaining: Int64
     /// The average file size in bytes; 0 for an empty volume.
     var averageFile: Int64
     var servers: ServerList
+    /// See ``Intake/closesAt`` and ``Intake/demand``.
+    var closesAt = UInt64.max
+    var demand = 0.0
 }
 
 /// A sequence of assigns that go to the same volume, limited to one tick of a coarse clock.
@@ -104,6 +107,10 @@ struct Layout {
     /// When the leader's periodic check first found that ``wasUsedInShortage``.
     var shortageStart: ContinuousClock.Instant?
 
+    var closed = ClosedVolumes()
+    /// A Unix second before which no writable volume closes by its age.
+    private(set) var nextClosing = UInt64.max
+
     /// The file size to assume while all volumes are empty.
     static let assumedFileBytes: Int64 = 1024
 
@@ -142,6 +149,7 @@ struct Layout {
 
     mutating func remove(_ volume: VolumeID) {
         removeWritable(volume)
+        closed.set(volume, to: nil)
         positions[volume] = nil
     }
 
@@ -154,9 +162,24 @@ struct Layout {
             slots.append(slot)
         }
         if slot.isCrowded { crowded += 1 }
+        nextClosing = min(nextClosing, slot.closesAt)
         if slot.averageFile > 0 { averageFile = slot.averageFile }
         peakVolumesWithRoom = max(
             peakVolumesWithRoom, min(roomy, GrowthRule.volumes(copies: key.replication.copies)))
+    }
+
+    /// Returns the writable volumes that close by `now`, which the caller has to refresh.
+    mutating func takeDue(at now: UInt64) -> [VolumeID] {
+        nextClosing = slots.lazy.map(\.closesAt).filter { $0 > now }.min() ?? .max
+        return slots.filter { $0.closesAt <= now }.map(\.volume)
+    }
+
+    /// The number of volumes with room that the uploads justify, if the volumes close by their age.
+    ///
+    /// More would each close while they are still small.
+    var volumesInDemand: Int {
+        let most = GrowthRule.volumes(copies: key.replication.copies)
+        return Int(min(slots.reduce(0) { $0 + $1.demand }, Double(most)))
     }
 
     /// Lowers ``peakVolumesWithRoom``, so that a growth does not replace a deleted volume.

@@ -99,6 +99,7 @@ extension ServerNode {
         guard old != replica else { return }
         store(replica)
         replica.status?.localSize = old.status?.localSize ?? 0
+        replica.status?.history = old.status?.history ?? ReplicaHistory()
         if old.status == replica.status, LayoutKey(old.info) == LayoutKey(info),
             old.info.diskID == info.diskID, old.info.isReadOnly == info.isReadOnly
         {

@@ -179,6 +179,11 @@ struct ServerNode: ProtocolPeer {
         if !heartbeat.paths.isEmpty { paths = heartbeat.paths }
         if !heartbeat.maxVolumes.isEmpty { setSlots(heartbeat.maxVolumes) }
         if !heartbeat.directorySlots.isEmpty {
+            areFactsStale =
+                areFactsStale
+                || heartbeat.rooms.contains {
+                    $1.isNearlyFull != (rooms[$0]?.isNearlyFull ?? false)
+                }
             (directorySlots, rooms) = (heartbeat.directorySlots, heartbeat.rooms)
         }
         if !heartbeat.diskSpace.isEmpty {
@@ -220,7 +225,10 @@ struct ServerNode: ProtocolPeer {
             location: Location(dataCenter: dataCenter, rack: rack), host: hostID,
             directories: usable,
             diskTypes: maxVolumes.keys.sorted(), level: level,
-            isSilent: isSilent, peerFailures: peerFailures)
+            isSilent: isSilent, peerFailures: peerFailures,
+            nearlyFull: zip(UInt32(0)..., diskIDs).compactMap {
+                rooms[$0]?.isNearlyFull == true ? $1 : nil
+            })
     }
 
     // MARK: Slots
@@ -279,17 +287,27 @@ struct ServerNode: ProtocolPeer {
         return total
     }
 
-    /// Returns a soft limit on volume size, which matters on small disks; `nil` if the disk size is
-    /// unknown.
-    ///
-    /// A vacuum needs as much free space as the volume has live data, so one large volume would
-    /// leave half of its disk unusable.
+    /// Returns whether a new volume could go only to a disk that is nearly full.
+    func isNearlyFull(_ diskType: String) -> Bool {
+        guard rooms.values.contains(where: \.isNearlyFull) else { return false }
+        let open = diskRooms(diskType).filter { $0.space.isOpen && $0.freeSlots > 0 }
+        return !open.isEmpty && open.allSatisfy(\.space.isNearlyFull)
+    }
+
+    /// Returns whether the server has space for a volume, but no free slot there.
+    func lacksSlots(_ diskType: String) -> Bool {
+        let roomy = diskRooms(diskType).filter { $0.space.isOpen && !$0.space.isNearlyFull }
+        return !isInMaintenance && !isDrained && !roomy.isEmpty
+            && roomy.allSatisfy { $0.freeSlots <= 0 }
+    }
+
+    /// Returns the size at which volumes are full on the server's disks; `nil` if theirs is unknown.
     func preferredVolumeSize(_ diskType: String) -> UInt64? {
         guard let total = diskSpace[diskType]?.total, total > 0 else { return nil }
         let directories = directorySlots.values.count {
             LayoutKey.canonical($0.diskType) == diskType
         }
-        return max(total / UInt64(max(1, directories)) / 8, 4 << 20)
+        return VacuumReserve.volumeSize(onDiskOf: total / UInt64(max(1, directories)))
     }
 
     mutating func reserve(_ diskType: String) { pending[diskType, default: 0] += 1 }

@@ -1,7 +1,7 @@
 import Model
 import ReplicaControl
 
-/// A compact table of one server's replicas, using about 100 bytes for each.
+/// A compact table of one server's replicas, using about 120 bytes for each.
 struct ServerReplicas {
     /// The field values that many replicas have in common, stored once and shared by reference.
     private final class Profile: Sendable {
@@ -18,6 +18,7 @@ struct ServerReplicas {
         let profile: Profile
         let collection: String
         let size, deletedByteCount, openID: UInt64
+        let history: ReplicaHistory
         let fileCount, deleteCount, modifiedAtSecond, epoch, scrubbedAt: UInt32
         let id: VolumeID
         let diskID: UInt32
@@ -25,7 +26,7 @@ struct ServerReplicas {
 
         init(_ replica: ReportedReplica, _ profile: Profile) {
             let (info, status) = (replica.info, replica.status)
-            self.profile = profile
+            (self.profile, history) = (profile, status?.history ?? ReplicaHistory())
             (id, collection, diskID) = (info.id, info.collection, info.diskID)
             (size, deletedByteCount) = (info.size, info.deletedByteCount)
             (compactRevision, openID) = (info.compactRevision, status?.openID ?? 0)
@@ -47,6 +48,7 @@ struct ServerReplicas {
             replica.info.deleteCount |= UInt64(deleteCount)
             replica.info.modifiedAtSecond |= Int64(modifiedAtSecond)
             replica.status?.openID = openID
+            replica.status?.history = history
             replica.status?.epoch |= UInt64(epoch)
             replica.status?.scrubbedAt |= UInt64(scrubbedAt)
             return replica
@@ -118,6 +120,7 @@ struct ServerReplicas {
         common.info.deleteCount = replica.info.deleteCount & ~0xFFFF_FFFF
         common.info.modifiedAtSecond = replica.info.modifiedAtSecond & ~0xFFFF_FFFF
         common.status?.openID = 0
+        common.status?.history = ReplicaHistory()
         common.status?.epoch &= ~0xFFFF_FFFF
         common.status?.scrubbedAt &= ~0xFFFF_FFFF
         // No other replica has this base, so caching the profile would only evict useful ones.

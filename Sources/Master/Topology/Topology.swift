@@ -51,6 +51,10 @@ struct Topology {
     var encodedVolumes = VolumeTable<(ratio: ShardRatio, members: Int, protection: Protection)>()
     var layouts = Layouts()
     var collections = Collections()
+    /// The Unix second by which volumes age; see ``advance(to:)``.
+    var now: UInt64 = 0
+    /// The layouts for which no volume could be created, which a lack of slots may explain.
+    var slotShortages = RecentEvents<LayoutKey>()
     /// Whether ``collections`` has counted the servers that reported in the warm-up.
     var hasCountedCollections = false
     /// The volumes for which a job has blocked assigns, each with the kind of that job.
@@ -93,7 +97,7 @@ struct Topology {
     /// Server keys are never reused, so a stale key cannot resolve to another server.
     mutating func reset(to state: MasterState) {
         var empty = Topology(volumeSizeLimit: volumeSizeLimit, acceptedVolumeID: state.maxVolumeID)
-        empty.nextServerKey = nextServerKey
+        (empty.nextServerKey, empty.now) = (nextServerKey, now)
         previousLocations.begin(now: .now)
         for change in changes.take() { announcedLocations.take(change) }
         previousLocations.replace(servers.values.map(\.url), with: announcedLocations)

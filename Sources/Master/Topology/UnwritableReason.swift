@@ -15,12 +15,25 @@ enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
     indirect case twiceOnServer(server: String, directories: [UInt32])
     case vacuuming
     indirect case replicasDiffer(one: String, other: String)
+    indirect case onTwoDiskTypes(one: String, other: String)
     case idNotAccepted
     case retiring
     case notResponding(server: String)
     indirect case peerFailure(server: String, peer: String)
     case reconciling
     case encoded
+    case aged
+    case lowOnSpace
+
+    /// Creates the reason of a closed volume.
+    init?(_ intake: Intake) {
+        switch intake.closure {
+        case nil: return nil
+        case .full: self = .full(size: intake.size, limit: intake.sizeLimit)
+        case .aged: self = .aged
+        case .lowOnSpace: self = .lowOnSpace
+        }
+    }
 
     var description: String {
         switch self {
@@ -41,18 +54,21 @@ enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
                 + ": move one out of its directory but keep it, as it may have files that the other lacks"
         case .vacuuming: "being vacuumed"
         case .replicasDiffer(let one, let other): "replicas differ: \(one), but \(other)"
+        case .onTwoDiskTypes(let one, let other): "partly moved: \(one), and \(other)"
         case .idNotAccepted: "its id is too far above the cluster's largest volume id"
         case .notResponding(let server): "\(server) is not responding"
         case .peerFailure(let server, let peer): "\(server) cannot send changes to \(peer)"
         case .reconciling: "its replicas are being reconciled"
         case .encoded: "erasure-coded"
-        case .retiring: "empty for longer than its TTL: pending deletion"
+        case .retiring: "empty and unused: pending deletion"
+        case .aged: "closed, so that its files can expire, move or be encoded in time"
+        case .lowOnSpace: "closed, because a disk is nearly full"
         }
     }
 }
 
 extension Topology {
-    /// Returns why a volume is not writable, or `nil` if it is.
+    /// Returns why a volume cannot take files at all, or `nil` if its ``Intake`` decides.
     func reason(_ set: ReplicaSet) -> UnwritableReason? {
         if set.id > acceptedVolumeID { return .idNotAccepted }
         if let job = restrictions[set.id] {
@@ -68,6 +84,7 @@ extension Topology {
         }
         if set.isEncoded || !set.row.encodings.listed.isEmpty { return .encoded }
         let size = members.map(\.info.size).max() ?? 0
+        // No lack of other volumes reopens one that has reached the operator's limit.
         if size >= volumeSizeLimit { return .full(size: size, limit: volumeSizeLimit) }
         for member in members.dropFirst() {
             let one = LayoutKey(first.info)
@@ -75,6 +92,11 @@ extension Topology {
             // Ignore differing replication settings: starting an epoch sets them on every member.
             if set.row.mode == .epochs { other.replication = one.replication }
             guard one != other else { continue }
+            if one.diskType != other.diskType {
+                return .onTwoDiskTypes(
+                    one: "\(DiskTypeName.shown(one.diskType)) on \(first.server.url)",
+                    other: "\(DiskTypeName.shown(other.diskType)) on \(member.server.url)")
+            }
             return .replicasDiffer(
                 one: "\(one) on \(first.server.url)", other: "\(other) on \(member.server.url)")
         }

@@ -15,6 +15,8 @@ struct VolumeEntry {
     var layout: Int
     /// The live bytes of the largest member, which count towards the collection's quota.
     var liveBytes: UInt64 = 0
+    /// What the members have reported in this term, so that no new replica makes the volume younger.
+    var history = ReplicaHistory()
     /// The servers whose replica is an unfinished copy or a former member.
     ///
     /// Listings for admin tools omit these replicas.
@@ -83,13 +85,29 @@ extension Topology {
         entry.isHealthy = VolumeHealth.hasNoIssue(set, in: self)
         entry.liveBytes = set.members.reduce(first.info.liveBytes) { max($0, $1.info.liveBytes) }
         collections.count(entry.liveBytes, in: key.collection, isAdded: true)
+        entry.history = history(of: set, known: entry.history)
+        updateIntake(of: &entry, set)
         volumes[id] = entry
-        if entry.reason == nil {
-            let slot = slot(set)
-            layouts[entry.layout].setWritable(slot)
-        } else {
-            layouts[entry.layout].removeWritable(id)
+    }
+
+    /// Adds a volume to the writable ones of its layout, or takes it out.
+    private mutating func updateIntake(of entry: inout VolumeEntry, _ set: ReplicaSet) {
+        guard entry.reason == nil else {
+            layouts[entry.layout].closed.set(set.id, to: nil)
+            return layouts[entry.layout].removeWritable(set.id)
         }
+        let intake = Intake(set, in: self, history: entry.history, now: now)
+        let rank = intake.closure.map {
+            ClosedVolumes.Rank(
+                $0, size: intake.size, lastWrite: set.members[0].info.modifiedAtSecond)
+        }
+        layouts[entry.layout].closed.set(set.id, to: rank)
+        guard rank == nil || layouts[entry.layout].closed.reopened.contains(set.id) else {
+            entry.reason = UnwritableReason(intake)
+            return layouts[entry.layout].removeWritable(set.id)
+        }
+        let slot = slot(set, intake)
+        layouts[entry.layout].setWritable(slot)
     }
 
     /// Clears `isNew` on replicas that have become members.
@@ -119,16 +137,14 @@ extension Topology {
     }
 
     /// Builds the layout's entry for a writable volume.
-    private func slot(_ set: ReplicaSet) -> WritableSlot {
-        let size = set.members.map(\.info.size).max() ?? 0
+    private func slot(_ set: ReplicaSet, _ intake: Intake) -> WritableSlot {
         let files = set.members.map(\.info.fileCount).max() ?? 0
-        let limit = sizeLimit(of: set)
         return WritableSlot(
-            volume: set.id,
-            isCrowded: set.isFull(limit: limit),
-            remaining: Int64(clamping: limit) - Int64(clamping: min(size, volumeSizeLimit)),
-            averageFile: files > 0 ? Int64(clamping: size / files) : 0,
-            servers: ServerList(set.members.map(\.server.key)))
+            volume: set.id, isCrowded: intake.isNearlyFull || intake.closure != nil,
+            remaining: Int64(clamping: intake.sizeLimit) - Int64(clamping: intake.size),
+            averageFile: files > 0 ? Int64(clamping: intake.size / files) : 0,
+            servers: ServerList(set.members.map(\.server.key)),
+            closesAt: intake.closesAt ?? .max, demand: intake.demand)
     }
 }
 
@@ -151,8 +167,8 @@ extension ReplicaSet {
         }
         return row.mode != .epochs
             && !members.allSatisfy {
-                ($0.info.size, $0.info.files, $0.info.modifiedAtSecond)
-                    == (first.size, first.files, first.modifiedAtSecond)
+                ($0.info.size, $0.info.comparableFiles, $0.info.modifiedAtSecond)
+                    == (first.size, first.comparableFiles, first.modifiedAtSecond)
             }
     }
 }

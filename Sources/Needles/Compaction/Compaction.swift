@@ -118,6 +118,7 @@ struct CompactionCopier {
             bytes = try readBuffer(source.file, at: entry.offset, count: Int(length))
         }
         var time: UInt64 = 0
+        var lifetime: Lifetime?
         var isDamaged = false
         do throws(NeedleError) {
             let needle = try source.read(key, entry, loaded: bytes)
@@ -130,7 +131,7 @@ struct CompactionCopier {
             }
             if needle.isDisposable(at: trustedTime) { return try drop(key, entry) }
             if needle.isExpired(at: now) { keptExpiredFiles += 1 }
-            time = needle.appendedAtNanoseconds
+            (time, lifetime) = (needle.appendedAtNanoseconds, Lifetime(needle))
             if needle.hasZeroedCookie { try noteDamage(key, entry, SealFault.text) }
         } catch {
             // Keep damaged bytes, because dropping them would rule out any recovery.
@@ -151,7 +152,7 @@ struct CompactionCopier {
             }
             time = frame.appendedAt
         }
-        try append(key, entry, bytes: bytes, time: time)
+        try append(key, entry, bytes: bytes, time: time, lifetime: lifetime)
         // A read accepts a record whose append time was zeroed. A scan takes it for damage, and
         // resumes only at an intact record, so it would miss the envelopes that follow.
         if target.version == 3, time == 0, let unused = unusedKey() {
@@ -280,17 +281,20 @@ struct CompactionCopier {
     /// paused.
     mutating func copyAppended(_ record: ScannedRecord) throws(NeedleError) {
         expired?.remove(record.header.id)
+        let old = try builder.entry(record.header.id)
         // Skip the delete of a needle that was not copied.
-        if record.isDelete, try builder.entry(record.header.id) == nil { return }
+        if record.isDelete, old == nil { return }
+        // The builder reads the lifetime of the replaced file from the target.
+        if let old, old.offset >= bufferStart, !builder.counts.ages.expiring.isEmpty { try flush() }
         try append(
             record.header.id, IndexEntry(offset: record.offset, size: record.header.size),
-            time: record.appendedAt, isDelete: record.isDelete)
+            time: record.appendedAt, lifetime: record.lifetime, isDelete: record.isDelete)
     }
 
     /// Appends the source's record at `entry`, which is read here unless `bytes` has it.
     private mutating func append(
         _ key: NeedleKey, _ entry: IndexEntry, bytes: ByteBuffer? = nil, time: UInt64,
-        isDelete: Bool = false
+        lifetime: Lifetime? = nil, isDelete: Bool = false
     ) throws(NeedleError) {
         let (offset, size, length) = (entry.offset, entry.size, source.length(size: entry.size))
         let place = end
@@ -322,7 +326,7 @@ struct CompactionCopier {
         try builder.apply(
             ScannedRecord(
                 offset: place, header: header, length: length, appendedAt: time,
-                isDelete: isDelete),
+                isDelete: isDelete, lifetime: lifetime),
             summary: entry.summary ?? summaries(key))
         if buffer.readableBytes >= CompactionCopier.piece { try flush() }
     }

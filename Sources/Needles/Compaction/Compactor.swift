@@ -135,7 +135,7 @@ struct Compactor: ~Copyable, Sendable {
         superBlock.revision &+= 1
         superBlock.extraLength = 0
         let number = volume.takeGenerationNumber()
-        let live = volume.state.withLock { $0.end - min($0.counts.deletedBytes, $0.end) }
+        let live = volume.state.withLock { $0.end - min(volume.garbage(in: $0).bytes, $0.end) }
         let file = try Self.createTargetFile(superBlock, live, for: volume)
         let target = DataFile(volume: volume.id, file: file, superBlock: superBlock)
         let index = try NeedleIndex(volume: volume.id, path: volume.paths.index(number))
@@ -296,17 +296,21 @@ struct Compactor: ~Copyable, Sendable {
         try progress.finishRebase(of: volume)
         try disk { () throws(DiskError) in try target.data.file.sync() }
         var counts = progress.copier.builder.counts
-        counts.maxKey = max(counts.maxKey, volume.state.withLock { $0.counts.maxKey })
-        counts.lastAppend = max(counts.lastAppend, volume.state.withLock { $0.counts.lastAppend })
+        let old = volume.state.withLock { $0.counts }
+        counts.maxKey = max(counts.maxKey, old.maxKey)
+        counts.lastAppend = max(counts.lastAppend, old.lastAppend)
+        // The record of a repaired file is newer than the file.
+        if old.lastWrite > 0 { counts.lastWrite = min(counts.lastWrite, old.lastWrite) }
+        if counts.files > 0 { counts.ages.succeed(old.ages, size: end) }
         // Compaction drops gaps (unreadable ranges) without recovering the records in them, so the
         // new index must still report the loss.
-        counts.damagedBytes = volume.state.withLock { $0.counts.damagedBytes }
+        counts.damagedBytes = old.damagedBytes
         counts.wasRebuiltOverGap = volume.isIncomplete
         // A file stored below `gapEnd` may be outdated, because a gap may hide its overwrite or
         // delete. Compaction has reordered the records by key, so `gapEnd` must now cover the whole
         // data file.
         counts.gapEnd =
-            volume.state.withLock { $0.counts.doubtfulEnd } > 0 ? progress.copier.end : 0
+            old.doubtfulEnd > 0 ? progress.copier.end : 0
         if volume.digest != nil { try progress.copier.catchUpSummaries() }
         progress.copier.builder.counts = counts
         var checkpoint = try progress.copier.builder.checkpoint(at: progress.copier.end)

@@ -112,6 +112,8 @@ struct Counts: Equatable {
     ///
     /// A gap does not count if an older index showed which records it held.
     var gapEnd: UInt64 = 0
+    /// The index stores these in a row of their own, which earlier releases ignore.
+    var ages = FileAges()
 
     /// The offset below which a record may have been superseded by one lost in a gap.
     ///

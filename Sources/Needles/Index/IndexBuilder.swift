@@ -67,6 +67,14 @@ struct IndexBuilder {
         counts.count(
             key: key, old: old, oldLength: old.map { data.length(size: $0.size) } ?? 0,
             ownLength: record.length, isDelete: isDelete, appendedAt: record.appendedAt)
+        if let old, !old.isDeleted {
+            counts.ages.remove(
+                key, data.dates(of: key, old).lifetime, bytes: data.length(size: old.size))
+        }
+        if !isDelete {
+            counts.ages.add(
+                key, record.lifetime, bytes: record.length, appendedAt: record.appendedAt)
+        }
         lastRecord = record.offset
         var new = IndexEntry(offset: record.offset, size: record.header.size)
         new.summary = summary
@@ -139,6 +147,10 @@ struct IndexBuilder {
         let old = try self.entry(key)
         if old?.isDeleted ?? true { counts.files += 1 }
         if entry.isDeleted { counts.deletes += 1 }
+        if let old, !old.isDeleted {
+            counts.ages.remove(
+                key, data.dates(of: key, old).lifetime, bytes: data.length(size: old.size))
+        }
         counts.maxKey = max(counts.maxKey, key)
         try put(key, entry, replacing: old)
     }

@@ -16,6 +16,9 @@ final class NeedleIndex: Sendable {
     /// The minimum map size of an index that another process may be writing.
     static let minimumSharedMapSize = 16 << 20
 
+    /// The key of the ``FileAges`` in the table `meta`.
+    private static let agesKey: UInt64 = 5
+
     let volume: VolumeID
     let path: String
     let environment: Environment
@@ -172,8 +175,10 @@ final class NeedleIndex: Sendable {
                 var writer = try EntryWriter(self, transaction.reading)
                 try writer.put(changes, transaction)
                 if let checkpoint {
-                    try transaction.put(
-                        checkpoint.bytes.readableBytesSpan, for: 0, in: meta)
+                    let bytes = checkpoint.bytes
+                    let ages = checkpoint.counts.ages.bytes(for: bytes)
+                    try transaction.put(bytes.readableBytesSpan, for: 0, in: meta)
+                    try transaction.put(ages.readableBytesSpan, for: Self.agesKey, in: meta)
                 }
                 try writer.finish(transaction)
                 try putVolumeDigest(volumeDigest, transaction)
@@ -189,12 +194,20 @@ final class NeedleIndex: Sendable {
 
     /// The checkpoint stored last; `nil` when there is none or it cannot be read.
     func checkpoint() throws(NeedleError) -> Checkpoint? {
-        let bytes = try attempt { () throws(LMDBError) in
+        let (stored, ages) = try attempt { () throws(LMDBError) in
             try environment.read { transaction throws(LMDBError) in
-                try transaction.value(for: 0, in: meta)
+                (
+                    try transaction.value(for: 0, in: meta),
+                    try transaction.value(for: Self.agesKey, in: meta)
+                )
             }
         }
-        return bytes.flatMap { Checkpoint(ByteBuffer(bytes: $0)) }
+        let bytes = ByteBuffer(bytes: stored ?? [])
+        guard var checkpoint = Checkpoint(bytes) else { return nil }
+        if checkpoint.counts.files > 0 {
+            checkpoint.counts.ages = FileAges(ByteBuffer(bytes: ages ?? []), for: bytes) ?? .unknown
+        }
+        return checkpoint
     }
 
     /// Returns up to `limit` entries from `key` on, in key order, with `nil` for a corrupt entry.

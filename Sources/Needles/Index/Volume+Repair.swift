@@ -39,6 +39,7 @@ extension Volume {
         builder.counts.wasRebuiltOverGap = isIncomplete
         let gapEnd = max(walk.gaps.last?.upperBound ?? 0, state.withLock { $0.counts.doubtfulEnd })
         builder.counts.gapEnd = gapEnd
+        builder.counts.ages.succeed(state.withLock { $0.counts.ages }, size: 0)
         var checkpoint = try builder.checkpoint(at: end)
         checkpoint.isDamaged = state.withLock { $0.isDamaged }
         let stillDamaged = try walk.stillDamaged(builder)

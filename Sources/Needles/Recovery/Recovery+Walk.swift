@@ -191,6 +191,8 @@ extension Recovery {
         guard legacy.tornBytes == 0, legacy.rows > 0 || length <= data.superBlock.firstRecord else {
             return nil
         }
+        // The rows do not say which files expire.
+        if legacy.rows > 0 { builder.counts.ages = .unknown }
         var end = data.superBlock.firstRecord
         var reader = HeaderReader(data: data, length: length)
         var isSound = true

@@ -26,6 +26,7 @@ struct ScannedRecord {
     var hasZeroPadding = false
     /// What a broken seal calls into question; ``RecordCursor`` sets it.
     var doubt: Doubt?
+    var lifetime: Lifetime?
 
     /// The meaning of a broken seal among records whose padding is known.
     enum Doubt {
@@ -287,7 +288,8 @@ struct RecordScanner {
                 dataChecksum: crc, appendedAt: footer.time,
                 isDelete: header.size == 0 && (footer.seal != .own || footer.isDelete),
                 isTorn: footer.isTorn(header, at: offset, endsWithinFile: offset + length <= end),
-                seal: footer.seal, fault: footer.fault, hasZeroPadding: footer.hasZeroPadding))
+                seal: footer.seal, fault: footer.fault, hasZeroPadding: footer.hasZeroPadding,
+                lifetime: footer.lifetime))
     }
 
     /// Returns whether a record must be skipped as a torn write, and remembers its offset if so.
@@ -331,6 +333,7 @@ struct RecordScanner {
         var isDelete: Bool
         var fault: SealFault?
         var hasZeroPadding: Bool
+        var lifetime: Lifetime?
 
         /// Returns whether the record shows signs of a torn write; they are conclusive only if weed
         /// wrote it.
@@ -411,7 +414,10 @@ struct RecordScanner {
         }
         return Footer(
             checksum: checksum, time: time, seal: isOwn ? .own : isForeign ? .foreign : .broken,
-            isDelete: isDelete, fault: fault, hasZeroPadding: stored.begins(with: 0))
+            isDelete: isDelete, fault: fault, hasZeroPadding: stored.begins(with: 0),
+            lifetime: Lifetime(
+                fields: window.buffer.readableBytesSpan.extracting(index..<index + fields),
+                appendedAt: time))
     }
 
     /// The up to eight bytes that end a record.

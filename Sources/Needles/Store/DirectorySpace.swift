@@ -97,6 +97,17 @@ struct DirectorySpace: Sendable {
 
         /// The free bytes above the floor.
         var usable: UInt64 { status.free - min(floor, status.free) }
+        /// What the floor includes for vacuums; `nil` if an operator has set the floor.
+        var reserve: VacuumReserve?
+        /// Whether nothing but a lack of space can keep the directory from taking writes.
+        var isSound = false
+
+        var report: SpaceReport {
+            guard isSound else { return SpaceReport() }
+            return SpaceReport(
+                total: status.all, free: status.free, usable: status.problem == nil ? usable : 0,
+                reserve: reserve)
+        }
 
         /// Returns the reading of a directory that could not be measured.
         fileprivate static func unusable(_ path: String, _ problem: String) -> Reading {
@@ -111,11 +122,9 @@ struct DirectorySpace: Sendable {
         var isReadOnly = false
         /// The verdict of the directory's ``WriteProbe``.
         var writeFailure: String?
-        /// The space that compactions need, in bytes.
-        ///
-        /// `largest` is the space needed to compact the largest volume. `reserved` is the space
-        /// that running compactions have already reserved.
-        var vacuum: (largest: UInt64, reserved: UInt64) = (0, 0)
+        var reserve = VacuumReserve()
+        /// The space that running compactions have already taken.
+        var compacting: UInt64 = 0
         /// The space for the deletes that precede a compaction; see ``SpaceNeeds/Deletes``.
         var deletes: UInt64 = 0
         /// The bytes needed to restore the reserve file.
@@ -198,6 +207,7 @@ struct DirectorySpace: Sendable {
             var stalled = reading
             stalled.status = DirectoryStatus(
                 path: old.path, all: old.all, used: old.used, free: old.free, problem: stall)
+            stalled.isSound = false
             return stalled
         }
     }
@@ -226,16 +236,20 @@ struct DirectorySpace: Sendable {
                 state.readings[number] = .unusable(
                     configuration.directories[number].path, error.description)
             }
-            let vacuums = members.compactMap { state.samples[$0]?.vacuum }
-            let largest = vacuums.map(\.largest).max() ?? 0
+            let samples = members.compactMap { state.samples[$0] }
+            let reserve = VacuumReserve(sharedBy: samples.map(\.reserve))
             let vacuumBytes =
-                largest - min(largest, vacuums.reduce(0) { $0 + $1.reserved })
-                + members.reduce(0) { $0 + (state.samples[$1]?.deletes ?? 0) }
+                reserve.replica - min(reserve.replica, samples.reduce(0) { $0 + $1.compacting })
+                + reserve.shards + samples.reduce(0) { $0 + $1.deletes }
             var isChanged = false
             for other in members {
                 guard let sample = state.samples[other] else { continue }
                 let reason = gates[other].reason
-                let (reading, flips) = updateGate(other, sample, vacuumBytes: vacuumBytes)
+                var (reading, flips) = updateGate(other, sample, vacuumBytes: vacuumBytes)
+                if configuration.directories[other].keepsRoomToVacuum { reading.reserve = reserve }
+                flips =
+                    flips
+                    || reading.report.isNearlyFull != state.readings[other].report.isNearlyFull
                 // Announce under the lock, so that no heartbeat has the new reading without the
                 // volumes that it affects.
                 if gates[other].reason != reason { table.announceAll(in: other) }
@@ -254,18 +268,21 @@ struct DirectorySpace: Sendable {
     private func takeSample(_ number: Int, of members: [Int]) throws(DiskError) -> Sample {
         let (directory, disk) = (configuration.directories[number], workers[number].disk)
         var sample = Sample()
+        var needs = DirectoryUsage.Totals()
         if members.contains(where: { configuration.directories[$0].keepsRoomToVacuum }) {
-            let totals = usage.totals()[number]
-            (sample.vacuum.largest, sample.deletes) = (
-                totals.largestCompaction, totals.deletes.bytes
-            )
-            for volume in table.volumes(totals.compacting, in: number)
+            needs = usage.totals()[number]
+            for volume in table.volumes(needs.compacting, in: number)
             where disk.exists(volume.paths.compaction) {
-                sample.vacuum.reserved += volume.compactedBytes
+                sample.compacting += volume.compactedBytes
             }
         }
         let space = try disk.space(at: directory.path)
         (sample.total, sample.available) = (space.total, space.available)
+        sample.deletes = needs.deletes.bytes
+        sample.reserve = VacuumReserve(
+            compaction: needs.largestCompaction, decoding: needs.largestDecoding,
+            shards: needs.largestShardSet,
+            volumeSize: VacuumReserve.volumeSize(onDiskOf: space.total))
         sample.isReadOnly = readOnly.contains(number) || disk.isReadOnly(at: directory.path)
         sample.writeFailure = workers[number].monitor?.writes.failure
         if directory.keepsRoomToVacuum {
@@ -300,7 +317,8 @@ struct DirectorySpace: Sendable {
             path: path, all: sample.total, used: sample.total - min(sample.available, sample.total),
             free: sample.available, problem: gate.reason)
         status.failsWrites = writeFailure != nil
-        return (Reading(status: status, floor: least), flips)
+        let isSound = !sample.isReadOnly && writeFailure == nil
+        return (Reading(status: status, floor: least, isSound: isSound), flips)
     }
 
     /// Returns `false` if a directory's path leads to another file system than at startup; blocks.

@@ -18,6 +18,10 @@ final class DirectoryUsage: Sendable {
         var claimed: UInt64 = 0
         /// The space needed to compact the largest volume.
         var largestCompaction: UInt64 = 0
+        /// The space needed to decode the largest thin replica.
+        var largestDecoding: UInt64 = 0
+        /// The largest total size of the shards of one encoding.
+        var largestShardSet: UInt64 = 0
         var deletes = SpaceNeeds.Deletes()
         var compacting: Set<VolumeID> = []
     }
@@ -53,7 +57,7 @@ final class DirectoryUsage: Sendable {
     private struct State {
         var fullSize: UInt64
         var totals: [Totals]
-        var compactedBytes: [SortedList<UInt64>]
+        var compactedBytes, decodedBytes: [SortedList<UInt64>]
         var shares: [VolumeID: Share] = [:]
 
         mutating func set(_ id: VolumeID, to share: Share?) {
@@ -73,14 +77,17 @@ final class DirectoryUsage: Sendable {
                 totals[number].claimed += share.claimed
                 totals[number].deletes += share.needs.deletes
                 compactedBytes[number].insert(share.needs.compaction)
+                if share.isThin { decodedBytes[number].insert(share.needs.decoding) }
                 if share.isCompacting { totals[number].compacting.insert(id) }
             } else {
                 totals[number].claimed -= share.claimed
                 totals[number].deletes -= share.needs.deletes
                 compactedBytes[number].remove(share.needs.compaction)
+                if share.isThin { decodedBytes[number].remove(share.needs.decoding) }
                 totals[number].compacting.remove(id)
             }
             totals[number].largestCompaction = compactedBytes[number].elements.last ?? 0
+            totals[number].largestDecoding = decodedBytes[number].elements.last ?? 0
         }
     }
 
@@ -95,11 +102,14 @@ final class DirectoryUsage: Sendable {
             State(
                 fullSize: max(1, configuration.volumeSizeLimit),
                 totals: configuration.directories.map { _ in Totals() },
-                compactedBytes: configuration.directories.map { _ in SortedList() }))
+                compactedBytes: configuration.directories.map { _ in SortedList() },
+                decodedBytes: configuration.directories.map { _ in SortedList() }))
     }
 
-    func setShardSlots(_ count: Int, inDirectory number: Int) {
-        state.withLock { $0.totals[number].shardSlots = count }
+    func setShards(slots: Int, largestSet: UInt64, inDirectory number: Int) {
+        state.withLock {
+            ($0.totals[number].shardSlots, $0.totals[number].largestShardSet) = (slots, largestSet)
+        }
     }
 
     /// Returns the current totals by directory, without accessing a disk.

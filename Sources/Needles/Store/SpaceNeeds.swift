@@ -36,22 +36,24 @@ struct SpaceNeeds: Equatable {
 
     /// About how many bytes a compaction writes: the live records and their index.
     var compaction: UInt64 = 0
+    /// About how many bytes the full replica takes that the vacuum of an encoded volume needs.
+    var decoding: UInt64 = 0
     var deletes = Deletes()
 
     init() {}
 
     init(of volume: Volume) {
-        (compaction, deletes) = volume.state.withLock { state in
-            let (data, counts) = (state.generation.data, state.counts)
-            let files = counts.files - min(counts.deletes, counts.files)
+        (compaction, decoding, deletes) = volume.state.withLock { state in
+            let (data, garbage) = (state.generation.data, volume.garbage(in: state))
+            let files = state.counts.files - min(garbage.records, state.counts.files)
             let perFile =
                 Self.indexBytesPerFile + (state.tally == nil ? 0 : Self.fingerprintBytesPerFile)
-            let records =
-                data.thin?.localOffset(state.end) ?? state.end - min(counts.deletedBytes, state.end)
+            let (live, index) = (state.end - min(garbage.bytes, state.end), files * perFile)
             let deletes = Deletes(
                 tombstones: files / 2 * data.length(size: 0),
                 indexGrowth: (files + UInt64(state.recent.count)) * perFile)
-            return (records + files * perFile, deletes)
+            guard let thin = data.thin else { return (live + index, 0, deletes) }
+            return (thin.localOffset(state.end) + index, live + index, deletes)
         }
     }
 }

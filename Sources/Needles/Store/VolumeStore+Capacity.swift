@@ -120,7 +120,8 @@ extension VolumeStore {
 
     /// Chooses a directory of `diskType` with room for a new volume of `bytes`.
     ///
-    /// It prefers disks that are not slow, and then the fewest growing volumes per usable byte.
+    /// It prefers disks that are neither nearly full nor slow, and then the fewest growing volumes
+    /// per usable byte.
     func chooseDirectory(_ diskType: String, _ bytes: UInt64, needsSlot: Bool = true)
         throws(NeedleError) -> Int
     {
@@ -132,7 +133,10 @@ extension VolumeStore {
             let directory = configuration.directories[number]
             guard directory.diskType == wanted else { continue }
             let isSlow = workers[number].monitor?.isSlow == true
-            let load = (isSlow ? 1 : 0, capacity.load.0, capacity.load.1, capacity.load.2)
+            let load = (
+                (capacity.reading.report.isNearlyFull ? 2 : 0) + (isSlow ? 1 : 0), capacity.load.0,
+                capacity.load.1, capacity.load.2
+            )
             if let problem = obstacle(in: number, capacity, bytes: bytes, needsSlot: needsSlot) {
                 problems.append("\(directory.path): \(problem)")
             } else if best.map({ load < $0.load }) ?? true {

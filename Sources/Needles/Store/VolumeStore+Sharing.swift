@@ -4,20 +4,25 @@ internal import Synchronization
 
 /// What a server needs to keep shards in the store's directories, and to make replicas from them.
 extension VolumeStore {
-    /// Sets the number of volume slots that the shards of a directory take.
-    package func setShardSlots(_ count: Int, inDirectory number: Int) {
-        space.usage.setShardSlots(count, inDirectory: number)
+    /// Sets the volume slots that a directory's shards take, and the most bytes of one encoding.
+    package func setShards(slots: Int, largestSet: UInt64, inDirectory number: Int) {
+        space.usage.setShards(slots: slots, largestSet: largestSet, inDirectory: number)
+    }
+
+    /// Returns the space that a directory offers, as it was last measured; none if it is drained.
+    package func space(inDirectory number: Int) -> SpaceReport {
+        closedDirectories.contains(directoryIDs[number])
+            ? SpaceReport() : space.readings[number].report
+    }
+
+    /// Returns the bytes that can be written to a directory before it refuses uploads for lack of space.
+    package func bytesAboveFloor(inDirectory number: Int) -> UInt64 {
+        let reading = space.readings[number]
+        return reading.isSound ? reading.report.usable : reading.usable
     }
 
     /// Returns a directory's disk, whose calls are watched for stalls.
     package func monitoredDisk(ofDirectory number: Int) -> any Disk { environment(number).disk }
-
-    /// Returns the free bytes above the floor, or 0 if the directory takes no new data.
-    package func usableBytes(inDirectory number: Int) -> UInt64 {
-        let reading = space.readings[number]
-        let isOpen = !closedDirectories.contains(directoryIDs[number])
-        return isOpen && reading.status.problem == nil ? reading.usable : 0
-    }
 
     /// Measures a directory after a write beside the volumes, so that a full disk is noticed in time.
     ///

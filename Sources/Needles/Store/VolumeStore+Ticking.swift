@@ -49,6 +49,7 @@ extension VolumeStore {
         // With a shared feed, a checkpoint round could take a change before its sync.
         let syncFeed = table.makeFeed(directory: number)
         let checkpointFeed = table.makeFeed(directory: number)
+        let (censusFeed, census) = (table.makeFeed(directory: number), CensusQueue())
         // These volumes may need a checkpoint, or may have preallocated space to trim.
         var unsettled: Set<VolumeID> = []
         while true {
@@ -65,6 +66,7 @@ extension VolumeStore {
                 space.probeWrites(number, logger: logger)
                 space.measure(number)
                 space.restoreReserve(number)
+                census.add(table.volumes(censusFeed.take(), in: number))
             }
             sinceCheckpoint += pause
             if sinceCheckpoint >= configuration.checkpointSeconds * 1000 {

@@ -38,10 +38,9 @@ struct BaseRow: Equatable {
         self.init(damaged: record.header, at: record.offset)
         self.summary = summary
         expiry =
-            Record.lastSecond(
-                ttl: fields.ttl, lastModified: fields.lastModified,
-                fromLastModified: fields.flags.contains(.expiresFromLastModified),
-                appendedAt: record.appendedAt) ?? 0
+            Lifetime(
+                ttl: fields.ttl, lastModified: fields.lastModified, flags: fields.flags,
+                appendedAt: record.appendedAt)?.lastSecond ?? 0
         isChunkManifest = fields.flags.contains(.chunkManifest)
     }
 
@@ -81,7 +80,8 @@ struct BaseRow: Equatable {
 
     var record: ScannedRecord {
         ScannedRecord(
-            offset: offset, header: header, length: recordLength, appendedAt: summary.stamp)
+            offset: offset, header: header, length: recordLength, appendedAt: summary.stamp,
+            lifetime: Lifetime(self))
     }
 
     func isExpired(at second: UInt64) -> Bool { expiry > 0 && second > expiry }

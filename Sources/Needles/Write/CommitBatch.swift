@@ -40,6 +40,8 @@ struct CommitBatch: ~Copyable {
     private(set) var counts: Counts
     private(set) var staged: Changes
     private var pending: [PendingOperation]
+    /// The lifetimes of the batch's files that have a TTL, with the offsets of their records.
+    private var lifetimes: [(offset: UInt64, lifetime: Lifetime?)] = []
     /// The clock reading for the write that is being staged.
     private var clock: UInt64 = 0
     private var mustSync: Bool
@@ -153,6 +155,8 @@ struct CommitBatch: ~Copyable {
         case .spool(let spool): (size, time) = try append(write, spool, offset, now)
         }
         count(write.key, old, offset, data.length(size: size), isDelete: false, time)
+        let lifetime = lifetimes.last.flatMap { $0.offset == offset ? $0.lifetime : nil }
+        counts.ages.add(write.key, lifetime, bytes: data.length(size: size), appendedAt: time)
         var fingerprint: UInt64 = 0
         if tally != nil {
             fingerprint = Volume.fingerprint(
@@ -184,12 +188,28 @@ struct CommitBatch: ~Copyable {
             buffer.moveWriterIndex(to: before)
             throw error
         }
+        if expires(write) {
+            let lifetime = Lifetime(
+                ending: buffer, size: size, dataLength: length, version: data.version,
+                appendedAt: time)
+            lifetimes.append((offset, lifetime))
+        }
         if !isCopied, case .bytes(let bytes) = write.content.body {
             bodies.append((before + headLength, bytes))
             bodyBytes += bytes.readableBytes
             isUncached = isUncached || write.isUncached
         }
         return (size, time)
+    }
+
+    private func expires(_ write: borrowing Operation.Write) -> Bool {
+        !write.content.ttl.isNone || !data.superBlock.ttl.isNone
+    }
+
+    /// Undoes the effect that the batch's files have on the age of the volume.
+    mutating func keepLastWrite() {
+        let lastWrite = volume.state.withLock { $0.counts.lastWrite }
+        if lastWrite > 0 { counts.lastWrite = lastWrite }
     }
 
     func checkRoom(_ offset: UInt64, _ length: UInt64) throws(NeedleError) {
@@ -264,6 +284,12 @@ struct CommitBatch: ~Copyable {
             key: key, old: old, oldLength: old.map { data.length(size: $0.size) } ?? 0,
             ownLength: length, isDelete: isDelete, appendedAt: now)
         lastRecord = offset
+        guard let old, !old.isDeleted, !counts.ages.expiring.isEmpty else { return }
+        let lifetime =
+            old.offset < start
+            ? data.dates(of: key, old).lifetime
+            : lifetimes.last { $0.offset == old.offset }?.lifetime
+        counts.ages.remove(key, lifetime, bytes: data.length(size: old.size))
     }
 
     /// Flushes the buffer, then writes a record whose data is in a spool.
@@ -292,6 +318,12 @@ struct CommitBatch: ~Copyable {
             bufferStart = offset + length
         } catch {
             throw fail(error)
+        }
+        if expires(write) {
+            let lifetime = Lifetime(
+                ending: record, size: size, dataLength: spool.length, version: data.version,
+                appendedAt: time)
+            lifetimes.append((offset, lifetime))
         }
         return (size, time)
     }

@@ -69,7 +69,7 @@ extension Volume {
             for copy in copies where try self.keyState(copy.change.key) == copy.ifState {
                 changes.append(copy.change)
             }
-            if !changes.isEmpty { _ = try self.commitReconciled(changes[...]) }
+            if !changes.isEmpty { _ = try self.commitReconciled(changes[...], areRepairs: true) }
             return changes.count
         }
         // Without a checkpoint, recovery would scan the damaged records again.
@@ -82,7 +82,7 @@ extension Volume {
     /// - Returns: Whether the batch is durable only after a checkpoint; see
     ///   ``CommitBatch/needsCheckpoint``.
     private func commitReconciled(
-        _ changes: ArraySlice<ReconciledChange>
+        _ changes: ArraySlice<ReconciledChange>, areRepairs: Bool = false
     ) throws(NeedleError) -> Bool {
         if committer.isClosed { throw .closed(id) }
         let restrictions = state.withLock { $0.restrictions }
@@ -96,6 +96,7 @@ extension Volume {
             try prepareForChange()
             var batch = CommitBatch(volume: self)
             let staged = Result { () throws(NeedleError) in try batch.stage(reconciled: changes) }
+            if areRepairs { batch.keepLastWrite() }
             batch.finish()
             environment.space.spend(changes.reduce(0) { $0 + UInt64($1.bytes) })
             checkpointIfDue()

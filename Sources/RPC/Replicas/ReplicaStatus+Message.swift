@@ -18,6 +18,7 @@ extension ReplicaStatus {
             configured = ReplicaPlacement(stored: UInt8(clamping: message.configured))
         }
         standby = message.standby
+        history = ReplicaHistory(firstWrite: message.firstWrite, formerSize: message.formerSize)
         goal = ProtectionGoal(stored: UInt16(clamping: message.goal))
         if !message.base.isEmpty {
             (base, localSize) = (Encoding(bytes: message.base), message.localSize)
@@ -48,6 +49,7 @@ extension ReplicaStatus {
             $0.wasActive = wasActive
             $0.storedEpoch = storedEpoch
             $0.movedFrom = movedFrom
+            ($0.firstWrite, $0.formerSize) = (history.firstWrite, history.formerSize)
             if let base { ($0.base, $0.localSize) = (base.bytes, localSize) }
         }
     }

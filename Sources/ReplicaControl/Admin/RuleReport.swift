@@ -19,7 +19,20 @@ package struct RuleReport: Sendable {
         }
     }
 
+    /// A pattern that has stopped applying, because a collection has got a rule of its own.
+    package struct ReplacedPattern: Sendable, Decodable {
+        package let pattern: String
+        /// The pattern's fields that the new rule lacks, as flags of `weed collection set`.
+        package let lostFields: String
+
+        package init(pattern: String, lostFields: String) {
+            (self.pattern, self.lostFields) = (pattern, lostFields)
+        }
+    }
+
     package var rule: CollectionRule
+    /// Set only in the response to a change.
+    package var replacedPattern: ReplacedPattern?
     /// The collections that have volumes; `nil` in a file.
     package var collections: [Collection]?
     /// The keys of the decoded object that this release does not know.
@@ -41,6 +54,12 @@ package struct RuleReport: Sendable {
         if let seconds = rule.encodeAfterSeconds { json.field("encodeAfterSeconds", seconds) }
         if rule.encodeAfter == .never { json.field("neverEncode", true) }
         if let text = rule[.shards] { json.field("shards", text) }
+        if let replacedPattern {
+            json.object("replacedPattern") {
+                $0.field("pattern", replacedPattern.pattern)
+                $0.field("lostFields", replacedPattern.lostFields)
+            }
+        }
         guard let collections else { return }
         json.array("collections") { json in
             for one in collections {
@@ -108,7 +127,11 @@ extension RuleReport: Decodable {
             }
             rule.encodeAfter = .never
         }
-        let known = RuleReport.keys.map(\.name) + ["collection", "collections", "neverEncode"]
+        replacedPattern = try value("replacedPattern", "an object")
+        let known =
+            RuleReport.keys.map(\.name) + [
+                "collection", "collections", "neverEncode", "replacedPattern",
+            ]
         unknownKeys = object.allKeys.map(\.stringValue).filter { !known.contains($0) }.sorted()
     }
 }

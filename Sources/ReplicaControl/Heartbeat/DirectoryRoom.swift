@@ -1,3 +1,5 @@
+package import Model
+
 /// The free space of one data directory, by the measure that its server applies to new data.
 package struct DirectoryRoom: Sendable, Hashable {
     /// The largest size that counts, so that sums cannot overflow.
@@ -11,6 +13,18 @@ package struct DirectoryRoom: Sendable, Hashable {
     package var usableBytes: UInt64
     /// Whether the directory takes new replicas and shards.
     package var isOpen: Bool
+    /// See ``SpaceReport/isNearlyFull``.
+    package var isNearlyFull = false
+    /// Whether shards that replace others may take the free bytes, even if the directory is full.
+    package var lendsReserve = false
+    /// What the default `-minFreeSpace` includes; `nil` if it does not grow with the volumes.
+    package var reserve: VacuumReserve?
+
+    package init(fileSystem: UInt32, freeBytes: UInt64, _ space: SpaceReport, isOpen: Bool) {
+        self.init(
+            fileSystem: fileSystem, freeBytes: freeBytes, usableBytes: space.usable, isOpen: isOpen)
+        (isNearlyFull, lendsReserve, reserve) = (space.isNearlyFull, space.free > 0, space.reserve)
+    }
 
     package init(fileSystem: UInt32, freeBytes: UInt64, usableBytes: UInt64, isOpen: Bool) {
         (self.fileSystem, self.isOpen) = (fileSystem, isOpen)

@@ -84,6 +84,8 @@ package struct ReplicaStatus: Sendable, Hashable {
     package var storedEpoch: UInt64 = 0
     /// The hashed id of the directory that the replica's files were moved from; 0 if not moved.
     package var movedFrom: UInt64 = 0
+    /// This is no part of the checksum either, because a master of release 0.4 does not read it.
+    package var history = ReplicaHistory()
 
     package init(openID: OpenID) { self.openID = openID }
 }

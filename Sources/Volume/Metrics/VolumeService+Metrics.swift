@@ -91,12 +91,12 @@ extension VolumeService {
         let directories = store.directoryStatuses
         text.gauge(
             "SeaweedFS_volumeServer_resource",
-            "Total, used and free bytes of each directory's disk."
+            "Total, used and free bytes of each directory's disk, and those available to uploads."
         ) {
-            for directory in directories {
+            for (number, directory) in directories.enumerated() {
                 for (type, bytes) in [
                     ("all", directory.all), ("used", directory.used), ("free", directory.free),
-                    ("avail", directory.free),
+                    ("avail", store.bytesAboveFloor(inDirectory: number)),
                 ] { $0.add(["name": directory.path, "type": type], bytes) }
             }
         }

@@ -103,8 +103,8 @@ struct DirectoryRow {
             rows[Int(volume.diskID)].garbage &+= volume.deletedByteCount
         }
         var slots = ShardSlots()
-        for (number, count) in slots.update(to: service.shards.report()) {
-            rows[number].usedSlots += count
+        for (number, usage) in slots.update(to: service.shards.report()) {
+            rows[number].usedSlots += usage.slots
         }
         return rows
     }

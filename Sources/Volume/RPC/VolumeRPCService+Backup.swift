@@ -1,6 +1,7 @@
 import Bytes
 import Model
 import Needles
+import Platform
 import RPC
 import WireMessages
 
@@ -60,8 +61,10 @@ extension VolumeRPCService {
                 }
                 files = after
                 guard !needles.isEmpty else { break }
+                // A listing shows the files that can be read, while SeaweedFS's tools get them all.
+                let now = request.withoutData ? WallClock.seconds : 0
                 try await response.write(
-                    contentsOf: needles.map { needle in
+                    contentsOf: needles.filter { !$0.isExpired(at: now) }.map { needle in
                         var file = VolumeServerPb_ReadAllNeedlesResponse(needle, volume: id)
                         if request.withoutData { file.leaveDataOut() }
                         return file

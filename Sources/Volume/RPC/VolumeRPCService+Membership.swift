@@ -61,7 +61,9 @@ extension VolumeRPCService {
     /// With `onlyEmpty`, throws instead if the volume contains files.
     func remove(_ id: VolumeID, onlyEmpty: Bool) async throws {
         let volume = service.store.volume(id)
-        if onlyEmpty, let files = volume?.info.files, files > 0 {
+        // The count of expired files is an estimate, on which no deletion may rest.
+        let files = volume.map { $0.info.fileCount - min($0.supersededRecords, $0.info.fileCount) }
+        if onlyEmpty, let files, files > 0 {
             throw VolumeRPCService.status(.notEmpty(id, files: files))
         }
         if !onlyEmpty { await service.compatibility.replayer.replayBeforeDelete(id) }

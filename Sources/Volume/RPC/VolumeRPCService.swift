@@ -272,7 +272,8 @@ extension VolumeRPCService {
             $0.isReadOnly = info.isReadOnly
             $0.volumeSize = info.size
             $0.fileCount = info.fileCount
-            $0.fileDeletedCount = info.deleteCount
+            // SeaweedFS's tools compare the counts of replicas, at different times.
+            $0.fileDeletedCount = context.isSeaweedFS ? volume.supersededRecords : info.deleteCount
         }
     }
 

@@ -117,9 +117,9 @@ struct ServerShardEnvironment: ShardEnvironment {
     }
 
     func room(in directory: Int) -> ShardRoom {
-        let store = directories.store
+        let (store, space) = (directories.store, directories.store.space(inDirectory: directory))
         return ShardRoom(
-            usableBytes: store.usableBytes(inDirectory: directory),
+            usableBytes: space.usable, borrowableBytes: maintenanceRefusal == nil ? space.free : 0,
             refusal: maintenanceRefusal ?? directories.all[directory].stall
                 ?? store.directoryStatuses[directory].problem,
             isDraining: store.closedDirectories.contains(store.directoryIDs[directory]))

@@ -116,8 +116,9 @@ final class ShardService: Sendable {
     func report() -> ShardTable {
         slots.withLock { slots in
             let shards = host.shards
-            for (directory, count) in slots.update(to: shards) {
-                directories.store.setShardSlots(count, inDirectory: directory)
+            for (directory, usage) in slots.update(to: shards) {
+                directories.store.setShards(
+                    slots: usage.slots, largestSet: usage.largestSet, inDirectory: directory)
             }
             return unconverted.frozenShards.reduce(into: shards) { $0[$1.id] = $1 }
         }

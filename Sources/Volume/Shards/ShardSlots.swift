@@ -1,7 +1,9 @@
 import Model
 import ReplicaControl
 
-/// Counts the volume slots that shards take: with k data shards, each takes 1/k of a slot.
+/// Counts the volume slots that shards take, and the space that replacing them would need.
+///
+/// With k data shards, each takes 1/k of a slot.
 struct ShardSlots {
     /// The parts of a slot.
     ///
@@ -10,21 +12,31 @@ struct ShardSlots {
 
     private var counted = ShardTable()
     private var partsByDirectory: [Int: Int] = [:]
+    /// The total size of each encoding's shards, by directory.
+    private var sizes: [Int: [EncodingID: Int64]] = [:]
 
-    /// Counts the changes, and returns the whole slots taken in each directory that had any.
-    mutating func update(to shards: ShardTable) -> [Int: Int] {
+    /// Counts the changes, and returns the whole slots taken and the size of the largest encoding,
+    /// for each directory that had any.
+    mutating func update(to shards: ShardTable) -> [Int: (slots: Int, largestSet: UInt64)] {
         let (changed, removed) = shards.changes(since: counted)
-        var slots: [Int: Int] = [:]
+        var directories: Set<Int> = []
         for id in changed.map(\.id) + removed {
             for case (let shard?, let sign) in [(counted[id], -1), (shards[id], 1)] {
                 let directory = Int(shard.diskID)
                 let share = ShardSlots.parts / (shard.ratio ?? .standard).data
-                let total = partsByDirectory[directory, default: 0] + sign * share
-                partsByDirectory[directory] = total
-                slots[directory] = (total + ShardSlots.parts - 1) / ShardSlots.parts
+                partsByDirectory[directory, default: 0] += sign * share
+                let size = sizes[directory]?[id.encoding] ?? 0
+                let total = size + Int64(sign) * Int64(clamping: shard.size)
+                sizes[directory, default: [:]][id.encoding] = total == 0 ? nil : total
+                directories.insert(directory)
             }
         }
         counted = shards
-        return slots
+        return directories.reduce(into: [:]) { usage, directory in
+            usage[directory] = (
+                (partsByDirectory[directory, default: 0] + ShardSlots.parts - 1) / ShardSlots.parts,
+                UInt64(clamping: sizes[directory]?.values.max() ?? 0)
+            )
+        }
     }
 }

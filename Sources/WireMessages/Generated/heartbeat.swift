@@ -273,6 +273,16 @@ public struct MasterPb_DiskTag: WireMessage {
     public var freeBytes: UInt64 = 0
     public var usableBytes: UInt64 = 0
     public var isOpen = false
+    public var isNearlyFull = false
+    public var lendsReserve = false
+    public var replicaReserve: UInt64 {
+        get { _replicaReserve ?? 0 }
+        set { _replicaReserve = newValue }
+    }
+    public var hasReplicaReserve: Bool { _replicaReserve != nil }
+    public mutating func clearReplicaReserve() { _replicaReserve = nil }
+    private var _replicaReserve: UInt64?
+    public var shardReserve: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -285,6 +295,10 @@ public struct MasterPb_DiskTag: WireMessage {
         case 1001: try reader.read(&freeBytes)
         case 1002: try reader.read(&usableBytes)
         case 1003: try reader.read(&isOpen)
+        case 1004: try reader.read(&isNearlyFull)
+        case 1005: try reader.read(&lendsReserve)
+        case 1006: try reader.read(&_replicaReserve)
+        case 1007: try reader.read(&shardReserve)
         default: reader.keep()
         }
     }
@@ -297,6 +311,10 @@ public struct MasterPb_DiskTag: WireMessage {
         writer.write(1001, freeBytes)
         writer.write(1002, usableBytes)
         writer.write(1003, isOpen)
+        writer.write(1004, isNearlyFull)
+        writer.write(1005, lendsReserve)
+        writer.write(1006, _replicaReserve)
+        writer.write(1007, shardReserve)
     }
 }
 

@@ -29,6 +29,8 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
     public var base: [UInt8] = []
     public var localSize: UInt64 = 0
     public var goal: UInt32 = 0
+    public var firstWrite: UInt64 = 0
+    public var formerSize: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -53,6 +55,8 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         case 20: try reader.read(&base)
         case 21: try reader.read(&localSize)
         case 22: try reader.read(&goal)
+        case 23: try reader.read(&firstWrite)
+        case 24: try reader.read(&formerSize)
         default: reader.keep()
         }
     }
@@ -77,6 +81,8 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         writer.write(20, base)
         writer.write(21, localSize)
         writer.write(22, goal)
+        writer.write(23, firstWrite)
+        writer.write(24, formerSize)
     }
 }
 

@@ -143,11 +143,13 @@ import WireMessages
         var (slots, table) = (ShardSlots(), ShardTable())
         for number in 0...10 {
             var shard = ShardStatus(ShardID(volume: 3, encoding: 7, number: number))
-            (shard.ratio, shard.diskID) = (.standard, 1)
+            (shard.ratio, shard.diskID, shard.size) = (.standard, 1, 100)
             table[shard.id] = shard
-            #expect(slots.update(to: table) == [1: number < 10 ? 1 : 2])
+            let usage = slots.update(to: table)
+            #expect(usage.mapValues(\.slots) == [1: number < 10 ? 1 : 2])
+            #expect(usage[1]?.largestSet == UInt64(100 * (number + 1)))
         }
         #expect(slots.update(to: table).isEmpty)
-        #expect(slots.update(to: ShardTable()) == [1: 0])
+        #expect(slots.update(to: ShardTable()).mapValues(\.slots) == [1: 0])
     }
 }

@@ -1,0 +1,78 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Chooses the volumes that take their rule's move before their time, because their disk is filling.
+package struct EarlyMoves: Sendable {
+    /// The number of volumes after which a survey stops, and the next one goes on.
+    private static let surveyLimit = 2048
+    /// The number of volumes per disk that may turn out to be immovable.
+    private static let attemptLimit = 16
+    /// How long status reports a server after its last choice.
+    private static let memory = Duration.seconds(300)
+
+    private var chosen: [ServerKey: Set<VolumeID>] = [:]
+    private var chosenAt: [ServerKey: Duration] = [:]
+    private var nextServer: ServerKey = 0
+
+    /// The servers on which volumes have recently been chosen.
+    package var servers: [ServerKey] { chosenAt.keys.sorted() }
+
+    func contains(_ set: ReplicaSet) -> Bool {
+        !chosen.isEmpty && set.members.contains { chosen[$0.server.key]?.contains(set.id) == true }
+    }
+
+    /// Chooses anew for the next servers, and returns the volumes that were not chosen before.
+    mutating func survey(_ planner: Planner<some ClusterMap>) -> [VolumeID] {
+        let (map, now) = (planner.map, planner.conditions.now)
+        chosenAt = chosenAt.filter { now - $0.value < Self.memory }
+        chosen = chosen.filter { chosenAt[$0.key] != nil }
+        guard !planner.conditions.isWarmingUp, case let targets = map.catalog.rules.moveTargets,
+            !targets.isEmpty
+        else { return [] }
+        var (added, examined) = ([VolumeID](), 0)
+        for server in map.connectedServers where server.key >= nextServer {
+            guard examined < Self.surveyLimit else {
+                nextServer = server.key
+                return added
+            }
+            let filling = server.diskTypes.filter { targets != [$0] }
+                .flatMap { DiskFill.all(on: server, diskType: $0, map) }.filter(\.isFilling)
+            let ids = filling.isEmpty ? [] : map.volumes(on: server.key)
+            let replicas = ids.flatMap(map.replicas).filter { $0.server.key == server.key }
+            let oldest = filling.flatMap { Self.oldest(of: replicas, on: $0, planner) }
+            added += oldest.filter { chosen[server.key]?.contains($0) != true }
+            chosen[server.key] = oldest.isEmpty ? nil : Set(oldest)
+            if !oldest.isEmpty { chosenAt[server.key] = now }
+            examined += ids.count
+        }
+        nextServer = 0
+        return added
+    }
+
+    /// Returns as many of a disk's movable volumes as have to leave it, the oldest first.
+    private static func oldest(
+        of replicas: [ObservedReplica], on disk: DiskFill, _ planner: Planner<some ClusterMap>
+    ) -> [VolumeID] {
+        let rules = planner.map.catalog.rules
+        let candidates = replicas.filter { replica in
+            disk.directories.contains(replica.directory) && replica.base == nil
+                && replica.info.files > 0
+                && rules.rule(for: replica.info.collection)?.moveTo ?? replica.diskType
+                    != replica.diskType
+        }.sorted { ($0.info.modifiedAtSecond, $0.info.id) < ($1.info.modifiedAtSecond, $1.info.id) }
+        var (ids, excess, failures) = ([VolumeID](), disk.excess, 0)
+        for replica in candidates where excess > 0 && failures < attemptLimit {
+            guard let set = ReplicaSet(replica.info.id, in: planner.map),
+                planner.scheduler.running[set.id]?.kind == .migrate
+                    || LifeCycle(planner: planner, set: set).canMove
+            else {
+                failures += 1
+                continue
+            }
+            ids.append(set.id)
+            excess -= Double(replica.localSize)
+        }
+        return ids
+    }
+}

@@ -1,0 +1,93 @@
+internal import Allocation
+package import Model
+package import ReplicaControl
+
+/// Decides whether a sound volume takes new files; assigns, growth and encoding all ask this type.
+///
+/// A volume that is *closed* gets no more assigns. Ids that were assigned, and overwrites, still work.
+package struct Intake {
+    /// Why a volume is closed, from the least to the most compelling reason.
+    package enum Closure: Sendable, Hashable, Comparable {
+        /// The first file is so old that later ones would hold back its expiry or a rule's step.
+        case aged
+        case full
+        /// The disk of a member is nearly full.
+        case lowOnSpace
+    }
+
+    /// The share of a TTL or of a rule's age for which a volume takes files, as a divisor.
+    ///
+    /// Expired files, and files that wait for their step, then take a fifth of what the others do.
+    private static let windowDivisor: UInt64 = 5
+    /// The share of its size limit below which a volume is *small*, as a divisor.
+    private static let smallDivisor: UInt64 = 16
+    /// How long a small volume stays open, so that a slow collection gains four volumes a year.
+    private static let smallWindow: UInt64 = 92 * 86_400
+    /// The files per second that justify an open volume.
+    private static let busyRate = 500.0
+
+    /// The size of the largest member, and the size at which the volume is full.
+    package let size, sizeLimit: UInt64
+    package private(set) var closure: Closure?
+    /// The Unix second in which the volume closes by its age, unless it grows.
+    package private(set) var closesAt: UInt64?
+    /// How many open volumes the uploads to this one would keep busy.
+    package private(set) var demand = 0.0
+
+    /// Judges a volume by its size alone.
+    package init(_ set: ReplicaSet, in map: some ClusterMap) {
+        size = set.members.reduce(0) { max($0, $1.info.size) }
+        sizeLimit = set.members.reduce(map.volumeSizeLimit) { limit, member in
+            min(
+                limit,
+                map.preferredVolumeSize(on: member.server.key, diskType: member.diskType) ?? .max)
+        }
+        closure = isFull ? .full : nil
+    }
+
+    /// Judges a volume at the Unix second `now`; `history` is that of all its replicas together.
+    package init(_ set: ReplicaSet, in map: some ClusterMap, history: ReplicaHistory, now: UInt64) {
+        self.init(set, in: map)
+        let files = set.members.reduce(0) { max($0, $1.info.fileCount) }
+        guard files > 0 else { return }
+        if set.members.contains(where: { $0.server.nearlyFull.contains($0.directory) }) {
+            closure = .lowOnSpace
+        }
+        guard closure == nil, history.firstWrite > 0,
+            var window = Self.window(
+                ttl: set.row.ttl, diskType: set.members[0].diskType,
+                under: map.catalog.rules.rule(for: set.row.collection))
+        else { return }
+        if max(size, history.formerSize) < sizeLimit / Self.smallDivisor {
+            // Volumes with a TTL leave no trail, because they expire.
+            let ttl = set.row.ttl
+            window = max(window, min(Self.smallWindow, ttl.isNone ? .max : ttl.seconds / 2))
+        }
+        let age = now - min(now, history.firstWrite)
+        guard age < window else {
+            closure = .aged
+            return
+        }
+        closesAt = history.firstWrite + window
+        demand = max(
+            4 * Double(size) / Double(max(1, sizeLimit)),
+            Double(files) / Double(max(5, age)) / Self.busyRate)
+    }
+
+    package var isFull: Bool { size >= sizeLimit }
+
+    /// Whether the volume is in its last tenth, in which its successors are created.
+    package var isNearlyFull: Bool { Double(size) >= Double(sizeLimit) * 0.9 }
+
+    /// Returns for how many seconds a volume takes files, or `nil` if nothing depends on its age.
+    package static func window(ttl: TimeToLive, diskType: String, under rule: CollectionRule?)
+        -> UInt64?
+    {
+        guard !ttl.isNone || rule?.hasLifeCycle == true else { return nil }
+        let ages = [
+            ttl.isNone ? nil : ttl.seconds, rule?.moveTo == diskType ? nil : rule?.moveAfterSeconds,
+            rule?.encodeAfterSeconds,
+        ]
+        return ages.compactMap(\.self).min().map { max(1, $0 / windowDivisor) }
+    }
+}

@@ -1,0 +1,43 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// How much of the space that a file system offers to volumes is taken.
+struct DiskFill {
+    /// The share above which a disk is *filling*, so that the leader makes room on it.
+    private static let high = 0.8
+    /// The share to which early moves bring a filling disk down.
+    private static let low = 0.7
+
+    let directories: [DirectoryID]
+    private let used, usable: Double
+
+    /// Returns the file systems with a server's directories of one type that are in service.
+    static func all(on server: ConnectedServer, diskType: String, _ map: some ClusterMap)
+        -> [DiskFill]
+    {
+        let disks = map.disks(of: server.key, diskType: diskType).filter { disk in
+            (disk.space.isOpen || disk.space.lendsReserve)
+                && disk.directory.map { !map.isDrained($0, of: server) } == true
+        }
+        return Dictionary(grouping: disks, by: \.space.fileSystem).sorted { $0.key < $1.key }.map {
+            _, disks in
+            DiskFill(
+                directories: disks.compactMap(\.directory),
+                used: disks.reduce(0) { $0 + Double($1.usedBytes) },
+                usable: Double(disks.map(\.space.usableBytes).max() ?? 0))
+        }
+    }
+
+    /// Returns whether a replica's disk is filling.
+    static func isFilling(under replica: ObservedReplica, _ map: some ClusterMap) -> Bool {
+        all(on: replica.server, diskType: replica.diskType, map).contains {
+            $0.isFilling && $0.directories.contains(replica.directory)
+        }
+    }
+
+    var isFilling: Bool { used > Self.high * (used + usable) }
+
+    /// The bytes that have to leave a filling disk.
+    var excess: Double { used - Self.low * (used + usable) }
+}

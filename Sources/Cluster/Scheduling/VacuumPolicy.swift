@@ -1,0 +1,57 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Decides at which share of garbage the periodic vacuum compacts a volume.
+struct VacuumPolicy<Map: ClusterMap> {
+    /// The threshold for a volume that is about to expire, so that a vacuum copies little in vain.
+    private static var lateThreshold: Double { 0.8 }
+
+    let map: Map
+    let conditions: Conditions
+    /// The operator's threshold; 1 and above turn the periodic vacuum off.
+    let usual: Double
+
+    /// The threshold on a filling disk, where garbage would soon keep uploads out.
+    private var lowest: Double { usual < 1 ? usual / 3 : usual }
+
+    func threshold(for set: ReplicaSet) -> Double {
+        if set.members.contains(where: { DiskFill.isFilling(under: $0, map) }) { return lowest }
+        return expiresSoon(set) ? max(usual, Self.lateThreshold) : usual
+    }
+
+    /// Returns whether a volume has enough garbage, and the periodic vacuum covers it.
+    func isDue(_ id: VolumeID) -> Bool {
+        let covered = map.replicas(of: id).filter {
+            conditions.periodicVacuum == .all || $0.base != nil
+        }
+        guard let share = covered.map(\.reclaimableShare).max(), share > lowest,
+            let set = ReplicaSet(id, in: map)
+        else { return false }
+        return share > threshold(for: set)
+    }
+
+    /// Returns whether the whole volume expires within the time for which it took files.
+    private func expiresSoon(_ set: ReplicaSet) -> Bool {
+        guard let window = Intake.window(ttl: set.row.ttl, diskType: "", under: nil),
+            let newest = set.members.map(\.info.modifiedAtSecond).max()
+        else { return false }
+        return UInt64(clamping: newest) + set.row.ttl.seconds <= conditions.wallSeconds + window
+    }
+}
+
+extension Scheduler {
+    /// Returns the volumes to vacuum in one catalog page, and the first id of the next page.
+    func vacuumCandidates(from first: VolumeID, _ map: some ClusterMap, _ conditions: Conditions)
+        -> (ids: [VolumeID], next: VolumeID?)
+    {
+        guard conditions.periodicVacuum != .off else { return ([], nil) }
+        let policy = VacuumPolicy(
+            map: map, conditions: conditions, usual: settings.garbageThreshold)
+        let rows = map.catalog.rows(from: first, limit: Scheduler.pageLimit)
+        let ids = rows.map(\.id).filter { id in
+            notes[id]?.backOffs[.vacuum]?.retryAt ?? .zero <= conditions.now && policy.isDue(id)
+        }
+        return (ids, rows.count < Scheduler.pageLimit ? nil : rows.last.map { $0.id + 1 })
+    }
+}

@@ -1,0 +1,80 @@
+internal import Bytes
+internal import Model
+
+/// When a file with a TTL expires.
+struct Lifetime: Equatable {
+    /// The last Unix second in which the file is served.
+    let lastSecond: UInt64
+    /// The TTL in seconds, or an estimate of it.
+    let seconds: UInt64
+    /// Whether ``seconds`` is the TTL, which the table of a thin replica does not store.
+    let isExact: Bool
+
+    /// Returns `nil` for a file that does not expire; `appendedAt` is in Unix nanoseconds.
+    init?(ttl: TimeToLive, lastModified: UInt64?, flags: Record.Flags, appendedAt: UInt64) {
+        guard
+            let lastSecond = Record.lastSecond(
+                ttl: ttl, lastModified: lastModified,
+                fromLastModified: flags.contains(.expiresFromLastModified), appendedAt: appendedAt)
+        else { return nil }
+        (self.lastSecond, seconds, isExact) = (lastSecond, ttl.seconds, true)
+    }
+
+    /// Reads the lifetime from the bytes of a record's fields.
+    init?(fields bytes: RawSpan, appendedAt: UInt64) {
+        guard bytes.byteCount > 0,
+            Record.Flags(rawValue: UInt8(bytes.bigEndianNumber(in: 0..<1))).contains(.ttl),
+            let fields = FieldLayout(bytes)
+        else { return nil }
+        self.init(
+            ttl: fields.ttl, lastModified: fields.lastModified, flags: fields.flags,
+            appendedAt: appendedAt)
+    }
+
+    /// Reads the lifetime of the record that ends `buffer`, and has `dataLength` bytes of data.
+    init?(
+        ending buffer: borrowing ByteBuffer, size: UInt32, dataLength: UInt64, version: UInt8,
+        appendedAt: UInt64
+    ) {
+        guard version >= 2, dataLength > 0, UInt64(size) > dataLength + 4 else { return nil }
+        let end =
+            buffer.readableBytes - Record.padding(size: size, version: version)
+            - Record.footerLength(version)
+        let fields = end - Int(UInt64(size) - dataLength - 4)..<end
+        self.init(
+            fields: buffer.readableBytesSpan.extracting(fields),
+            appendedAt: version == 3 ? appendedAt : 0)
+    }
+
+    init?(_ needle: StoredNeedle) {
+        guard let lastSecond = needle.lastSecond else { return nil }
+        (self.lastSecond, seconds, isExact) = (lastSecond, needle.ttl.seconds, true)
+    }
+
+    init?(_ row: BaseRow) {
+        guard row.expiry > 0 else { return nil }
+        (lastSecond, isExact) = (row.expiry, false)
+        seconds = row.expiry - min(row.expiry, row.summary.stamp / 1_000_000_000)
+    }
+}
+
+extension DataFile {
+    /// Returns a file's lifetime and append time without reading its data, or the base.
+    ///
+    /// `loaded` is the whole record, if the caller has read it. A record that cannot be read counts
+    /// as a file without a TTL.
+    func dates(of key: NeedleKey, _ entry: IndexEntry, loaded: ByteBuffer? = nil)
+        -> (lifetime: Lifetime?, appendedAt: UInt64)
+    {
+        if isInBase(entry) {
+            return baseRow(key, entry).map { (Lifetime($0), $0.summary.stamp) } ?? (nil, 0)
+        }
+        if let loaded, let needle = try? decode(loaded, key, entry) {
+            return (Lifetime(needle), needle.appendedAtNanoseconds)
+        }
+        guard version >= 2, let frame = try? frame(at: entry.offset), frame.header.id == key,
+            let needle = StoredNeedle(withoutData: frame)
+        else { return (nil, 0) }
+        return (Lifetime(needle), frame.appendedAt)
+    }
+}

@@ -1,0 +1,47 @@
+package import Platform
+internal import Synchronization
+
+extension Volume {
+    /// How long ``mayHaveExpiredFiles()`` goes on with an unfinished census.
+    private static let censusPatience = Duration.seconds(2)
+
+    /// The Unix second of the first file, or 0, and the largest size before a compaction, or 0.
+    ///
+    /// A compaction keeps both, unless it leaves no file.
+    package var history: (firstWrite: UInt64, formerSize: UInt64) {
+        state.withLock { ($0.counts.ages.firstWrite, $0.counts.ages.formerSize) }
+    }
+
+    /// The number of overwritten and deleted records, which does not change with time.
+    package var supersededRecords: UInt64 { state.withLock { $0.counts.deletes } }
+
+    /// Returns the Unix second from which ``info`` counts further files as expired.
+    package func nextExpiry(after time: TrustedTime) -> UInt64? {
+        state.withLock { $0.counts.ages.expiring }.nextChange(after: time)
+    }
+
+    /// Returns whether a compaction may find expired files, even if ``info`` counts none yet.
+    ///
+    /// Blocks.
+    package func mayHaveExpiredFiles() -> Bool {
+        try? AgeCensus(volume: self).run(until: .now + Self.censusPatience)
+        let ages = state.withLock { $0.counts.ages }
+        return ages.firstUncountedKey != nil
+            || ages.expiring.mayHaveExpired(at: environment.trustedTime)
+    }
+
+    var firstUncountedKey: UInt64? { state.withLock { $0.counts.ages.firstUncountedKey } }
+
+    /// Returns the number and size of the records that a compaction would drop.
+    func garbage(in state: borrowing State) -> (records: UInt64, bytes: UInt64) {
+        let (records, bytes) = (state.counts.deletes, state.counts.deletedBytes)
+        guard !state.counts.ages.expiring.isEmpty else { return (records, bytes) }
+        let expired = state.counts.ages.expiring.expired(at: environment.trustedTime)
+        // The limits matter only if a damaged record could not be taken out of the table.
+        let size = state.end - min(state.generation.data.superBlock.firstRecord, state.end)
+        return (
+            max(records, min(records + expired.files, state.counts.files)),
+            max(bytes, min(bytes + expired.bytes, size))
+        )
+    }
+}
