@@ -268,6 +268,12 @@ let package = Package(
         .testTarget(
             name: "WireMessagesTests", dependencies: ["TestSupport", "WireMessages"],
             exclude: ["make-fixtures"], swiftSettings: strict),
+        tests(
+            "YearsSimulationTests",
+            [
+                "Allocation", "Cluster", "ClusterClient", "Master", "Model", "Platform",
+                "ReplicaControl", "TestSupport",
+            ]),
         .target(
             name: "DiskSupport", dependencies: ["Model", "Needles", "Platform"],
             path: "Tests/DiskSupport",

@@ -18,9 +18,9 @@ ERASURE_RELEASE = "f1ba986d"
 LAST_RELEASE = "1014c485"
 
 # These targets take the longest to compile or to run, so the quick suite leaves them to the full one.
-LONG_TARGETS = {"ClusterSimulationTests", "FuzzTests", "MasterTests", "SimulationTests", "VolumeTests"}
+LONG_TARGETS = {"ClusterSimulationTests", "FuzzTests", "MasterTests", "SimulationTests", "VolumeTests", "YearsSimulationTests"}
 # These targets only compute, so they may get the processor as late as the background does.
-COMPUTING_TARGETS = {"BytesTests", "ClusterSimulationTests", "FuzzTests", "RaftTests", "SimulationTests"}
+COMPUTING_TARGETS = {"BytesTests", "ClusterSimulationTests", "FuzzTests", "RaftTests", "SimulationTests", "YearsSimulationTests"}
 # These targets use the processor for a fraction of their time.
 WAITING_TARGETS = {"HTTPClientTests", "RaftNodeTests", "RPCTests", "VolumeTests"}
 # The tests of these targets wait for timers and for each other's work, which a slow machine has no time for in parallel.
@@ -203,6 +203,7 @@ def system() -> list[Step]:
         Step("build-fuzzer", "tools/fuzz 0", ("setup",), Lane.BACKGROUND, prepares=True),
         Step("simulate-masters", "tools/simulate --masters 1 5000", ("setup",), Lane.BACKGROUND),
         Step("simulate-cluster", "tools/simulate --cluster 1 200", ("release",), Lane.BACKGROUND),
+        Step("simulate-years", "tools/simulate --years 1 200", ("simulate-cluster",), Lane.BACKGROUND),
         Step("mutants", "tools/mutants", ("setup",), Lane.BACKGROUND),
         Step("library", "Tests/System/library.py", ("setup",), Lane.BACKGROUND),
         Step("engine-check", "tools/engine-check", ("setup",), Lane.BACKGROUND),

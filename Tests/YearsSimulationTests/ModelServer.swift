@@ -1,0 +1,207 @@
+import Cluster
+import ClusterClient
+import Model
+import ReplicaControl
+
+@testable import Master
+
+/// A data directory on a file system of its own, which keeps the default `-minFreeSpace`.
+final class ModelDisk {
+    unowned let server: ModelServer
+    let number: Int
+    let hardware: Scenario.Disk
+    var replicas: [VolumeID: ModelReplica] = [:] { didSet { noteChange() } }
+    var shards: [ShardID: ShardStatus] = [:] { didSet { noteChange() } }
+    /// The bytes of the copies that running jobs are writing.
+    var temporaryBytes: UInt64 = 0 { didSet { noteChange() } }
+    /// Whether the disk is below its floor, and refuses uploads.
+    private(set) var isLow = false
+    private var measured: (space: SpaceReport, floor: UInt64)?
+
+    init(_ hardware: Scenario.Disk, number: Int, of server: ModelServer) {
+        (self.hardware, self.number, self.server) = (hardware, number, server)
+    }
+
+    var name: String { "\(server.url)/\(number)" }
+    var id: DirectoryID { DirectoryID(name) }
+    var space: SpaceReport { measure().space }
+    /// The bytes that replicas and shards may take.
+    var capacity: UInt64 { hardware.size - min(hardware.size, measure().floor) }
+
+    var takenSlots: Int {
+        replicas.values.count { !$0.isThin } + (shards.count + 3) / 4
+    }
+
+    var freeSlots: Int {
+        let (usable, spare) = (space.usable, 15 - (takenSlots + 7) % 8)
+        guard !isLow else { return 0 }
+        switch hardware.slots {
+        case .usual: return spare
+        case .fixed(let count): return max(0, count - takenSlots)
+        case .automatic:
+            let limit = Scenario.volumeSizeLimit
+            let claimed = replicas.values.reduce(0) {
+                $0 + ($1.isThin ? 0 : limit - min(limit, $1.size))
+            }
+            return max(Int((usable - min(usable, claimed)) / limit), spare)
+        }
+    }
+
+    func noteChange() { (measured, server.hasChanged) = (nil, true) }
+
+    private func measure() -> (space: SpaceReport, floor: UInt64) {
+        if let measured { return measured }
+        var (used, compaction, decoding, deletes) = (
+            temporaryBytes, UInt64(0), UInt64(0), UInt64(0)
+        )
+        for replica in replicas.values {
+            let files = replica.volume.liveFiles
+            let rewritten = replica.volume.liveBytes + files * 104
+            used += replica.diskBytes
+            compaction = max(
+                compaction, replica.isThin ? replica.localSize + files * 104 : rewritten)
+            decoding = max(decoding, replica.isThin ? rewritten : 0)
+            deletes += files
+        }
+        var sets: [EncodingID: UInt64] = [:]
+        for shard in shards.values { sets[shard.id.encoding, default: 0] += shard.size }
+        let coversShards = server.plant != .reserveForReplicasOnly
+        let reserve = VacuumReserve(
+            compaction: compaction, decoding: coversShards ? decoding : 0,
+            shards: coversShards ? sets.values.max() ?? 0 : 0,
+            volumeSize: VacuumReserve.volumeSize(onDiskOf: hardware.size))
+        let free = hardware.size - min(hardware.size, sets.values.reduce(used, +))
+        let floor =
+            hardware.size / 100 + reserve.replica + reserve.shards + deletes * 16
+            + min(deletes * 104, gibibyte)
+        let wasLow = exchange(&isLow, with: free < floor + (isLow ? floor / 10 : 0))
+        if wasLow != isLow { server.changed.formUnion(replicas.keys) }
+        let space = SpaceReport(
+            total: hardware.size, free: free, usable: isLow ? 0 : free - floor, reserve: reserve)
+        measured = (space, floor)
+        return (space, floor)
+    }
+}
+
+/// A volume server that has sizes instead of files.
+final class ModelServer {
+    let url: String
+    let plant: Plant?
+    private(set) var disks: [ModelDisk] = []
+    var hasChanged = true
+    /// The volumes whose replica has changed since the last heartbeat.
+    var changed: Set<VolumeID> = []
+    /// The volumes that have expired, and that heartbeats have yet to report so.
+    var expired: Set<VolumeID> = []
+    private var reportedShards: [ShardID: ShardStatus] = [:]
+
+    init(number: Int, _ hardware: [Scenario.Disk], plant: Plant?) {
+        (url, self.plant) = ("s\(number):8080", plant)
+        disks = hardware.enumerated().map { ModelDisk($1, number: $0, of: self) }
+    }
+
+    func replica(of id: VolumeID) -> ModelReplica? {
+        disks.lazy.compactMap { $0.replicas[id] }.first
+    }
+
+    /// Chooses the disk for a new replica of `bytes`, as a server does.
+    func disk(ofType type: String, for bytes: UInt64, needsSlot: Bool) -> ModelDisk? {
+        func load(_ disk: ModelDisk) -> (Int, Double) {
+            let growing = disk.replicas.values.count {
+                !$0.isThin && $0.size < Scenario.volumeSizeLimit
+            }
+            return (disk.space.isNearlyFull ? 1 : 0, Double(growing) / Double(disk.space.usable))
+        }
+        return disks.filter {
+            $0.hardware.type == type && $0.space.usable > bytes && (!needsSlot || $0.freeSlots > 0)
+        }.min { load($0) < load($1) }
+    }
+
+    /// Returns the changes since the last heartbeat, or everything if `isFull`.
+    func heartbeat(isFull: Bool) -> Heartbeat {
+        let names = disks.map(\.name)
+        var heartbeat = Heartbeat(
+            server: ServerIdentity(id: url, url: url, directories: Set(names), disks: names))
+        heartbeat.level = .current
+        for disk in disks { addSpace(of: disk, to: &heartbeat) }
+        let ids = isFull ? disks.flatMap(\.replicas.keys) : Array(changed)
+        var listed: [VolumeInfo] = []
+        for id in ids.sorted() {
+            guard let replica = replica(of: id) else {
+                heartbeat.removed.append(id)
+                continue
+            }
+            listed.append(info(of: replica))
+            heartbeat.statuses[id] = status(of: replica)
+        }
+        if isFull { heartbeat.volumes = listed } else { heartbeat.changed = listed }
+        for id in expired { heartbeat.absences[id] = .expired }
+        let shards = disks.reduce(into: [ShardID: ShardStatus]()) { $0.merge($1.shards) { $1 } }
+        heartbeat.shards = ShardUpdate.group(
+            shards.values.filter { isFull || reportedShards[$0.id] != $0 }.sorted { $0.id < $1.id },
+            removed: isFull ? nil : reportedShards.keys.filter { shards[$0] == nil }.sorted())
+        (changed, expired, reportedShards, hasChanged) = ([], [], shards, false)
+        return heartbeat
+    }
+
+    private func addSpace(of disk: ModelDisk, to heartbeat: inout Heartbeat) {
+        let (type, number, space) = (disk.hardware.type, UInt32(disk.number), disk.space)
+        let slots = disk.takenSlots + disk.freeSlots
+        heartbeat.maxVolumes[type, default: 0] += slots
+        heartbeat.directorySlots[number] = DirectorySlots(diskType: type, maxVolumes: slots)
+        var room = DirectoryRoom(
+            fileSystem: number, freeBytes: space.free, space, isOpen: !disk.isLow)
+        if plant == .reserveForReplicasOnly { room.lendsReserve = false }
+        heartbeat.rooms[number] = room
+        let sum = heartbeat.diskSpace[type] ?? DiskSpace()
+        heartbeat.diskSpace[type] = DiskSpace(
+            total: sum.total + space.total, free: sum.free + space.free)
+    }
+
+    private func info(of replica: ModelReplica) -> VolumeInfo {
+        let volume = replica.volume
+        let garbage = replica.tombstones + (plant == .expiredFilesCount ? 0 : replica.expired)
+        var info = volume.settings
+        (info.diskType, info.diskID) = (replica.disk.hardware.type, UInt32(replica.disk.number))
+        (info.size, info.fileCount, info.deleteCount) = (replica.size, replica.records, garbage)
+        info.deletedByteCount =
+            garbage * volume.users.fileSize + replica.tombstones * ModelReplica.tombstoneBytes
+        info.modifiedAtSecond = replica.records == 0 ? 0 : Int64(volume.lastWrite)
+        (info.replication, info.compactRevision) = (replica.replication, replica.revision)
+        if replica.disk.isLow { (info.readOnlyReason, info.readOnlyCanDelete) = ("full", true) }
+        return info
+    }
+
+    private func status(of replica: ModelReplica) -> ReplicaStatus {
+        var status = replica.status
+        if replica.isThin { status.localSize = replica.localSize }
+        guard replica.records > 0, plant != .firstFileForgotten else { return status }
+        status.history = ReplicaHistory(
+            firstWrite: replica.volume.firstWrite ?? 0, formerSize: replica.formerSize)
+        return status
+    }
+}
+
+/// The leader never calls a ``ModelServer``, because ``ModelJob`` changes it directly.
+struct NoPeer: VolumeServerPeer {
+    private static let refusal = PeerError(.unreachable, "the model has no network")
+
+    func call(_: ServerOperation, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void)
+        async throws(PeerError) -> CallResult
+    { throw Self.refusal }
+
+    func perform(_: ShardOperation, progress: @escaping @Sendable (UInt64) -> Void)
+        async throws(StepError) -> ShardReply
+    { throw StepError(Self.refusal) }
+
+    func direct(
+        _: [Directive], timeout: Duration, progress: @escaping @Sendable (UInt64) -> Void,
+        receive: @escaping @Sendable (Int, DirectiveResult) -> Void
+    ) async throws(PeerError) { throw Self.refusal }
+
+    func deleteCollection(_: String) async throws(PeerError) { throw Self.refusal }
+    func version(timeout: Duration) async -> String? { nil }
+    func stat(_: NeedleKey, in: VolumeName) async -> FileStatus {
+        preconditionFailure("\(Self.refusal)")
+    }
+}

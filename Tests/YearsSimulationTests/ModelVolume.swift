@@ -1,0 +1,131 @@
+import Model
+import Platform
+import ReplicaControl
+
+/// The files of one volume, as numbers.
+final class ModelVolume {
+    /// The files of one step that have not been deleted.
+    private struct Cohort {
+        let time: UInt64
+        var files: UInt64
+    }
+
+    let settings: VolumeInfo
+    let users: Scenario.Users
+    var replicas: [ModelReplica] = []
+    private var cohorts: [Cohort] = []
+    /// The files that are neither deleted nor expired.
+    private(set) var liveFiles: UInt64 = 0
+    private(set) var firstWrite: UInt64?
+    private(set) var lastWrite: UInt64 = 0
+    /// The largest size that the volume has had since its first file.
+    private(set) var peakSize: UInt64 = 0
+
+    init(_ settings: VolumeInfo, _ users: Scenario.Users) {
+        (self.settings, self.users) = (settings, users)
+    }
+
+    var id: VolumeID { settings.id }
+    var liveBytes: UInt64 { liveFiles * users.fileSize }
+    var size: UInt64 { replicas.map(\.size).max() ?? 0 }
+    var oldestLiveFile: UInt64? { cohorts.first?.time }
+
+    func liveFiles(since time: UInt64) -> UInt64 {
+        cohorts.reduce(0) { $0 + ($1.time >= time ? $1.files : 0) }
+    }
+
+    func add(_ files: UInt64, now: UInt64) {
+        if cohorts.last?.time == now {
+            cohorts[cohorts.count - 1].files += files
+        } else {
+            cohorts.append(Cohort(time: now, files: files))
+        }
+        (liveFiles, firstWrite, lastWrite) = (liveFiles + files, firstWrite ?? now, now)
+        for replica in replicas { replica.change { $0.records += files } }
+        peakSize = max(peakSize, size)
+    }
+
+    /// Lets the files end whose time has come within the last `seconds`.
+    func age(by seconds: UInt64, now: UInt64, _ random: inout SeededGenerator) {
+        switch users.end {
+        case .never: break
+        case .atRandom: delete(share: Double(seconds) / Double(users.lifetime), &random)
+        case .byAge, .volumeTTL, .fileTTL:
+            let over = cohorts.prefix { $0.time + users.lifetime < now }
+            let files = over.reduce(0) { $0 + $1.files }
+            cohorts.removeFirst(over.count)
+            end(files, hasExpired: users.end != .byAge)
+        }
+    }
+
+    func delete(share: Double, _ random: inout SeededGenerator) {
+        var files: UInt64 = 0
+        for index in cohorts.indices {
+            let exact =
+                Double(cohorts[index].files) * share + Double.random(in: 0..<1, using: &random)
+            let count = min(cohorts[index].files, UInt64(exact))
+            cohorts[index].files -= count
+            files += count
+        }
+        cohorts.removeAll { $0.files == 0 }
+        end(files, hasExpired: false)
+    }
+
+    /// Notes that a replica was rewritten; a volume that is then empty begins anew.
+    func noteRewrite() {
+        if replicas.allSatisfy({ $0.records == 0 }) { (firstWrite, peakSize) = (nil, 0) }
+    }
+
+    private func end(_ files: UInt64, hasExpired: Bool) {
+        guard files > 0 else { return }
+        liveFiles -= files
+        for replica in replicas {
+            replica.change { if hasExpired { $0.expired += files } else { $0.tombstones += files } }
+        }
+    }
+}
+
+/// One replica of a ``ModelVolume``.
+final class ModelReplica {
+    /// The bytes per file of an index and of a thin replica's table, and those of a tombstone.
+    static let indexBytes: UInt64 = 76, rowBytes: UInt64 = 48, tombstoneBytes: UInt64 = 32
+
+    unowned let volume: ModelVolume
+    unowned var disk: ModelDisk
+    var status: ReplicaStatus
+    var replication: ReplicaPlacement
+    /// The records of files, and of those the deleted and the expired ones.
+    var records: UInt64 = 0, tombstones: UInt64 = 0, expired: UInt64 = 0
+    var revision: UInt16 = 0
+    var formerSize: UInt64 = 0
+
+    init(of volume: ModelVolume, on disk: ModelDisk, openID: OpenID) {
+        (self.volume, self.disk, replication) = (volume, disk, volume.settings.replication)
+        status = ReplicaStatus(openID: openID)
+        (status.hasFingerprints, status.wasActive) = (true, true)
+    }
+
+    var isThin: Bool { status.base != nil }
+    var size: UInt64 { 8 + records * volume.users.fileSize + tombstones * Self.tombstoneBytes }
+    var localSize: UInt64 {
+        isThin ? records * Self.rowBytes + tombstones * Self.tombstoneBytes : size
+    }
+    var diskBytes: UInt64 { localSize + records * Self.indexBytes }
+
+    /// Changes the replica, and has the next heartbeat report it.
+    func change(_ body: (ModelReplica) -> Void) {
+        body(self)
+        disk.server.changed.insert(volume.id)
+        disk.noteChange()
+    }
+
+    /// Drops the garbage, and switches to `base` if that is given.
+    func rewrite(onto base: Encoding?) {
+        change { _ in
+            formerSize = volume.liveFiles == 0 ? 0 : max(formerSize, size)
+            (records, tombstones, expired) = (volume.liveFiles, 0, 0)
+            (status.base, revision) = (base, revision &+ 1)
+        }
+        volume.noteRewrite()
+    }
+}

@@ -1,0 +1,232 @@
+import Allocation
+import Model
+import Platform
+import ReplicaControl
+import Testing
+
+@testable import Cluster
+@testable import Master
+
+/// Single situations on the model, for what the random runs do not pin down.
+@Suite struct SpaceTests {
+    /// A cluster with one collection, of files of 1 MiB.
+    private struct Site {
+        let cluster: ModelCluster
+        let users: Scenario.Users
+
+        init(
+            _ servers: [[(type: String, gibibytes: UInt64)]], slots: Scenario.Slots = .usual,
+            replication: UInt8 = 0, ttlDays: UInt64 = 0,
+            rule fields: KeyValuePairs<CollectionRule.Field, String> = [:]
+        ) throws {
+            var (random, rule) = (SeededGenerator(seed: 1), CollectionRule(name: "c"))
+            for (field, text) in fields { try rule.set(field, to: text) }
+            users = Scenario.Users(
+                name: "c", replication: ReplicaPlacement(stored: replication),
+                end: ttlDays > 0 ? .volumeTTL : .never, lifetime: ttlDays * day, fileSize: 1 << 20,
+                filesPerSecond: 0, rule: rule)
+            var scenario = Scenario(&random)
+            scenario.users = [users]
+            scenario.servers = servers.map { disks in
+                disks.map { .init(type: $0.type, size: $0.gibibytes * gibibyte, slots: slots) }
+            }
+            cluster = ModelCluster(scenario, seed: 1, plant: nil)
+        }
+
+        @discardableResult
+        func upload(_ files: UInt64) throws -> ModelVolume {
+            guard case .assigned(let assigned) = cluster.assign(files, for: users) else {
+                throw Violation(invariant: .room, text: cluster.summary)
+            }
+            let volume = try #require(cluster.volumes[assigned.fid.volume])
+            volume.add(files, now: cluster.now)
+            cluster.sendHeartbeats()
+            return volume
+        }
+
+        func delete(_ share: Double, in volume: ModelVolume) {
+            var random = SeededGenerator(seed: 1)
+            volume.delete(share: share, &random)
+            cluster.sendHeartbeats()
+        }
+
+        func wait(_ seconds: UInt64) {
+            cluster.pass(seconds)
+            cluster.settle()
+        }
+    }
+
+    private static let moving: KeyValuePairs<CollectionRule.Field, String> = [
+        .disk: "ssd", .moveAfter: "10d", .moveTo: "hdd",
+    ]
+
+    @Test func aVolumeClosesByItsFirstFileAndStaysClosedThroughAVacuumAndAnElection() throws {
+        let site = try Site([[("ssd", 400), ("", 400)]], rule: Self.moving)
+        let first = try site.upload(2000)
+        site.wait(2 * day - 60)
+        #expect(try site.upload(1) === first)
+        site.wait(60)
+        site.delete(0.9, in: first)
+        site.wait(900)
+        site.cluster.elect()
+        #expect(first.replicas[0].revision == 1)
+        #expect(try site.upload(1) !== first)
+    }
+
+    @Test func oneFileADayOpensFourVolumesAYear() throws {
+        let site = try Site([[("ssd", 400), ("", 400)]], rule: Self.moving)
+        for _ in 0..<365 {
+            try site.upload(1)
+            site.wait(day)
+        }
+        #expect(site.cluster.volumes.count == 4)
+        #expect(site.cluster.disks[1].replicas.count == 3)
+    }
+
+    @Test func aBusyCollectionGetsSeveralOpenVolumes() throws {
+        let site = try Site([[("", 1000)], [("", 1000)]], ttlDays: 30)
+        for _ in 0..<100 {
+            try site.upload(1000)
+            site.wait(60)
+        }
+        #expect(site.cluster.master.topology.layouts[0].slots.count >= 5)
+    }
+
+    @Test func withoutASlotOneClosedVolumeTakesTheFilesSoThatTheOthersAge() throws {
+        let site = try Site([[("", 400)]], slots: .fixed(2), ttlDays: 10)
+        let old = try site.upload(2000)
+        site.wait(3 * day)
+        let young = try site.upload(2000)
+        for _ in 0..<3 {
+            site.wait(3 * day)
+            #expect(try site.upload(1) === young && young !== old)
+        }
+        #expect(site.cluster.master.topology.serversLackingSlots.count == 1)
+    }
+
+    @Test func aVolumeIsFullAtAnEighthOfASmallDiskUnlessNoOtherCanBeCreated() throws {
+        for (slots, isReused) in [(Scenario.Slots.usual, false), (.fixed(1), true)] {
+            let site = try Site([[("", 80)]], slots: slots)
+            let full = try site.upload(10 << 10)
+            #expect(site.cluster.master.topology.volumes[full.id]?.state == "full")
+            #expect(try (site.upload(1) === full) == isReused)
+        }
+    }
+
+    @Test func aFillingSSDSendsItsOldestVolumesAhead() throws {
+        let site = try Site([[("ssd", 80), ("", 400)]], rule: Self.moving)
+        let oldest = try site.upload(10 << 10)
+        var isReported = false
+        for _ in 0..<20 {
+            site.wait(3600)
+            if site.cluster.master.leader?.scheduler.earlyMoves.servers.count == 1 {
+                isReported = true
+            }
+            #expect(try site.upload(5 << 10).replicas[0].disk.hardware.type == "ssd")
+        }
+        #expect(oldest.replicas[0].disk.hardware.type == "")
+        #expect(site.cluster.disks[0].replicas.count >= 4)
+        #expect(isReported)
+    }
+
+    @Test func uploadsGoToTheOtherDiskTypeUntilTheSSDHasRoomAgain() throws {
+        let site = try Site([[("ssd", 80), ("", 400)]], rule: Self.moving)
+        site.cluster.disks[0].temporaryBytes = 79 * gibibyte
+        site.wait(5)
+        #expect(try site.upload(1).replicas[0].disk.hardware.type == "")
+        site.cluster.disks[0].temporaryBytes = 0
+        site.wait(5)
+        #expect(try site.upload(1).replicas[0].disk.hardware.type == "ssd")
+        let topology = site.cluster.master.topology
+        #expect(topology.collections.divertedCollections(now: topology.now).map(\.text) == ["c"])
+    }
+
+    @Test func aBlockedStepIsListedWithItsCause() throws {
+        let site = try Site([[("ssd", 400), ("", 10)]], rule: Self.moving)
+        try site.upload(8 << 10)
+        site.wait(11 * day)
+        let blocked = try #require(site.cluster.master.leader?.scheduler.blockedSteps.first)
+        #expect(
+            blocked.reason.contains("too little free space") && !blocked.reason.contains("add one"))
+    }
+
+    @Test func aMovedVolumeIsDeletedOnceItHasStayedEmpty() throws {
+        let site = try Site([[("ssd", 400), ("", 400)]], rule: Self.moving)
+        let volume = try site.upload(2000)
+        site.wait(11 * day)
+        site.delete(1, in: volume)
+        for _ in 0..<2 { site.wait(9 * day) }
+        #expect(site.cluster.volumes.count == 1)
+        site.wait(2 * day)
+        #expect(site.cluster.volumes.isEmpty)
+    }
+
+    @Test func aVolumeThatIsDatedInTheFutureStillMoves() throws {
+        let site = try Site([[("ssd", 400), ("", 400)]], rule: Self.moving)
+        let volume = try site.upload(1)
+        volume.add(1, now: site.cluster.now + 400 * day)
+        for (days, type) in [(0, "ssd"), (9, "ssd"), (2, "")] {
+            site.wait(UInt64(days) * day + 5)
+            #expect(volume.replicas[0].disk.hardware.type == type)
+        }
+    }
+
+    @Test func aVolumeThatIsAboutToExpireIsNotRewritten() throws {
+        let site = try Site([[("", 400)]], ttlDays: 10)
+        let volume = try site.upload(2000)
+        site.wait(9 * day)
+        site.delete(0.5, in: volume)
+        site.wait(900)
+        #expect(volume.replicas[0].revision == 0)
+    }
+
+    @Test func aFillingDiskIsVacuumedBelowTheUsualThreshold() throws {
+        for (gibibytes, revision) in [(400, 0), (80, 1)] {
+            let site = try Site([[("", UInt64(gibibytes))]])
+            let volumes = try (0..<6).map { _ in try site.upload(10 << 10) }
+            site.delete(0.15, in: volumes[0])
+            site.wait(900)
+            #expect(volumes[0].replicas[0].revision == revision)
+        }
+    }
+
+    @Test func noMoveLeavesADiskWithoutRoomToVacuum() throws {
+        let site = try Site([[("", 400)], [("", 30)]])
+        site.cluster.disks[1].temporaryBytes = 30 * gibibyte
+        site.wait(5)
+        let volume = try site.upload(20 << 10)
+        site.cluster.disks[1].temporaryBytes = 0
+        site.wait(5)
+        let plan = site.cluster.withScheduler { scheduler, map, conditions in
+            try? scheduler.preview(.move(from: nil, to: nil), for: volume.id, map, conditions)
+        }
+        #expect(plan == nil)
+    }
+
+    @Test(arguments: [0.8, 1]) func encodedVolumesAreVacuumedOnFullDisks(_ share: Double) throws {
+        let site = try Site(
+            Array(repeating: [("", 200)], count: 3), replication: 1,
+            rule: [.encodeAfter: "1d", .shards: "4+2"])
+        let volume = try site.upload(20 << 10)
+        site.wait(2 * day)
+        try #require(volume.replicas.allSatisfy { $0.isThin })
+        // A volume without files needs no room, so its disks may be fuller than the floor allows.
+        for disk in site.cluster.disks {
+            disk.temporaryBytes = share == 1 ? disk.space.free - (1 << 20) : disk.space.usable + 1
+        }
+        let before = site.cluster.disks.map(\.space.free)
+        site.delete(share, in: volume)
+        site.wait(900)
+        #expect(zip(before, site.cluster.disks).allSatisfy { $1.space.free > $0 + 7 * gibibyte })
+    }
+
+    @Test func anOperatorMovesAllReplicasToAnotherDiskType() throws {
+        let site = try Site(Array(repeating: [("ssd", 400), ("", 400)], count: 2), replication: 1)
+        let volume = try site.upload(1)
+        site.cluster.withScheduler {
+            _ = try? $0.submit(.changeDiskType("ssd"), for: volume.id, $1, $2)
+        }
+        site.wait(5)
+        #expect(volume.replicas.map(\.disk.hardware.type) == ["ssd", "ssd"])
+    }
+}

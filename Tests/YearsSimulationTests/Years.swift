@@ -1,0 +1,283 @@
+import Cluster
+import Model
+import Platform
+import ReplicaControl
+
+@testable import Master
+
+/// A bug that the simulation puts into its servers or its leader, and has to catch.
+enum Plant: CaseIterable {
+    /// Servers do not report a volume's first file, so an election makes the volume younger.
+    case firstFileForgotten
+    /// Servers count expired files as live ones.
+    case expiredFilesCount
+    /// An assign gives up when its disk type has no room for a volume.
+    case noFallbacks
+    /// Servers keep no room to vacuum encoded volumes.
+    case reserveForReplicasOnly
+
+    var invariants: [Violation.Invariant] {
+        switch self {
+        case .firstFileForgotten: [.closing]
+        case .expiredFilesCount: [.quota, .room]
+        case .noFallbacks: [.room]
+        case .reserveForReplicasOnly: [.recovery]
+        }
+    }
+}
+
+struct Violation: Error, CustomStringConvertible {
+    enum Invariant {
+        /// No upload is refused for room while the live data is under 70 % of the usable space.
+        case room
+        /// No upload is refused for a quota while live files use under 85 % of it.
+        case quota
+        /// A cluster that was filled takes uploads again after deletes.
+        case recovery
+        /// A volume gets no new file after its window, unless the leader had no other.
+        case closing
+    }
+
+    let invariant: Invariant
+    let text: String
+
+    var description: String { "\(invariant): \(text)" }
+}
+
+/// One seed: steady uploads and deletes, then uploads until the cluster is full, and then deletes.
+final class Years {
+    /// The share of the usable space, and of a quota, below which no upload may be refused.
+    private static let roomShare = 0.7, quotaShare = 0.85
+
+    let scenario: Scenario
+    let cluster: ModelCluster
+    private(set) var figures = Figures()
+    /// Whether an upload was refused while status reported a lack of slots, which excuses that.
+    private(set) var lackedSlots = false
+
+    private var random: SeededGenerator
+    /// The fractions of files that each collection has yet to upload.
+    private var owed: [Double]
+
+    /// The collection that fills the cluster in the end.
+    private static let filler = Scenario.Users(
+        name: "filler", replication: ReplicaPlacement(stored: 1), end: .never, lifetime: 0,
+        fileSize: 1 << 20, filesPerSecond: 0, rule: CollectionRule(name: "filler"))
+
+    init(seed: UInt64, plant: Plant? = nil, duration: UInt64? = nil, steps: Int = 200) {
+        random = SeededGenerator(seed: seed)
+        scenario = Scenario(&random, duration: duration, steps: steps)
+        var withFiller = scenario
+        withFiller.users.append(Self.filler)
+        cluster = ModelCluster(withFiller, seed: seed, plant: plant)
+        owed = scenario.users.map { _ in 0 }
+    }
+
+    func run() throws(Violation) {
+        for step in 0..<scenario.steps {
+            pass(scenario.stepSeconds)
+            if Int.random(in: 0..<25, using: &random) == 0 { cluster.elect() }
+            for number in scenario.users.indices { try upload(for: number) }
+            // The first half of a run is long enough for every lifetime and age to have passed.
+            if step >= scenario.steps / 2, step.isMultiple(of: 4) {
+                figures.sample(cluster, scenario)
+            }
+        }
+        figures.countSlowVolumes(cluster, scenario)
+        cluster.master.topology.checkInvariants()
+        try fillAndEmpty()
+    }
+
+    /// Lets files end, volumes expire, and the leader do its work.
+    private func pass(_ seconds: UInt64) {
+        let now = cluster.now + seconds
+        for volume in cluster.sortedVolumes {
+            volume.age(by: seconds, now: now, &random)
+            guard !volume.settings.ttl.isNone, volume.firstWrite != nil,
+                now > volume.lastWrite + volume.settings.ttl.seconds
+            else { continue }
+            for replica in volume.replicas {
+                replica.disk.server.expired.insert(volume.id)
+                cluster.remove(replica)
+            }
+        }
+        cluster.pass(seconds)
+        cluster.settle()
+        if cluster.master.leader?.scheduler.earlyMoves.servers.isEmpty == false {
+            cluster.events["steps with early moves", default: 0] += 1
+        }
+    }
+
+    private func upload(for number: Int) throws(Violation) {
+        let users = scenario.users[number]
+        let isBurst = Double.random(in: 0..<1, using: &random) < users.burstChance
+        owed[number] +=
+            users.filesPerSecond * Double(scenario.stepSeconds) * (isBurst ? Scenario.burst : 1)
+        let files = UInt64(owed[number])
+        owed[number] -= Double(files)
+        _ = try upload(files, for: users, otherwise: .room)
+    }
+
+    /// Uploads files, and returns whether all were stored; throws if a refusal breaks a promise.
+    private func upload(_ count: UInt64, for users: Scenario.Users, otherwise: Violation.Invariant)
+        throws(Violation) -> Bool
+    {
+        var left = count
+        while left > 0 {
+            let batch = min(left, max(1, 4 * gibibyte / users.fileSize))
+            switch cluster.assign(batch, for: users) {
+            case .assigned(let assigned):
+                guard let volume = cluster.volumes[assigned.fid.volume] else {
+                    preconditionFailure("volume \(assigned.fid.volume) does not exist")
+                }
+                try checkIsOpen(volume)
+                let stored = min(batch, filesUntilHeartbeat(in: volume))
+                volume.add(stored, now: cluster.now)
+                left -= stored
+                cluster.sendHeartbeats()
+            case .overQuota(_, let quota):
+                let live = cluster.volumes.values.filter { $0.users.name == users.name }.reduce(0) {
+                    $0 + $1.liveBytes
+                }
+                cluster.events["refusals for a quota", default: 0] += 1
+                guard Double(live) < Self.quotaShare * Double(quota) else { return false }
+                throw Violation(
+                    invariant: .quota, text: "\(users.name) has \(live) of \(quota) bytes")
+            default:
+                try checkIsFull(for: users, otherwise)
+                return false
+            }
+        }
+        return true
+    }
+
+    /// Returns how many files a volume takes before the leader learns that it or a disk is full.
+    private func filesUntilHeartbeat(in volume: ModelVolume) -> UInt64 {
+        let bytes = volume.replicas.map { replica in
+            let (space, hardware) = (replica.disk.space, replica.disk.hardware)
+            let limit = min(
+                Scenario.volumeSizeLimit, VacuumReserve.volumeSize(onDiskOf: hardware.size))
+            // A byte can count twice, because the reserve grows with the largest volume.
+            return min(
+                max(limit - min(limit, replica.size), limit / 32),
+                max(space.usable / 2, gibibyte / 8))
+        }
+        return max(1, (bytes.min() ?? 0) / (volume.users.fileSize + 200))
+    }
+
+    // MARK: Invariants
+
+    private func checkIsOpen(_ volume: ModelVolume) throws(Violation) {
+        let (users, topology) = (volume.users, cluster.master.topology)
+        let isMoved = volume.replicas.allSatisfy { $0.disk.hardware.type == users.rule.moveTo }
+        let ages = [
+            users.ttl.isNone ? nil : users.ttl.seconds, isMoved ? nil : users.rule.moveAfterSeconds,
+            users.rule.encodeAfterSeconds,
+        ]
+        guard let first = volume.firstWrite, let age = ages.compactMap(\.self).min(),
+            volume.peakSize >= Scenario.volumeSizeLimit / 16,
+            // The jobs of a step take some time, in which the model's leader has no tick.
+            cluster.now > first + age / 5 + 3600,
+            !topology.layouts.contains(where: { $0.closed.reopened.contains(volume.id) })
+        else { return }
+        throw Violation(
+            invariant: .closing,
+            text: "volume \(volume.id) got a file \(cluster.now - first) s after its first")
+    }
+
+    private func checkIsFull(for users: Scenario.Users, _ invariant: Violation.Invariant)
+        throws(Violation)
+    {
+        cluster.events["refusals for room", default: 0] += 1
+        let types =
+            [users.rule.diskType ?? ""]
+            + (users.rule.diskType == nil ? [] : [users.rule.moveTo ?? ""])
+        for type in types {
+            let share = liveShare(of: type, users.replication)
+            guard share < Self.roomShare else { continue }
+            let topology = cluster.master.topology
+            if topology.serversLackingSlots.contains(where: { $0.diskType == type }) {
+                lackedSlots = true
+                continue
+            }
+            throw Violation(
+                invariant: invariant,
+                text:
+                    "\(users.name) is refused with \(Int(share * 100)) % of the \(DiskTypeName.shown(type)) "
+                    + "space alive\n\(cluster.summary)")
+        }
+    }
+
+    /// Returns the share of a disk type's usable space that live files take, with their replicas.
+    private func liveShare(of type: String, _ replication: ReplicaPlacement) -> Double {
+        let live = cluster.disks.filter { $0.hardware.type == type }.reduce(0) {
+            $0 + cluster.liveBytes(on: $1)
+        }
+        let rooms = cluster.servers.map { server in
+            UsableSpace.Room(
+                Location(dataCenter: "", rack: ""),
+                server.disks.filter { $0.hardware.type == type }.reduce(0) { $0 + $1.capacity })
+        }
+        let usable = Double(UsableSpace.bytes(replication, on: rooms)) * Double(replication.copies)
+        return live / max(1, usable)
+    }
+
+    private func fillAndEmpty() throws(Violation) {
+        while try upload(16 << 10, for: Self.filler, otherwise: .room) {}
+        cluster.settle()
+        while try upload(16 << 10, for: Self.filler, otherwise: .room) {}
+        // The operator deletes old files if there are enough of them, which may all be encoded.
+        let share = Double(Int.random(in: 2...10, using: &random)) / 10
+        let volumes = cluster.sortedVolumes
+        let groups = [
+            volumes.filter { $0.replicas[0].isThin },
+            volumes.filter { $0.users.name != Self.filler.name },
+            volumes,
+        ]
+        let (rounds, goal) = (
+            groups.flatMap { Array(repeating: $0, count: 8) }, Self.roomShare - 0.05
+        )
+        for round in rounds where liveShare(of: "", Self.filler.replication) > goal {
+            for volume in round where volume.replicas.first?.disk.hardware.type == "" {
+                volume.delete(share: share, &random)
+            }
+            // The periodic vacuum comes by while the operator deletes.
+            pass(900)
+        }
+        pass(900)
+        guard try upload(1024, for: Self.filler, otherwise: .recovery) else { return }
+        cluster.events["recoveries", default: 0] += 1
+    }
+}
+
+extension ModelCluster {
+    /// Returns the bytes that the live files take on a disk, with their indexes and parity.
+    func liveBytes(on disk: ModelDisk) -> Double {
+        let replicas: UInt64 = disk.replicas.values.reduce(0) { sum, replica in
+            let bytes = replica.isThin ? ModelReplica.rowBytes : replica.volume.users.fileSize
+            return sum + replica.volume.liveFiles * (bytes + ModelReplica.indexBytes)
+        }
+        let shards: UInt64 = disk.shards.values.reduce(0) { sum, shard in
+            sum + (volumes[shard.id.volume]?.liveBytes ?? 0) / UInt64(shard.ratio?.data ?? 1)
+        }
+        return Double(replicas + shards)
+    }
+
+    /// The disks and volumes, for the report of a violation.
+    var summary: String {
+        func size(_ bytes: UInt64) -> String { Quantity.size(bytes) }
+        let disks = disks.map { disk in
+            "\(disk.name) \(disk.hardware.type) \(disk.hardware.slots): \(size(disk.hardware.size)), "
+                + "\(size(disk.space.free)) free, \(size(disk.space.usable)) usable, "
+                + "\(size(UInt64(liveBytes(on: disk)))) alive, \(disk.freeSlots) free slots"
+        }
+        let volumes = sortedVolumes.map { volume in
+            let note = master.leader?.scheduler.notes[volume.id]
+            return
+                "\(volume.id) \(volume.users.name): \(size(volume.liveBytes)) of \(size(volume.size)) on "
+                + volume.replicas.map(\.disk.name).joined(separator: " ")
+                + "; \(master.topology.volumes[volume.id]?.state ?? "unknown") \(note?.errors ?? [:])"
+        }
+        return (disks + volumes).joined(separator: "\n")
+    }
+}
