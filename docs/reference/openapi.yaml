@@ -1098,6 +1098,7 @@ paths:
         |---|---|---|
         | `repair` | | Adds one missing replica, or all missing shards and thin replicas, without the repair delay. |
         | `replication` | `replication` | Changes the setting and deletes surplus replicas. Further jobs add and move replicas. |
+        | `migrate` | `disk` | Moves every replica to that disk type. The job has the kind `move`. |
         | `remove` | `node`, optional `force` | Deletes one replica. |
         | `delete` | | Deletes the volume; on disconnected servers when they return. |
         | `merge` | Optional `node` | Makes the replicas equal: each file's later change wins. `node` adds an unlisted replica's files. |
@@ -1116,9 +1117,10 @@ paths:
           description: The job.
           schema:
             type: string
-            enum: [repair, replication, remove, delete, merge, accept, discard, forget, encode, decode, verifyShards, discardShards]
+            enum: [repair, replication, migrate, remove, delete, merge, accept, discard, forget, encode, decode, verifyShards, discardShards]
         - $ref: "#/components/parameters/volumeId"
         - {name: node, in: query, description: The server of the replica., schema: {type: string}}
+        - {name: disk, in: query, description: The new disk type., schema: {type: string}}
         - {name: replication, in: query, description: The new setting., schema: {$ref: "#/components/schemas/Replication"}}
         - name: force
           in: query
@@ -1170,11 +1172,12 @@ paths:
           description: The job.
           schema:
             type: string
-            enum: [repair, replication, remove, delete, merge, accept, discard, forget, encode, decode, verifyShards, discardShards,
+            enum: [repair, replication, migrate, remove, delete, merge, accept, discard, forget, encode, decode, verifyShards, discardShards,
                    move, drain, placement, forgetServer]
         - $ref: "#/components/parameters/onlyVolume"
         - {name: node, in: query, description: The server of the replica., schema: {type: string}}
         - {name: directory, in: query, description: The path of the directory to drain., schema: {type: string}}
+        - {name: disk, in: query, description: As for `/vol/job`., schema: {type: string}}
         - {name: source, in: query, description: The server to move from., schema: {type: string}}
         - {name: target, in: query, description: The server to move to., schema: {type: string}}
         - {name: replication, in: query, description: The new setting., schema: {$ref: "#/components/schemas/Replication"}}
@@ -2576,7 +2579,8 @@ components:
         ratio: {$ref: "#/components/schemas/ShardRatio"}
         failureDomain: {$ref: "#/components/schemas/FailureDomain"}
         survives: {$ref: "#/components/schemas/Protection"}
-        isFull: {type: boolean, description: "Whether new files go to other volumes, so that this one may be encoded."}
+        isFull: {type: boolean, description: "Whether it has reached its size limit, so that new files go to other volumes."}
+        isNearlyFull: {type: boolean, description: "Whether it has reached 90% of that limit, so that it may be encoded."}
         decodedReplication: {$ref: "#/components/schemas/Replication"}
         encodings: {type: array, items: {$ref: "#/components/schemas/Encoding"}}
         seaweedFSShards: {type: array, items: {$ref: "#/components/schemas/SeaweedFSShards"}}
@@ -2751,6 +2755,12 @@ components:
         moveTo: {type: string}
         encodeAfterSeconds: {type: integer, format: int64}
         neverEncode: {type: boolean, description: Present if the collection is exempt from automatic encoding.}
+        replacedPattern:
+          type: object
+          description: In the response to a first rule, the pattern that stops applying, if it has fields that the rule lacks.
+          properties:
+            pattern: {type: string}
+            lostFields: {type: string, description: "Those fields, as flags of `weed collection set`."}
         shards: {type: string}
         collections:
           type: array
@@ -2859,7 +2869,9 @@ components:
         stepNumber: {type: integer, format: int64, description: "Its position, from 1. A job may add steps as it runs."}
         checking: {type: boolean, description: "True if a copy has arrived, and the two fields below describe its check."}
         stepPercent: {type: integer, format: int64, description: How far a long step is.}
-        stepSecondsLeft: {type: integer, format: int64, description: "The time left in that step, at its rate so far."}
+        stepSecondsLeft: {type: integer, format: int64, description: "The time left in that step, at its rate so far. Absent while it stalls."}
+        sourceDisk: {type: string, description: "The disk type that a move leaves, or the directory if only that changes."}
+        targetDisk: {type: string, description: The disk type or directory that it goes to.}
         ratio: {$ref: "#/components/schemas/ShardRatio"}
         replication: {$ref: "#/components/schemas/Replication"}
         shards: {type: array, items: {$ref: "#/components/schemas/ShardLocation"}, description: The shards that it writes.}
