@@ -22,7 +22,7 @@ public struct PosixDisk: Disk {
         let name = PathText.path(path)
         let descriptor = retrying { unsafe Glibc.open(name, flags | O_CLOEXEC, 0o644) }
         guard descriptor >= 0 else { throw DiskError(call: "open", path: path, code: errno) }
-        return PosixFile(descriptor: descriptor, path: path)
+        return PosixFile(descriptor: descriptor, path: path, isExistingFile: mode == .readWrite)
     }
 
     /// Opens a file with `O_TMPFILE` or, if that is unsupported, creates and unlinks a named file.

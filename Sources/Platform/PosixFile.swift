@@ -5,8 +5,10 @@ import Glibc
 final class PosixFile: DiskFile {
     let descriptor: CInt
     let path: String
+    private let allocation: XFSAllocation
 
-    init(descriptor: CInt, path: String) {
+    init(descriptor: CInt, path: String, isExistingFile: Bool = false) {
+        allocation = XFSAllocation(isExistingFile: isExistingFile)
         self.descriptor = descriptor
         self.path = path
     }
@@ -52,6 +54,7 @@ final class PosixFile: DiskFile {
     }
 
     func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) {
+        allocation.willWrite(descriptor, at: offset, length: UInt64(bytes.byteCount))
         try unsafe bytes.withUnsafeBytes { (buffer) throws(DiskError) in
             var done = 0
             while done < buffer.count {
@@ -72,6 +75,8 @@ final class PosixFile: DiskFile {
     func write(
         _ parts: [UnsafeRawBufferPointer], at offset: UInt64
     ) throws(DiskError) {
+        let length = unsafe parts.reduce(0) { $0 + $1.count }
+        allocation.willWrite(descriptor, at: offset, length: UInt64(length))
         var position = offset
         var vectors = unsafe parts.map {
             unsafe iovec(
@@ -123,15 +128,18 @@ final class PosixFile: DiskFile {
     }
 
     func truncate(to length: UInt64) throws(DiskError) {
+        defer { allocation.didTruncate() }
         guard retrying({ ftruncate(descriptor, off_t(length)) }) == 0 else {
             throw failure("ftruncate")
         }
     }
 
     func reserve(at offset: UInt64, length: UInt64) throws(DiskError) {
+        allocation.willReserve(descriptor, at: offset)
         let result = retrying { weed_reserve(descriptor, off_t(offset), off_t(length)) }
         // Without `fallocate` support, a later write reports the lack of space.
         guard result == 0 || errno == EOPNOTSUPP else { throw failure("fallocate") }
+        allocation.didReserve(upTo: offset + length)
     }
 
     func startWriteback(at offset: UInt64, length: UInt64) {
@@ -144,6 +152,7 @@ final class PosixFile: DiskFile {
         guard let source = source as? PosixFile else {
             throw DiskError(call: "copy_file_range", path: path, code: EXDEV)
         }
+        allocation.willWrite(descriptor, at: offset, length: length)
         var from = off_t(sourceOffset)
         var to = off_t(offset)
         let end = from + off_t(length)

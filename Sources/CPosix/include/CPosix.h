@@ -66,6 +66,16 @@ int weed_watch_mapped_files(void);
 /// The type of the file system that holds a path, as statfs(2) lists them; -1 and errno.
 int64_t weed_file_system_type(const char *path);
 
+/// What fstatfs(2) says of the file system that holds an open file; the type is -1 after an error.
+struct weed_file_system { int64_t type; uint64_t block_bytes, available_blocks; };
+struct weed_file_system weed_file_system_of(int fd);
+
+/// Whether a file on XFS has an extent size hint.
+int weed_has_extent_hint(int fd);
+
+/// Sets the extent size hint of a file on XFS, which must have no blocks yet; 0, or -1 and errno.
+int weed_set_extent_hint(int fd, uint32_t bytes);
+
 /// A number made of a file's inode and time of creation; 0 if the file system does not report both.
 uint64_t weed_file_identity(const char *path);
 

@@ -62,6 +62,8 @@ struct Recovery {
             try data.checkSuperBlock(length: length, index: outdated?.checkpoint)
             state = try rebuilt(data, length, info)
         }
+        // A volume of SeaweedFS stays as it is, with any space that was preallocated for it.
+        if state.preparation?.hasForeignIndex != true { file.releaseSpeculativeSpace() }
         apply(info, isWritable: isWritable, to: &state)
         state.countDuplicatedBase()
         report.needles = state.counts.files

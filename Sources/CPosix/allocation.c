@@ -1,0 +1,23 @@
+#include "CPosix.h"
+#include <linux/fs.h>
+#include <sys/ioctl.h>
+#include <sys/vfs.h>
+
+struct weed_file_system weed_file_system_of(int fd) {
+    struct statfs status;
+    if (fstatfs(fd, &status) != 0) return (struct weed_file_system){.type = -1};
+    return (struct weed_file_system){(uint32_t)status.f_type, status.f_bsize, status.f_bavail};
+}
+
+int weed_has_extent_hint(int fd) {
+    struct fsxattr attributes;
+    return ioctl(fd, FS_IOC_FSGETXATTR, &attributes) == 0 && (attributes.fsx_xflags & FS_XFLAG_EXTSIZE);
+}
+
+int weed_set_extent_hint(int fd, uint32_t bytes) {
+    struct fsxattr attributes;
+    if (ioctl(fd, FS_IOC_FSGETXATTR, &attributes) != 0) return -1;
+    attributes.fsx_xflags |= FS_XFLAG_EXTSIZE;
+    attributes.fsx_extsize = bytes;
+    return ioctl(fd, FS_IOC_FSSETXATTR, &attributes);
+}
