@@ -21,3 +21,10 @@ int weed_set_extent_hint(int fd, uint32_t bytes) {
     attributes.fsx_extsize = bytes;
     return ioctl(fd, FS_IOC_FSSETXATTR, &attributes);
 }
+
+int weed_disable_copy_on_write(int fd) {
+    int flags;
+    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) return -1;
+    flags |= FS_NOCOW_FL;
+    return ioctl(fd, FS_IOC_SETFLAGS, &flags);
+}

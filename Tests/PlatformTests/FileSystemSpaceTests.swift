@@ -133,4 +133,24 @@ extension DiskFile {
         #expect(error?.code == ENOSPC)
         #expect(try image.available < 200_000)
     }
+
+    @Test func `small synced appends on btrfs take their own size`() throws {
+        let image = try Image("btrfs")
+        let before = try image.available
+        let file = try image.open(.create)
+        file.disableCopyOnWrite()
+        try file.append(200, of: 4000)
+        try image.sync()
+        #expect(try before - image.available < 900_000)
+    }
+
+    @Test func `btrfs frees a deleted file on request`() throws {
+        let image = try Image("btrfs")
+        try image.open(.create).reserve(at: 0, length: 16 << 20)
+        try image.sync()
+        let before = try image.available
+        try PosixDisk().remove(image.top + "/file")
+        #expect(Btrfs.freeDeletedFiles(at: image.top))
+        #expect(try image.available >= before + (16 << 20))
+    }
 }

@@ -45,21 +45,28 @@ final class ReserveFile: Sendable {
         }
     }
 
-    /// Removes the reserve file if the disk is too full to write `bytes`, and returns whether it
-    /// did.
+    /// Removes the reserve file if the disk is too full to write `bytes`, and returns whether there
+    /// may be more free space now.
     ///
     /// The disk counts as too full if less than `bytes` plus ``workingBytes`` is free.
     func release(ifShortOf bytes: UInt64) -> Bool {
-        guard let space = try? disk.space(at: directory),
-            space.available < bytes + ReserveFile.workingBytes,
+        let needed = bytes + ReserveFile.workingBytes
+        guard var space = try? disk.space(at: directory), space.available < needed else {
+            return false
+        }
+        // The file that the previous compaction replaced may still take its space.
+        let hasFreed = Btrfs.freeDeletedFiles(at: directory)
+        if hasFreed { space = (try? disk.space(at: directory)) ?? space }
+        guard space.available < needed,
             // Keep the reserve if releasing it would not be enough.
             space.available + ReserveFile.bytes(of: space.total) > bytes
-        else { return false }
+        else { return hasFreed }
         return changing.withLock { _ in
-            guard disk.exists(path), (try? disk.remove(path)) != nil else { return false }
+            guard disk.exists(path), (try? disk.remove(path)) != nil else { return hasFreed }
             isAllocated.store(false, ordering: .relaxed)
             // A journalling file system reuses blocks only after their release is committed.
             try? disk.syncDirectory(directory)
+            _ = Btrfs.freeDeletedFiles(at: directory)
             return true
         }
     }

@@ -1,0 +1,31 @@
+internal import CPosix
+import Glibc
+
+/// What btrfs needs in order to use and report its space as other file systems do.
+package enum Btrfs {
+    /// The type number of btrfs in `statfs(2)`.
+    fileprivate static let type: Int64 = 0x9123_683e
+
+    /// Frees the space of deleted files, for which btrfs otherwise waits for its periodic commit.
+    ///
+    /// Blocks until the whole file system is synced. Returns `false` if it is not btrfs.
+    package static func freeDeletedFiles(at directory: String) -> Bool {
+        guard unsafe weed_file_system_type(directory) == type else { return false }
+        let descriptor = retrying { unsafe open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC) }
+        guard descriptor >= 0 else { return false }
+        defer { close(descriptor) }
+        return weed_syncfs(descriptor) == 0
+    }
+}
+
+extension DiskFile {
+    /// Makes btrfs overwrite this file in place, as `chattr +C` does; the file must be empty.
+    ///
+    /// Each synced append rewrites the last block, and btrfs keeps the old one for as long as any
+    /// block of its extent is in use. A failure is ignored, because it only costs that space.
+    package func disableCopyOnWrite() {
+        guard let descriptor = systemDescriptor, weed_file_system_of(descriptor).type == Btrfs.type
+        else { return }
+        _ = weed_disable_copy_on_write(descriptor)
+    }
+}
