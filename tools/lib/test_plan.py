@@ -184,7 +184,7 @@ def system() -> list[Step]:
     release = "true" if os.environ.get("WEED_BINARY") else "tools/build"
     binary = ".build/release/weed"
     checks = {path.stem: f"Tests/System/{path.name}" for path in sorted((ROOT / "Tests/System").glob("*.py"))
-              if path.stem not in ("runner", "library", "openapi_routes", "scripts", "thread_sanitizer", "upgrade")}
+              if path.stem not in ("file_systems", "runner", "library", "openapi_routes", "scripts", "thread_sanitizer", "upgrade")}
     checks |= {name: f"tools/{name}" for name in [
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
         "metrics-check", "move-check", "package-check", "real-input"]}
@@ -213,6 +213,7 @@ def system() -> list[Step]:
             "upgrade-check": f"OLD_WEED=$(tools/build-release {EARLIER_RELEASE}) tools/upgrade-check",
             "upgrade-check-0.2": f"OLD_WEED=$(tools/build-release {CATALOG_RELEASE}) tools/upgrade-check --has-catalog"}),
         *process_checks(binary, ("release", "recent-releases"), {
+            "file_systems": f"OLD_WEED=$(tools/build-release --quick {LAST_RELEASE}) Tests/System/file_systems.py",
             "upgrade": f"OLD_WEED=$(tools/build-release --quick {LAST_RELEASE}) Tests/System/upgrade.py",
             "upgrade-0.3": f"OLD_WEED=$(tools/build-release --quick {ERASURE_RELEASE}) Tests/System/upgrade.py"}),
         Step("fuzz", "tools/fuzz 3", ("build-fuzzer",)),
