@@ -150,7 +150,7 @@ import Testing
             try world.setRule([.moveAfter: "40s", .moveTo: "hdd", .shards: "2+1"])
             world.settings.encodeAfter = .seconds(1)
             world.oracle.padding = 1024
-            while world.leader.flatMap({ ReplicaSet(id, in: $0) })?.isFull(limit: 1024) != true {
+            while world.leader?.replicas(of: id).contains(where: { $0.info.size >= 1024 }) != true {
                 try world.put(0, in: id, on: 0)
             }
             world.elect(after: millisecond)

@@ -172,6 +172,7 @@ final class ModelCluster {
         for key in planned.flatMap(\.servers) {
             master.topology.withServer(key) { $0.release(layout.diskType) }
         }
+        for id in ids where volumes[id]?.replicas.isEmpty == true { volumes[id] = nil }
         return ids.count { master.topology.volumes[$0] != nil }
     }
 
@@ -213,7 +214,7 @@ final class ModelCluster {
             running += started.map { ModelJob($0, in: self) }
             guard !running.isEmpty || hasMore else { return hasClaimed }
             var isStuck = !running.isEmpty
-            for job in running where job.advance() { isStuck = false }
+            for job in running where job.advanceToCopy() { isStuck = false }
             hasClaimed = hasClaimed || running.contains(where: \.hasClaimed)
             running.removeAll(where: \.hasEnded)
             if isStuck { now += 1 }

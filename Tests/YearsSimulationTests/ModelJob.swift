@@ -28,8 +28,15 @@ final class ModelJob {
     private var volume: ModelVolume? { cluster.volumes[id] }
     private var replicas: [ModelReplica] { volume?.replicas ?? [] }
 
+    /// Runs steps until one holds space for a copy; returns `false` if the first has to wait.
+    func advanceToCopy() -> Bool {
+        guard advance() else { return false }
+        while !hasEnded, copies.isEmpty, advance() {}
+        return true
+    }
+
     /// Runs the next step, or ends the job; returns `false` if the step has to wait.
-    func advance() -> Bool {
+    private func advance() -> Bool {
         var failure: StepError?
         do {
             if let step = steps.first {

@@ -11,12 +11,19 @@ final class ModelDisk {
     let number: Int
     let hardware: Scenario.Disk
     var replicas: [VolumeID: ModelReplica] = [:] { didSet { noteChange() } }
-    var shards: [ShardID: ShardStatus] = [:] { didSet { noteChange() } }
+    var shards: [ShardID: ShardStatus] = [:] {
+        didSet {
+            (shardSets, server.haveShardsChanged) = (nil, true)
+            noteChange()
+        }
+    }
     /// The bytes of the copies that running jobs are writing.
     var temporaryBytes: UInt64 = 0 { didSet { noteChange() } }
     /// Whether the disk is below its floor, and refuses uploads.
     private(set) var isLow = false
     private var measured: (space: SpaceReport, floor: UInt64)?
+    /// The bytes of all shards, and of those of the largest encoding.
+    private var shardSets: (total: UInt64, largest: UInt64)?
 
     init(_ hardware: Scenario.Disk, number: Int, of server: ModelServer) {
         (self.hardware, self.number, self.server) = (hardware, number, server)
@@ -49,6 +56,12 @@ final class ModelDisk {
 
     func noteChange() { (measured, server.hasChanged) = (nil, true) }
 
+    private func measureShards() -> (total: UInt64, largest: UInt64) {
+        var sets: [EncodingID: UInt64] = [:]
+        for shard in shards.values { sets[shard.id.encoding, default: 0] += shard.size }
+        return (sets.values.reduce(0, +), sets.values.max() ?? 0)
+    }
+
     private func measure() -> (space: SpaceReport, floor: UInt64) {
         if let measured { return measured }
         var (used, compaction, decoding, deletes) = (
@@ -63,14 +76,14 @@ final class ModelDisk {
             decoding = max(decoding, replica.isThin ? rewritten : 0)
             deletes += files
         }
-        var sets: [EncodingID: UInt64] = [:]
-        for shard in shards.values { sets[shard.id.encoding, default: 0] += shard.size }
+        let sets = shardSets ?? measureShards()
+        shardSets = sets
         let coversShards = server.plant != .reserveForReplicasOnly
         let reserve = VacuumReserve(
             compaction: compaction, decoding: coversShards ? decoding : 0,
-            shards: coversShards ? sets.values.max() ?? 0 : 0,
+            shards: coversShards ? sets.largest : 0,
             volumeSize: VacuumReserve.volumeSize(onDiskOf: hardware.size))
-        let free = hardware.size - min(hardware.size, sets.values.reduce(used, +))
+        let free = hardware.size - min(hardware.size, used + sets.total)
         let floor =
             hardware.size / 100 + reserve.replica + reserve.shards + deletes * 16
             + min(deletes * 104, gibibyte)
@@ -88,7 +101,7 @@ final class ModelServer {
     let url: String
     let plant: Plant?
     private(set) var disks: [ModelDisk] = []
-    var hasChanged = true
+    var hasChanged = true, haveShardsChanged = true
     /// The volumes whose replica has changed since the last heartbeat.
     var changed: Set<VolumeID> = []
     /// The volumes that have expired, and that heartbeats have yet to report so.
@@ -136,11 +149,13 @@ final class ModelServer {
         }
         if isFull { heartbeat.volumes = listed } else { heartbeat.changed = listed }
         for id in expired { heartbeat.absences[id] = .expired }
+        (changed, expired, hasChanged) = ([], [], false)
+        guard exchange(&haveShardsChanged, with: false) || isFull else { return heartbeat }
         let shards = disks.reduce(into: [ShardID: ShardStatus]()) { $0.merge($1.shards) { $1 } }
         heartbeat.shards = ShardUpdate.group(
             shards.values.filter { isFull || reportedShards[$0.id] != $0 }.sorted { $0.id < $1.id },
             removed: isFull ? nil : reportedShards.keys.filter { shards[$0] == nil }.sorted())
-        (changed, expired, reportedShards, hasChanged) = ([], [], shards, false)
+        reportedShards = shards
         return heartbeat
     }
 

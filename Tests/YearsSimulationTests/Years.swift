@@ -227,24 +227,20 @@ final class Years {
         cluster.settle()
         while try upload(16 << 10, for: Self.filler, otherwise: .room) {}
         // The operator deletes old files if there are enough of them, which may all be encoded.
-        let share = Double(Int.random(in: 2...10, using: &random)) / 10
-        let volumes = cluster.sortedVolumes
+        let volumes = cluster.sortedVolumes.filter { $0.replicas[0].disk.hardware.type == "" }
         let groups = [
             volumes.filter { $0.replicas[0].isThin },
-            volumes.filter { $0.users.name != Self.filler.name },
-            volumes,
+            volumes.filter { $0.users.name != Self.filler.name }, volumes,
         ]
-        let (rounds, goal) = (
-            groups.flatMap { Array(repeating: $0, count: 8) }, Self.roomShare - 0.05
-        )
-        for round in rounds where liveShare(of: "", Self.filler.replication) > goal {
-            for volume in round where volume.replicas.first?.disk.hardware.type == "" {
-                volume.delete(share: share, &random)
+        let share = Double(Int.random(in: 2...10, using: &random)) / 10
+        for group in groups {
+            for _ in 0..<8 where liveShare(of: "", Self.filler.replication) > Self.roomShare - 0.05
+            {
+                for volume in group { volume.delete(share: share, &random) }
             }
-            // The periodic vacuum comes by while the operator deletes.
-            pass(900)
         }
-        pass(900)
+        // A vacuum that finds no room at first has to wait for the next round.
+        for _ in 0..<2 { pass(900) }
         guard try upload(1024, for: Self.filler, otherwise: .recovery) else { return }
         cluster.events["recoveries", default: 0] += 1
     }

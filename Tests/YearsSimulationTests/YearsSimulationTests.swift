@@ -79,8 +79,8 @@ import Testing
 
     /// Each seed is one that catches the bug soon; a change of the scenarios needs others.
     @Test(arguments: [
-        (Plant.firstFileForgotten, 1), (.expiredFilesCount, 1), (.noFallbacks, 1),
-        (.reserveForReplicasOnly, 1),
+        (Plant.firstFileForgotten, 2), (.expiredFilesCount, 4), (.noFallbacks, 38),
+        (.reserveForReplicasOnly, 13),
     ])
     func plantedBugsAreCaught(_ plant: Plant, seed: Int) throws {
         let violation = try #require(Years(seed: UInt64(seed), plant: plant).violation())

@@ -10,13 +10,8 @@ struct MonitoredDisk: Disk {
     func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> any DiskFile {
         let open = { () throws(DiskError) in try base.open(path, mode) }
         let creates = mode == .create || mode == .createOrTruncate
-        let file = try creates ? monitor.measureWrite(open) : monitor.measure(open)
-        // Every data file begins under such a name, and btrfs takes the setting only while it is
-        // empty.
-        if creates, path.hasSuffix(VolumePaths.incomingSuffix) || path.hasSuffix(".cpd") {
-            monitor.measure { file.disableCopyOnWrite() }
-        }
-        return MonitoredFile(file, monitor)
+        return MonitoredFile(
+            try creates ? monitor.measureWrite(open) : monitor.measure(open), monitor)
     }
 
     func openNameless(in directory: String) throws(DiskError) -> any DiskFile {
