@@ -1,5 +1,6 @@
 #include "CPosix.h"
 #include <linux/fs.h>
+#include <linux/magic.h>
 #include <sys/ioctl.h>
 #include <sys/vfs.h>
 
@@ -22,9 +23,10 @@ int weed_set_extent_hint(int fd, uint32_t bytes) {
     return ioctl(fd, FS_IOC_FSSETXATTR, &attributes);
 }
 
-int weed_disable_copy_on_write(int fd) {
+void weed_disable_copy_on_write(int fd) {
     int flags;
-    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) return -1;
+    if (weed_file_system_of(fd).type != BTRFS_SUPER_MAGIC || ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) return;
+    if (flags & FS_NOCOW_FL) return;
     flags |= FS_NOCOW_FL;
-    return ioctl(fd, FS_IOC_SETFLAGS, &flags);
+    (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
 }

@@ -51,6 +51,8 @@ final class LockFile: Sendable {
     /// Preallocates the lock file, as LMDB's memory-mapped writes would raise SIGBUS on a full
     /// disk.
     static func reserve(_ descriptor: CInt, readers: Int, path: String) throws(LMDBError) {
+        // Under copy-on-write, even a write to a preallocated page can need free space.
+        weed_disable_copy_on_write(descriptor)
         // LMDB needs 64 bytes per reader and less than a page for the header.
         guard weed_reserve(descriptor, 0, off_t(max(readers, 1) * 64 + 4096)) != 0 else { return }
         // Ignore other errors, because not every file system supports preallocation.

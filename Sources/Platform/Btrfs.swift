@@ -18,14 +18,23 @@ package enum Btrfs {
     }
 }
 
-extension DiskFile {
-    /// Makes btrfs overwrite this file in place, as `chattr +C` does; the file must be empty.
+extension Disk {
+    /// Creates a file for synced appends, which btrfs overwrites in place, as after `chattr +C`.
     ///
-    /// Each synced append rewrites the last block, and btrfs keeps the old one for as long as any
-    /// block of its extent is in use. A failure is ignored, because it only costs that space.
-    package func disableCopyOnWrite() {
-        guard let descriptor = systemDescriptor, weed_file_system_of(descriptor).type == Btrfs.type
-        else { return }
-        _ = weed_disable_copy_on_write(descriptor)
+    /// Each synced append rewrites the last block, and btrfs would keep the old one for as long as
+    /// any block of its extent is in use.
+    package func createDataFile(_ path: String, _ mode: OpenMode = .createOrTruncate)
+        throws(DiskError) -> any DiskFile
+    {
+        let file = try open(path, mode)
+        if let descriptor = file.systemDescriptor { weed_disable_copy_on_write(descriptor) }
+        return file
+    }
+}
+
+extension DiskFile {
+    /// Whether a truncation frees all blocks behind it; btrfs keeps an extent that it only shortens.
+    package var freesTruncatedBlocks: Bool {
+        systemDescriptor.map { weed_file_system_of($0).type != Btrfs.type } ?? true
     }
 }

@@ -58,7 +58,7 @@ extension DiskFile {
     }
 }
 
-@Suite(.requires(.loopDevices)) struct FileSystemSpaceTests {
+@Suite(.requires(.xfsAndBtrfs)) struct FileSystemSpaceTests {
     private let small = 1 << 20
 
     @Test(arguments: [false, true])
@@ -137,8 +137,7 @@ extension DiskFile {
     @Test func `small synced appends on btrfs take their own size`() throws {
         let image = try Image("btrfs")
         let before = try image.available
-        let file = try image.open(.create)
-        file.disableCopyOnWrite()
+        let file = try PosixDisk().createDataFile(image.top + "/file")
         try file.append(200, of: 4000)
         try image.sync()
         #expect(try before - image.available < 900_000)

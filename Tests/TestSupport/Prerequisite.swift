@@ -10,6 +10,8 @@ public enum Prerequisite: Sendable {
     case mounts
     /// The right and the tools to mount an ext4 image.
     case loopDevices
+    /// The same for XFS and btrfs.
+    case xfsAndBtrfs
 
     /// A prerequisite that is missing although `TEST_STRICT` demands every test.
     struct Missing: Error, CustomStringConvertible {
@@ -21,6 +23,7 @@ public enum Prerequisite: Sendable {
         case .seaweedFS: "SeaweedFS, which tools/go-original installs"
         case .mounts: "the right to mount a file system"
         case .loopDevices: "mkfs.ext4 and the right to mount an image"
+        case .xfsAndBtrfs: "mkfs.xfs, mkfs.btrfs and the right to mount their images"
         }
     }
 
@@ -45,14 +48,21 @@ public enum Prerequisite: Sendable {
         case .seaweedFS: SeaweedFSBinary.absence
         case .mounts: Self.mountFailure
         case .loopDevices: Self.loopFailure
+        case .xfsAndBtrfs: Self.xfsOrBtrfsFailure
         }
     }
 
     private static let mountFailure = failure(of: "mount -t tmpfs tmpfs . && umount -l \"$PWD\"")
 
-    private static let loopFailure = failure(
-        of: "truncate -s 8M image && mkfs.ext4 -q image && mkdir top && mount -o loop image top "
-            + "&& umount top")
+    private static let loopFailure = failure(toMount: "ext4", size: "8M")
+    private static let xfsOrBtrfsFailure =
+        failure(toMount: "xfs", size: "300M") ?? failure(toMount: "btrfs", size: "300M")
+
+    private static func failure(toMount kind: String, size: String) -> String? {
+        failure(
+            of: "truncate -s \(size) image && mkfs.\(kind) -q image && mkdir top "
+                + "&& mount -o loop image top && umount top")
+    }
 
     /// Runs a script in an empty directory, and returns why it failed, if it did.
     private static func failure(of script: String) -> String? {

@@ -76,8 +76,8 @@ int weed_has_extent_hint(int fd);
 /// Sets the extent size hint of a file on XFS, which must have no blocks yet; 0, or -1 and errno.
 int weed_set_extent_hint(int fd, uint32_t bytes);
 
-/// Sets FS_NOCOW_FL on a file on btrfs, which must be empty; 0, or -1 and errno.
-int weed_disable_copy_on_write(int fd);
+/// Sets FS_NOCOW_FL on a file if it is empty and on btrfs; a failure is ignored.
+void weed_disable_copy_on_write(int fd);
 
 /// A number made of a file's inode and time of creation; 0 if the file system does not report both.
 uint64_t weed_file_identity(const char *path);

@@ -224,7 +224,7 @@ struct Compactor: ~Copyable, Sendable {
                     call: "compaction needs \(bytes) bytes", path: volume.paths.compaction,
                     code: DiskError.deviceFull)
             }
-            let file = try volume.environment.disk.open(volume.paths.compaction, .createOrTruncate)
+            let file = try volume.environment.disk.createDataFile(volume.paths.compaction)
             try FileOwner.copy(from: volume.paths.data, to: volume.paths.compaction)
             try file.reserve(at: 0, length: bytes)
             try unsafe file.write(superBlock.bytes.span.bytes, at: 0)

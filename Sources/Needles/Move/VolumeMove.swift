@@ -119,7 +119,7 @@ package final class VolumeMove: Sendable {
             // The files of an earlier replica must not be taken for those of this one.
             for path in paths.derived where disk.exists(path) { try disk.remove(path) }
             try paths.removeRemains(paths.moveCopy, keepingIndexes: sharesIndex, on: disk)
-            let file = try disk.open(paths.moveCopy, .create)
+            let file = try disk.createDataFile(paths.moveCopy, .create)
             try FileOwner.copy(from: volume.paths.data, to: paths.moveCopy)
             try file.reserve(at: 0, length: bytes)
             // After a crash, this file is what leads to the removal of the others.

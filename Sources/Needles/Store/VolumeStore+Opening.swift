@@ -287,7 +287,7 @@ extension Volume {
             try environment.disk.remove(paths.unfinishedCopyNote)
             try environment.disk.remove(paths.replica)
             // Use a temporary name, so that a crash cannot leave a data file without a superblock.
-            let file = try environment.disk.open(paths.incoming, .createOrTruncate)
+            let file = try environment.disk.createDataFile(paths.incoming)
             do throws(DiskError) {
                 if preallocate > 0 { try file.reserve(at: 0, length: preallocate) }
                 try unsafe file.write(superBlock.bytes.span.bytes, at: 0)

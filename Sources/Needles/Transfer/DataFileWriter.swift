@@ -188,7 +188,7 @@ extension Volume {
         guard !disk.exists(paths.data) else { throw NeedleError.exists(paths.name.id) }
         try paths.removeFiles(disk)
         do {
-            let file = try disk.open(paths.incoming, .createOrTruncate)
+            let file = try disk.createDataFile(paths.incoming)
             try DataFileWriter.write(file, volume: paths.name.id, now: environment.now(), fill)
             try file.sync()
             try disk.replaceFile(paths.info, in: paths.directory, with: VolumeInfoFile.initial)

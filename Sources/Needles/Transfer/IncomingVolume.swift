@@ -48,7 +48,7 @@ public final class IncomingVolume: Sendable {
         // A stale index of an earlier volume with this name would be mistaken for the new one.
         try paths.removeFiles(disk)
         do throws(DiskError) {
-            file = try disk.open(paths.incoming, .createOrTruncate)
+            file = try disk.createDataFile(paths.incoming)
             try file.reserve(at: 0, length: length)
             index = try disk.open(paths.incomingIndex, .createOrTruncate)
         } catch {

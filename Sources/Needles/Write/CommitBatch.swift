@@ -407,7 +407,8 @@ struct CommitBatch: ~Copyable {
         flush()
         let isChanged = position > start
         if failure == nil, isChanged && mustSync || mustSyncEarlierWrites {
-            if isChanged {
+            // The last space of a full disk is for the deletes of all its volumes.
+            if isChanged, !volume.isLowOnSpace {
                 data.preallocation.extend(
                     data.file, group: start..<position, volume.environment.preallocation)
             }

@@ -48,7 +48,7 @@ final class Preallocation: Sendable {
             state.end = group.upperBound + UInt64(policy.bytes)
             return group.upperBound
         }
-        guard let start else { return }
+        guard let start, file.freesTruncatedBlocks else { return }
         do throws(DiskError) {
             try unsafe Preallocation.zeros.withUnsafeBufferPointer { (zeros) throws(DiskError) in
                 var parts: [UnsafeRawBufferPointer] = unsafe []
