@@ -206,12 +206,15 @@ import Testing
         var topology = Topology(volumeSizeLimit: 30 << 30, acceptedVolumeID: 10)
         let server = FakeServer("a:1")
         server.state.withLock { $0.space = ["": DiskSpace(total: 2 << 30, free: 1 << 30)] }
-        for (size, wantsRoom) in [(UInt64(100 << 20), false), (300 << 20, true)] {
+        for (size, wantsRoom) in [(UInt64(100 << 20), false), (240 << 20, true)] {
             server.add(VolumeInfo(id: 1, size: size))
             topology.report(server.report, from: server)
             #expect(topology.layouts[0].writables == [1])
             #expect(topology.layouts[0].wantsRoom == wantsRoom)
         }
+        server.add(VolumeInfo(id: 1, size: 256 << 20))
+        topology.report(server.report, from: server)
+        #expect(topology.layouts[0].writables == [])
     }
 
     @Test func aVolumeAboveTheAcceptedIDsTakesNoFiles() {

@@ -87,7 +87,9 @@ struct Collections {
     /// Has every collection's rule looked up again, because the rules may have changed.
     mutating func forgetRules() { ruleVersion += 1 }
 
-    /// Lends a collection's state, with its ``uploadRule(for:_:)``, to `body`, because a copy of the rule would slow every assign.
+    /// Lends a collection's state to `body`, because a copy of its rule would slow every assign.
+    ///
+    /// The rule is the ``uploadRule(for:_:)``.
     @inline(__always)
     mutating func withState<Result>(
         of collection: String, _ rules: RuleTable, _ body: (CollectionState) -> Result
