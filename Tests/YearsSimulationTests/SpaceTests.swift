@@ -141,6 +141,16 @@ import Testing
         #expect(topology.collections.divertedCollections(now: topology.now).map(\.text) == ["c"])
     }
 
+    @Test func aLackOfSlotsOnTheOtherDiskTypeIsReported() throws {
+        let site = try Site([[("ssd", 80), ("", 400)]], slots: .fixed(1), rule: Self.moving)
+        site.cluster.disks[0].temporaryBytes = 79 * gibibyte
+        site.wait(5)
+        try site.upload(30_000)
+        site.wait(3600)
+        #expect(throws: Violation.self) { try site.upload(1) }
+        #expect(site.cluster.master.topology.serversLackingSlots.map(\.diskType) == [""])
+    }
+
     @Test func aBlockedStepIsListedWithItsCause() throws {
         let site = try Site([[("ssd", 400), ("", 10)]], rule: Self.moving)
         try site.upload(8 << 10)

@@ -46,7 +46,9 @@ struct AssignFallbacks {
             }
             return true
         }
-        topology.slotShortages.note(usual, now: topology.now)
+        for layout in [usual, request.layout.key(under: rule?.diverted)] {
+            topology.slotShortages.note(layout, now: topology.now)
+        }
         return false
     }
 }
