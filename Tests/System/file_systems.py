@@ -122,6 +122,15 @@ class Disk:
         self.verify()
         return {"full": first, "refilled": second}
 
+    def take_all_space(self):
+        """Fills the disk, as another program might."""
+        with open(self.path / "other", "ab", buffering=0) as file:
+            for size in (1 << 20, 4096):
+                with contextlib.suppress(OSError):
+                    while file.write(self.noise[:size]):
+                        pass
+                run(["sync", "--file-system", str(self.path)])
+
     def surplus(self):
         return sum(path.stat().st_blocks * 512 - path.stat().st_size for path in self.path.glob("*.dat"))
 
@@ -146,7 +155,12 @@ def mounted(kind, path, seed):
 
 def new_disk(disk, weed, _):
     with disk.served_by(weed):
-        return disk.cycle()
+        shares = disk.cycle()
+        disk.take_all_space()
+    # A write to a mapped file must not crash a server that starts on a full disk.
+    with disk.served_by(weed):
+        disk.verify()
+    return shares
 
 
 def used_disk(disk, weed, old):

@@ -112,7 +112,7 @@ final class HintLog: Sendable {
         }
         for change in changes { hints[change.hint] = change.since }
         if !changes.isEmpty { try file.append(changes) }
-        for slot in 0..<InFlightTable.slots { mapped?.clear(slot) }
+        let inFlight = mapped?.emptied()
         for other in emptied {
             for name in [HintFile.name, InFlightTable.name] { try? disk.remove("\(other)/\(name)") }
         }
@@ -121,7 +121,7 @@ final class HintLog: Sendable {
         if !hints.isEmpty {
             logger.warning("replaying pending hints for \(hints.count) files")
         }
-        var state = State(file: file, inFlight: mapped)
+        var state = State(file: file, inFlight: inFlight)
         state.hints = hints
         for hint in hints.keys { state.counts[hint.volume, default: 0] += 1 }
         state.freeSlots = Array((0..<InFlightTable.slots).reversed())

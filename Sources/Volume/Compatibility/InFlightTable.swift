@@ -1,5 +1,6 @@
 import Glibc
 import Model
+import Platform
 
 /// A memory-mapped table of the changes in flight, which survives a crash of the process.
 ///
@@ -13,12 +14,18 @@ import Model
     private static let slotBytes = 32
     private static let bytes = slots * slotBytes
 
+    private let path: String
     private let memory: UnsafeMutableRawPointer
 
     /// Maps the table's file in `directory`, creating it if needed, and appends the file ids of
     /// interrupted changes to `found`; blocks on disk I/O.
-    init(in directory: String, found: inout [FileID]) throws(InFlightTableError) {
-        let path = directory + "/" + InFlightTable.name
+    convenience init(in directory: String, found: inout [FileID]) throws(InFlightTableError) {
+        try self.init(path: directory + "/" + InFlightTable.name)
+        found += (0..<InFlightTable.slots).compactMap(read)
+    }
+
+    private init(path: String) throws(InFlightTableError) {
+        self.path = path
         let descriptor = unsafe open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o644)
         guard descriptor >= 0 else {
             throw InFlightTableError(call: "open", path: path, code: errno)
@@ -33,12 +40,27 @@ import Model
             throw InFlightTableError(call: "mmap", path: path, code: errno)
         }
         unsafe memory = mapped
-        for slot in 0..<InFlightTable.slots {
-            if let id = read(slot) { found.append(id) }
-        }
     }
 
     deinit { unsafe munmap(memory, InFlightTable.bytes) }
+
+    /// Returns a table without changes that takes the place of this one; blocks.
+    ///
+    /// It has a new file if there is room, because only an empty one can be exempted from the
+    /// copy-on-write of btrfs, under which a full disk would crash the process.
+    func emptied() -> InFlightTable {
+        let (disk, new) = (PosixDisk(), path + ".tmp")
+        do {
+            _ = try disk.createDataFile(new)
+            let table = try InFlightTable(path: new)
+            try disk.rename(new, to: path)
+            return table
+        } catch {
+            try? disk.remove(new)
+            for slot in 0..<InFlightTable.slots where read(slot) != nil { clear(slot) }
+            return self
+        }
+    }
 
     /// Marks a change as in flight.
     func set(_ slot: Int, _ id: FileID) {
