@@ -9,10 +9,19 @@ import Testing
 
 /// Single situations on the model, for what the random runs do not pin down.
 @Suite struct SpaceTests {
-    /// A cluster with one collection, of files of 1 MiB.
+    /// A cluster with one busy collection, of files of 1 MiB.
     private struct Site {
         let cluster: ModelCluster
         let users: Scenario.Users
+
+        /// A second collection, whose files stay on SSDs.
+        static var pinned: Scenario.Users {
+            var rule = CollectionRule(name: "pinned")
+            rule.diskType = "ssd"
+            return Scenario.Users(
+                name: "pinned", replication: .single, end: .never, lifetime: 0, fileSize: 1 << 20,
+                filesPerSecond: 0, rule: rule)
+        }
 
         init(
             _ servers: [[(type: String, gibibytes: UInt64)]], slots: Scenario.Slots = .usual,
@@ -26,7 +35,7 @@ import Testing
                 end: ttlDays > 0 ? .volumeTTL : .never, lifetime: ttlDays * day, fileSize: 1 << 20,
                 filesPerSecond: 0, rule: rule)
             var scenario = Scenario(&random)
-            scenario.users = [users]
+            scenario.users = [users, Self.pinned]
             scenario.servers = servers.map { disks in
                 disks.map { .init(type: $0.type, size: $0.gibibytes * gibibyte, slots: slots) }
             }
@@ -127,6 +136,22 @@ import Testing
         #expect(oldest.replicas[0].disk.hardware.type == "")
         #expect(site.cluster.disks[0].replicas.count >= 4)
         #expect(isReported)
+    }
+
+    @Test func aSmallVolumeStaysOnAnSSDThatOtherDataFills() throws {
+        let site = try Site([[("ssd", 80), ("", 400)]], rule: Self.moving)
+        for _ in 0..<6 {
+            guard case .assigned(let assigned) = site.cluster.assign(1, for: Site.pinned) else {
+                throw Violation(invariant: .room, text: site.cluster.summary)
+            }
+            site.cluster.volumes[assigned.fid.volume]?.add(10 << 10, now: site.cluster.now)
+            site.cluster.sendHeartbeats()
+        }
+        let first = try site.upload(1)
+        let replica = try #require(site.cluster.master.topology.replicas(of: first.id).first)
+        try #require(DiskFill.isFilling(under: replica, site.cluster.master.topology))
+        site.wait(60)
+        #expect(try site.upload(1) === first)
     }
 
     @Test func uploadsGoToTheOtherDiskTypeUntilTheSSDHasRoomAgain() throws {

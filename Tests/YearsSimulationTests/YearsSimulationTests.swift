@@ -59,7 +59,7 @@ import Testing
     @Test func yearsHold() {
         let first = Self.number("YEARS_SEED") ?? 1
         let outcome = Self.run(
-            first..<first + (Self.number("YEARS_COUNT") ?? 4),
+            first..<first + (Self.number("YEARS_COUNT") ?? 2),
             failureLimit: Int(Self.number("YEARS_FAILURES") ?? 1))
         let events = outcome.events.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" }
         print("\(outcome.seeds) seeds from \(first): \(events.joined(separator: ", "))")

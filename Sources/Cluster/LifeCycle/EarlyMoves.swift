@@ -63,7 +63,11 @@ package struct EarlyMoves: Sendable {
         }.sorted { ($0.info.modifiedAtSecond, $0.info.id) < ($1.info.modifiedAtSecond, $1.info.id) }
         var (ids, excess, failures) = ([VolumeID](), disk.excess, 0)
         for replica in candidates where excess > 0 && failures < attemptLimit {
+            // A small volume frees next to nothing, and its successor would have to leave at once too.
             guard let set = ReplicaSet(replica.info.id, in: planner.map),
+                !Intake(set, in: planner.map).isSmall
+            else { continue }
+            guard
                 planner.scheduler.running[set.id]?.kind == .migrate
                     || LifeCycle(planner: planner, set: set).canMove
             else {

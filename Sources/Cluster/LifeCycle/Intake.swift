@@ -58,7 +58,7 @@ package struct Intake {
                 ttl: set.row.ttl, diskType: set.members[0].diskType,
                 under: map.catalog.rules.rule(for: set.row.collection))
         else { return }
-        if max(size, history.formerSize) < sizeLimit / Self.smallDivisor {
+        if isSmall, history.formerSize < sizeLimit / Self.smallDivisor {
             // Volumes with a TTL leave no trail, because they expire.
             let ttl = set.row.ttl
             window = max(window, min(Self.smallWindow, ttl.isNone ? .max : ttl.seconds / 2))
@@ -75,6 +75,9 @@ package struct Intake {
     }
 
     package var isFull: Bool { size >= sizeLimit }
+
+    /// Whether replacing the volume by a new one would leave a trail of tiny volumes.
+    var isSmall: Bool { size < sizeLimit / Self.smallDivisor }
 
     /// Whether the volume is in its last tenth, in which its successors are created.
     package var isNearlyFull: Bool { Double(size) >= Double(sizeLimit) * 0.9 }

@@ -20,10 +20,11 @@ struct SpaceIssues {
             guard let rule = topology.catalog.rules.rule(for: name.text), let usual = rule[.disk],
                 let other = rule[.moveTo]
             else { return nil }
-            return "\(name.text.shellWord): uploads go to \(other), because \(usual) has no room"
+            return
+                "\(name.text.shellWord): recent uploads went to \(other), because \(usual) had no room"
         }
         guard !servers.isEmpty || !diverted.isEmpty else { return nil }
-        let early = servers.map { "\($0.url): a disk is filling, so its oldest volumes move early" }
+        let early = servers.map { "\($0.url): a disk has been filling, so volumes move early" }
         return HealthIssue(
             .note, "Files leave the disk type of their rule before -moveAfter",
             reasons: (diverted + early.sorted()).limited,
