@@ -2755,17 +2755,19 @@ components:
         moveTo: {type: string}
         encodeAfterSeconds: {type: integer, format: int64}
         neverEncode: {type: boolean, description: Present if the collection is exempt from automatic encoding.}
-        replacedPattern:
-          type: object
-          description: In the response to a first rule, the pattern that stops applying, if it has fields that the rule lacks.
-          properties:
-            pattern: {type: string}
-            lostFields: {type: string, description: "Those fields, as flags of `weed collection set`."}
+        replacedPattern: {$ref: "#/components/schemas/ReplacedPattern"}
         shards: {type: string}
         collections:
           type: array
           description: The collections with volumes to which the rule applies. Absent from the file of a backup.
           items: {$ref: "#/components/schemas/RuleCollection"}
+
+    ReplacedPattern:
+      type: object
+      description: In the response to a first rule, the pattern that stops applying, if it has fields that the rule lacks.
+      properties:
+        pattern: {type: string}
+        lostFields: {type: string, description: "Those fields, as flags of `weed collection set`."}
 
     RuleCollection:
       type: object
