@@ -103,8 +103,11 @@ struct VolumePaths: Sendable, Equatable {
     func removeFiles(_ disk: any Disk, keepingNote: Bool = false) throws(NeedleError) {
         do throws(DiskError) {
             let keepsInfo = sharesInfoWithShards(disk)
-            // Remove the data file first: without it, leftover files are not loaded as a volume.
-            for file in [data, info, compaction, held, replica, unavailable] + derived
+            // The data file must be gone for good before the files that keep it from taking writes.
+            let hasData = disk.exists(data)
+            try disk.remove(data)
+            if hasData { try disk.syncDirectory(directory) }
+            for file in [info, compaction, held, replica, unavailable] + derived
             where file != info || !keepsInfo {
                 try disk.remove(file)
             }
