@@ -29,6 +29,8 @@ SERIAL_TARGETS = {"HTTPServerTests", "MasterTests", "RaftNodeTests", "RPCTests",
 # These Swift tests have steps of their own. The step of a target runs all others.
 SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|rulesHold)"
 SIMULATOR_TESTS = "/(plantedBugsAreCaught|unevenClustersCatchPlantedBugs|digestsHold|theSameSeedGivesTheSameRun)"
+# These take minutes without optimization, so they run in the system suite.
+YEARS_PLANT_TESTS = "YearsSimulationTests/plantedBugsAreCaught"
 SEAWEEDFS_TESTS = r"\.(GoMaster|GoPeers|GoVolumeServer)Tests/"
 PROCESS_TARGET = "ProcessTests"
 
@@ -142,7 +144,8 @@ def full() -> list[Step]:
         *(target_step(target) for target in sorted(LONG_TARGETS)),
         Step("seeds", "SIMULATION_SEED=$TEST_SEED SIMULATION_COUNT=20 MASTERS_COUNT=20 CLUSTER_COUNT=10 " + swift_tests(SEED_TESTS),
              TESTS_BUILT, Lane.BACKGROUND, targets=every_target),
-        Step("planted-bugs", swift_tests(SIMULATOR_TESTS), TESTS_BUILT, Lane.BACKGROUND, targets=every_target),
+        Step("planted-bugs", swift_tests(SIMULATOR_TESTS, skipped=(YEARS_PLANT_TESTS,)),
+             TESTS_BUILT, Lane.BACKGROUND, targets=every_target),
         simulation("simulate-engine", "$TEST_SEED 500", "SimulationTests"),
         # These seeds are the same for everyone, so what they find comes from the change under test.
         simulation("simulate-masters", "--masters 1 50", "SimulationTests"),
@@ -204,6 +207,8 @@ def system() -> list[Step]:
         Step("simulate-masters", "tools/simulate --masters 1 5000", ("setup",), Lane.BACKGROUND),
         Step("simulate-cluster", "tools/simulate --cluster 1 200", ("release",), Lane.BACKGROUND),
         Step("simulate-years", "tools/simulate --years 1 200", ("simulate-cluster",), Lane.BACKGROUND),
+        Step("planted-bugs-years", swift_tests(YEARS_PLANT_TESTS, program=".build-cluster/release/weedPackageTests.xctest"),
+             ("simulate-years",), Lane.BACKGROUND),
         Step("mutants", "tools/mutants", ("setup",), Lane.BACKGROUND),
         Step("library", "Tests/System/library.py", ("setup",), Lane.BACKGROUND),
         Step("engine-check", "tools/engine-check", ("setup",), Lane.BACKGROUND),
