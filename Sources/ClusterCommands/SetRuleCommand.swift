@@ -30,7 +30,7 @@ struct SetRuleCommand: Previewable {
 
         /// The rules with a name come first and then the longest patterns, so that no pattern
         /// applies for a while to a collection that a later rule exempts.
-        var precedence: Int { name.utf8.last == UInt8(ascii: "*") ? name.utf8.count : .max }
+        var precedence: Int { CollectionRule(name: name).isPattern ? name.utf8.count : .max }
 
         var parameters: [(String, String)] {
             fields.map { ($0.field.rawValue, $0.value) } + [("clear", "\(isCleared)")]
