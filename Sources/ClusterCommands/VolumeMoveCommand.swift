@@ -13,8 +13,8 @@ extension VolumeAdmin {
             details: """
                 weed volume move -to=10.0.0.2:8080 3
                 weed volume move -from=10.0.0.1:8080 3-7
-
                 weed volume move -disk=hdd 3
+
                 Without -to, the master chooses the target. Moves continue if this command is \
                 interrupted. The shards of an erasure-coded volume stay where they are. To empty \
                 a whole server, use `weed drain`.
