@@ -325,6 +325,20 @@ import Testing
         }
     }
 
+    @Test func anOutageAfterAMoveBetweenDisksNeedsNoOperator() {
+        World.play(racks: [3], directories: 2) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            _ = try world.excludeLastServer(of: id, afterSnapshotOf: [])
+            world.machines[1].crash()
+            world.machines[0].moveByHand(id)
+            for machine in world.machines.prefix(2) { machine.start() }
+            try world.run(for: 10 * second)
+            try world.put(0, in: id, on: 0)
+            world.machines[2].start()
+            try world.waitForOrder(id, on: [0, 1, 2])
+        }
+    }
+
     @Test func aNewReplicaThatDiesBeforeItsCommitNeedsNoOperator() {
         World.play(racks: [3]) { world in
             let id = try world.makeVolume(1, on: [0, 1])

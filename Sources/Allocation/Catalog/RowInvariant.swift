@@ -36,8 +36,7 @@ package enum RowInvariant: String, Sendable, CaseIterable {
             guard new.stage == .established, new.mode == .epochs, old.stage != .creating else {
                 return true
             }
-            return hasNewEpoch
-                || old.mode == .epochs && old.members.sorted() == new.members.sorted()
+            return hasNewEpoch || old.mode == .epochs && new.hasMembers(of: old)
         case .encodingsEndWithEpoch:
             return hasNewEpoch || !ready.contains(where: new.encodings.retired.contains)
         case .encodingsStayReady: return ready.allSatisfy { new.encodings[$0]?.isReady != false }

@@ -277,6 +277,15 @@ extension VolumeRow {
         self[old] = mode == .epochs ? .retired : nil
     }
 
+    /// Returns whether the members are those of `old`, apart from moves that the row has followed.
+    ///
+    /// Such a move keeps the epoch. A new one would void the epochs that the members have stored,
+    /// and after an outage nothing would prove the excluded replicas stale.
+    package func hasMembers(of old: VolumeRow) -> Bool {
+        members.count == old.members.count
+            && old.members.allSatisfy { self[$0] == .member || self[$0] == .retired }
+    }
+
     /// Goes on without some members.
     ///
     /// Unless the remaining members `areCurrent`, all former members become unlisted, because they

@@ -183,7 +183,7 @@ extension Checker {
         // A tool or the life cycle may have moved the volume to another disk type.
         let types = Set(set.members.map(\.diskType))
         if types.count == 1, let type = types.first { row.diskType = type }
-        if row.members != set.row.members, row.mode == .epochs { row.endEpoch() }
+        if row.mode == .epochs, !row.hasMembers(of: set.row) { row.endEpoch() }
         row.settleLoneMember(canFence: set.supports(.directives))
     }
 
