@@ -43,8 +43,9 @@ final class ShardStore: Sendable {
 
     /// Returns whether a directory has a shard of the same volume, but of another encoding.
     func hasOtherEncoding(than shard: ShardID, in directory: Int) -> Bool {
-        state.withLock { $0.registry.ids(in: directory) }.contains {
-            $0.volume == shard.volume && $0.encoding != shard.encoding
+        table.shards(of: shard.volume).contains { other in
+            other.id.encoding != shard.encoding
+                && copies(of: other.id).contains { $0.directory.number == directory }
         }
     }
 
