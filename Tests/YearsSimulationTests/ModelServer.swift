@@ -19,6 +19,8 @@ final class ModelDisk {
     }
     /// The bytes of the copies that running jobs are writing.
     var temporaryBytes: UInt64 = 0 { didSet { noteChange() } }
+    /// The `-max` of the directory, which an operator may change.
+    var slots: Scenario.Slots { didSet { noteChange() } }
     /// Whether the disk is below its floor, and refuses uploads.
     private(set) var isLow = false
     private var measured: (space: SpaceReport, floor: UInt64)?
@@ -27,6 +29,7 @@ final class ModelDisk {
 
     init(_ hardware: Scenario.Disk, number: Int, of server: ModelServer) {
         (self.hardware, self.number, self.server) = (hardware, number, server)
+        slots = hardware.slots
     }
 
     var name: String { "\(server.url)/\(number)" }
@@ -42,7 +45,7 @@ final class ModelDisk {
     var freeSlots: Int {
         let (usable, spare) = (space.usable, 15 - (takenSlots + 7) % 8)
         guard !isLow else { return 0 }
-        switch hardware.slots {
+        switch slots {
         case .usual: return spare
         case .fixed(let count): return max(0, count - takenSlots)
         case .automatic:

@@ -176,6 +176,28 @@ import Testing
         #expect(site.cluster.master.topology.serversLackingSlots.map(\.diskType) == [""])
     }
 
+    @Test func shardsOnTwoDisksTakeASlotOnEach() throws {
+        let site = try Site(
+            Array(repeating: [("", 80), ("", 80)], count: 3), slots: .fixed(4),
+            rule: [.encodeAfter: "1d", .shards: "4+2"])
+        try site.upload(10 << 10)
+        site.wait(2 * day)
+        #expect(site.cluster.servers.contains { $0.disks.allSatisfy { !$0.shards.isEmpty } })
+        #expect(
+            site.cluster.master.topology.free("")
+                == site.cluster.disks.reduce(0) { $0 + $1.freeSlots })
+    }
+
+    @Test func freeSpaceOnTooFewServersIsReported() throws {
+        let site = try Site([[("", 80)], [("", 80)], [("", 400)]], replication: 1)
+        for disk in site.cluster.disks.prefix(2) { disk.temporaryBytes = 80 * gibibyte }
+        site.wait(5)
+        #expect(site.cluster.master.topology.serversLackingPartners.isEmpty)
+        #expect(throws: Violation.self) { try site.upload(1) }
+        #expect(
+            site.cluster.master.topology.serversLackingPartners.map(\.server.url) == ["s2:8080"])
+    }
+
     @Test func aBlockedStepIsListedWithItsCause() throws {
         let site = try Site([[("ssd", 400), ("", 10)]], rule: Self.moving)
         try site.upload(8 << 10)

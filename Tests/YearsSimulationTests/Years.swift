@@ -52,8 +52,10 @@ final class Years {
     let scenario: Scenario
     let cluster: ModelCluster
     private(set) var figures = Figures()
-    /// Whether an upload was refused while status reported a lack of slots, which excuses that.
+    /// Whether an upload was refused while status reported a lack of slots.
     private(set) var lackedSlots = false
+    /// Whether an upload was refused while status asked for a balance.
+    private(set) var lackedBalance = false
 
     private var random: SeededGenerator
     /// The fractions of files that each collection has yet to upload.
@@ -122,7 +124,7 @@ final class Years {
     private func upload(_ count: UInt64, for users: Scenario.Users, otherwise: Violation.Invariant)
         throws(Violation) -> Bool
     {
-        var left = count
+        var (left, mayBalance) = (count, true)
         while left > 0 {
             let batch = min(left, max(1, 4 * gibibyte / users.fileSize))
             switch cluster.assign(batch, for: users) {
@@ -144,8 +146,15 @@ final class Years {
                 throw Violation(
                     invariant: .quota, text: "\(users.name) has \(live) of \(quota) bytes")
             default:
-                try checkIsFull(for: users, otherwise)
-                return false
+                cluster.events["refusals for room", default: 0] += 1
+                guard let (type, share) = diskTypeWithRoom(for: users) else { return false }
+                if raiseSlotsAsAdvised(on: type) { continue }
+                guard exchange(&mayBalance, with: false), balanceAsAdvised(on: type) else {
+                    throw Violation(
+                        invariant: otherwise,
+                        text: "\(users.name) is refused with \(Int(share * 100)) % of the "
+                            + "\(DiskTypeName.shown(type)) space alive\n\(cluster.summary)")
+                }
             }
         }
         return true
@@ -168,7 +177,8 @@ final class Years {
     // MARK: Invariants
 
     private func checkIsOpen(_ volume: ModelVolume) throws(Violation) {
-        let (users, topology) = (volume.users, cluster.master.topology)
+        cluster.events["assigns", default: 0] += 1
+        let users = volume.users
         let isMoved = volume.replicas.allSatisfy { $0.disk.hardware.type == users.rule.moveTo }
         let ages = [
             users.ttl.isNone ? nil : users.ttl.seconds, isMoved ? nil : users.rule.moveAfterSeconds,
@@ -177,35 +187,72 @@ final class Years {
         guard let first = volume.firstWrite, let age = ages.compactMap(\.self).min(),
             volume.peakSize >= Scenario.volumeSizeLimit / 16,
             // The jobs of a step take some time, in which the model's leader has no tick.
-            cluster.now > first + age / 5 + 3600,
-            !topology.layouts.contains(where: { $0.closed.reopened.contains(volume.id) })
+            cluster.now > first + age / 5 + 3600
         else { return }
+        if isReopened(volume) {
+            cluster.events["assigns to reopened volumes", default: 0] += 1
+            guard hasPlaceForSuccessor(of: volume) else { return }
+            // The place may be new. The leader needs one tick to use it, and one to close the volume.
+            for _ in 0..<2 { cluster.pass(5) }
+            guard isReopened(volume) else { return }
+        }
         throw Violation(
             invariant: .closing,
             text: "volume \(volume.id) got a file \(cluster.now - first) s after its first")
     }
 
-    private func checkIsFull(for users: Scenario.Users, _ invariant: Violation.Invariant)
-        throws(Violation)
-    {
-        cluster.events["refusals for room", default: 0] += 1
+    private func isReopened(_ volume: ModelVolume) -> Bool {
+        cluster.master.topology.layouts.contains { $0.closed.reopened.contains(volume.id) }
+    }
+
+    /// Returns whether the disks, whatever the leader believes, have a place for a like volume.
+    private func hasPlaceForSuccessor(of volume: ModelVolume) -> Bool {
+        let type = volume.replicas[0].disk.hardware.type
+        let servers = cluster.servers.count { server in
+            server.disks.contains {
+                $0.hardware.type == type && $0.freeSlots > 0 && !$0.space.isNearlyFull
+            }
+        }
+        return servers >= volume.users.replication.copies
+    }
+
+    /// Returns a disk type that has to take a collection's uploads, and its share of live data.
+    private func diskTypeWithRoom(for users: Scenario.Users) -> (String, Double)? {
         let types =
             [users.rule.diskType ?? ""]
             + (users.rule.diskType == nil ? [] : [users.rule.moveTo ?? ""])
-        for type in types {
-            let share = liveShare(of: type, users.replication)
-            guard share < Self.roomShare else { continue }
-            let topology = cluster.master.topology
-            if topology.serversLackingSlots.contains(where: { $0.diskType == type }) {
-                lackedSlots = true
-                continue
-            }
-            throw Violation(
-                invariant: invariant,
-                text:
-                    "\(users.name) is refused with \(Int(share * 100)) % of the \(DiskTypeName.shown(type)) "
-                    + "space alive\n\(cluster.summary)")
+        return types.map { ($0, liveShare(of: $0, users.replication)) }.first {
+            $0.1 < Self.roomShare
         }
+    }
+
+    /// Removes the `-max` of the servers that status names, and returns whether any had one.
+    ///
+    /// The upload is then repeated, so a lack of slots excuses only a refusal that it has caused.
+    private func raiseSlotsAsAdvised(on type: String) -> Bool {
+        let disks = cluster.master.topology.serversLackingSlots.filter { $0.diskType == type }
+            .flatMap { cluster.server($0.server.key).disks }
+            .filter { $0.hardware.type == type && $0.slots != .usual }
+        guard !disks.isEmpty else { return false }
+        for disk in disks { disk.slots = .usual }
+        lackedSlots = true
+        cluster.pass(5)
+        cluster.settle()
+        return true
+    }
+
+    /// Balances if status says so, and returns whether it did; the defaults must never need this.
+    private func balanceAsAdvised(on type: String) -> Bool {
+        let hasFixedSlots = scenario.servers.joined().contains {
+            if case .fixed = $0.slots { true } else { false }
+        }
+        guard !scenario.balances || hasFixedSlots,
+            cluster.master.topology.serversLackingPartners.contains(where: { $0.diskType == type })
+        else { return false }
+        lackedBalance = true
+        cluster.withScheduler { scheduler, _, _ in scheduler.requestBalance() }
+        cluster.settle()
+        return true
     }
 
     /// Returns the share of a disk type's usable space that live files take, with their replicas.
@@ -263,7 +310,7 @@ extension ModelCluster {
     var summary: String {
         func size(_ bytes: UInt64) -> String { Quantity.size(bytes) }
         let disks = disks.map { disk in
-            "\(disk.name) \(disk.hardware.type) \(disk.hardware.slots): \(size(disk.hardware.size)), "
+            "\(disk.name) \(disk.hardware.type) \(disk.slots): \(size(disk.hardware.size)), "
                 + "\(size(disk.space.free)) free, \(size(disk.space.usable)) usable, "
                 + "\(size(UInt64(liveBytes(on: disk)))) alive, \(disk.freeSlots) free slots"
         }

@@ -10,7 +10,7 @@ import Testing
 @Suite(.serialized) struct YearsSimulationTests {
     private struct Outcome: Sendable {
         var failures: [UInt64: Violation] = [:]
-        var seeds = 0, seedsLackingSlots = 0
+        var seeds = 0, seedsLackingSlots = 0, seedsLackingBalance = 0
         var events: [String: Int] = [:]
         var figures = Figures()
     }
@@ -36,17 +36,14 @@ import Testing
                 let violation = years.violation()
                 if let violation { print("seed \(seed): \(violation)") }
                 fflush(nil)
-                let (events, figures, lackedSlots) = (
-                    years.cluster.events, years.figures, years.lackedSlots
+                let (events, figures, lackedSlots, lackedBalance) = (
+                    years.cluster.events, years.figures, years.lackedSlots, years.lackedBalance
                 )
-                let hasUsualSlots = years.scenario.servers.joined().allSatisfy {
-                    $0.slots == .usual
-                }
-                precondition(!lackedSlots || !hasUsualSlots, "seed \(seed) lacks slots by default")
                 state.withLock {
                     $0.outcome.failures[seed] = violation
                     $0.outcome.seeds += 1
                     $0.outcome.seedsLackingSlots += lackedSlots ? 1 : 0
+                    $0.outcome.seedsLackingBalance += lackedBalance ? 1 : 0
                     $0.outcome.events.merge(events, uniquingKeysWith: +)
                     $0.outcome.figures.add(figures)
                 }
@@ -64,11 +61,12 @@ import Testing
         let events = outcome.events.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" }
         print("\(outcome.seeds) seeds from \(first): \(events.joined(separator: ", "))")
         print(
-            "seeds with a refusal for lack of slots: \(outcome.seedsLackingSlots)\n\(outcome.figures)"
+            "seeds with a refusal for lack of slots: \(outcome.seedsLackingSlots), "
+                + "of a balance: \(outcome.seedsLackingBalance)\n\(outcome.figures)"
         )
         #expect(outcome.failures.keys.sorted() == [])
         guard outcome.seeds >= 100 else { return }
-        #expect(outcome.seedsLackingSlots * 10 <= outcome.seeds)
+        #expect((outcome.seedsLackingSlots + outcome.seedsLackingBalance) * 10 <= outcome.seeds)
         for event in [
             "migrate", "encode", "vacuum", "balance", "fallbacks", "steps with early moves",
             "recoveries",

@@ -47,7 +47,7 @@ struct AssignFallbacks {
             return true
         }
         for layout in [usual, request.layout.key(under: rule?.diverted)] {
-            topology.slotShortages.note(layout, now: topology.now)
+            topology.failedGrowths.note(layout, now: topology.now)
         }
         return false
     }

@@ -11,7 +11,9 @@ struct SpaceIssues {
 
     private var topology: Topology { advice.view.topology }
 
-    var all: [HealthIssue] { [fillingDisks, lackOfSlots, blockedSteps].compactMap(\.self) }
+    var all: [HealthIssue] {
+        [fillingDisks, lackOfSlots, unevenSpace, blockedSteps].compactMap(\.self)
+    }
 
     private var fillingDisks: HealthIssue? {
         let servers = advice.view.scheduler.earlyMoves.servers.compactMap(topology.server)
@@ -40,6 +42,18 @@ struct SpaceIssues {
             reasons: reasons.limited,
             remedy: "Raise their `-max`, or leave it out. Until then, closed volumes take files "
                 + "again, which delays their expiry and their rule's steps.")
+    }
+
+    private var unevenSpace: HealthIssue? {
+        let reasons = topology.serversLackingPartners.map {
+            "\($0.server.url) has free \(DiskTypeName.shown($0.diskType)) space"
+        }
+        guard !reasons.isEmpty else { return nil }
+        return HealthIssue(
+            .note, "Too few servers have free space for all replicas of a new volume",
+            reasons: reasons.limited,
+            remedy: "Add disks to the other servers, or even out the space: "
+                + advice.command("cluster balance -now"))
     }
 
     private var blockedSteps: HealthIssue? {

@@ -296,9 +296,14 @@ struct ServerNode: ProtocolPeer {
 
     /// Returns whether the server has space for a volume, but no free slot there.
     func lacksSlots(_ diskType: String) -> Bool {
-        let roomy = diskRooms(diskType).filter { $0.space.isOpen && !$0.space.isNearlyFull }
-        return !isInMaintenance && !isDrained && !roomy.isEmpty
-            && roomy.allSatisfy { $0.freeSlots <= 0 }
+        let roomy = roomyDisks(diskType)
+        return !roomy.isEmpty && roomy.allSatisfy { $0.freeSlots <= 0 }
+    }
+
+    /// Returns the disks that have the space for a new volume, and may get one.
+    func roomyDisks(_ diskType: String) -> [DiskRoom] {
+        guard !isInMaintenance, !isDrained else { return [] }
+        return diskRooms(diskType).filter { $0.space.isOpen && !$0.space.isNearlyFull }
     }
 
     /// Returns the size at which volumes are full on the server's disks; `nil` if theirs is unknown.

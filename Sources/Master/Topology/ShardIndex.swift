@@ -93,13 +93,16 @@ struct ShardTotals {
     private(set) var digest: UInt64 = 0
     private var directories: [UInt32: (parts: Int, bytes: UInt64)] = [:]
 
-    /// Returns the slots, rounded up, and the bytes that shards take in some directories.
+    /// Returns the slots and the bytes that shards take in some directories.
+    ///
+    /// The slots of each directory are rounded up, as its server does.
     func usage(where isWanted: (_ diskID: UInt32) -> Bool) -> (slots: Int, bytes: UInt64) {
-        var (parts, bytes) = (0, UInt64(0))
+        var (slots, bytes) = (0, UInt64(0))
         for (disk, sum) in directories where isWanted(disk) {
-            (parts, bytes) = (parts + sum.parts, bytes &+ sum.bytes)
+            slots += (sum.parts + ShardTotals.slotParts - 1) / ShardTotals.slotParts
+            bytes &+= sum.bytes
         }
-        return ((parts + ShardTotals.slotParts - 1) / ShardTotals.slotParts, bytes)
+        return (slots, bytes)
     }
 
     fileprivate mutating func replace(

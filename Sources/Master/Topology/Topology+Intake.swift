@@ -61,14 +61,28 @@ extension Topology {
         }
         layouts[index].closed = closed
         for id in ids { refresh(id) }
-        if closed.hasReopenedWithRoom { slotShortages.note(key, now: now) }
+        if closed.hasReopenedWithRoom { failedGrowths.note(key, now: now) }
         return !ids.isEmpty
     }
 
     /// The servers with space but no slot, on the disk types for which no volume could be created.
     var serversLackingSlots: [(server: ServerNode, diskType: String)] {
-        Set(slotShortages.subjects(now: now).map(\.diskType)).sorted().flatMap { type in
+        Set(failedGrowths.subjects(now: now).map(\.diskType)).sorted().flatMap { type in
             sortedServers.filter { $0.lacksSlots(type) }.map { ($0, type) }
+        }
+    }
+
+    /// The servers whose space cannot be used, because no other has room for a further replica.
+    var serversLackingPartners: [(server: ServerNode, diskType: String)] {
+        var copies: [String: Int] = [:]
+        for layout in failedGrowths.subjects(now: now) {
+            copies[layout.diskType] = max(copies[layout.diskType] ?? 0, layout.replication.copies)
+        }
+        return copies.sorted(by: <).flatMap { type, copies -> [(ServerNode, String)] in
+            let all = sortedServers.filter { $0.maxVolumes[type] != nil }
+            let roomy = all.filter { !$0.roomyDisks(type).isEmpty }
+            // If every server has a replica of every volume, no move can help.
+            return roomy.count < copies && all.count > copies ? roomy.map { ($0, type) } : []
         }
     }
 
@@ -79,7 +93,7 @@ extension Topology {
             let hasSuccessor = layouts[index].roomy > 0
             for id in layouts[index].closed.endReopening(hasSuccessor: hasSuccessor) { refresh(id) }
             guard layouts[index].closed.hasReopenedWithRoom else { continue }
-            slotShortages.note(layouts[index].key, now: now)
+            failedGrowths.note(layouts[index].key, now: now)
         }
     }
 }

@@ -53,8 +53,8 @@ struct Topology {
     var collections = Collections()
     /// The Unix second by which volumes age; see ``advance(to:)``.
     var now: UInt64 = 0
-    /// The layouts for which no volume could be created, which a lack of slots may explain.
-    var slotShortages = RecentEvents<LayoutKey>()
+    /// The layouts for which no volume could be created, so that status can look for the cause.
+    var failedGrowths = RecentEvents<LayoutKey>()
     /// Whether ``collections`` has counted the servers that reported in the warm-up.
     var hasCountedCollections = false
     /// The volumes for which a job has blocked assigns, each with the kind of that job.
