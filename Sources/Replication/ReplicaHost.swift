@@ -438,6 +438,7 @@ package final class ReplicaHost: Sendable {
         (status.scrubbedAt, status.isScrubOverdue) = (scrub.scrubbedAt ?? 0, scrub.isOverdue)
         if let file = volume.replicaFile {
             (status.wasActive, status.storedEpoch) = (file.wasActive, file.epoch)
+            status.hasUsedEpochs = file.hasUsedEpochs
             status.goal = ProtectionGoal(stored: file.goal)
             if file.directory != environment.directoryID(of: volume).stableHash {
                 status.movedFrom = file.directory

@@ -4,8 +4,8 @@ internal import ReplicaControl
 
 /// Records a replica's membership state on disk, in its ``ReplicaFile``.
 ///
-/// Most updates are not synced, because losing one only removes evidence that the replica is
-/// current. Each update closure returns whether to sync. All methods block.
+/// Most updates are not synced here, because the volume does that before it acknowledges its next
+/// change. Each update closure returns whether to sync. All methods block.
 struct ReplicaRecorder: Sendable {
     let volume: Volume
     /// The hash of the id of the volume's directory.
@@ -50,6 +50,9 @@ struct ReplicaRecorder: Sendable {
             (new.epoch, new.peers, new.goal) = (
                 epoch, activation.peers, activation.goal?.stored ?? 0
             )
+            new.hasUsedEpochs =
+                activation.mode == .epochs
+                || old.map { $0.hasUsedEpochs || !$0.peers.isEmpty } == true
             file = new
             if new.goal != old?.goal ?? 0 { return true }
             guard let old else { return false }

@@ -60,6 +60,7 @@ extension Report {
         var report = self
         for id in replicas.keys {
             report.replicas[id]?.status.wasActive = false
+            report.replicas[id]?.status.hasUsedEpochs = false
             report.replicas[id]?.status.storedEpoch = 0
             report.replicas[id]?.status.movedFrom = 0
             report.replicas[id]?.status.goal = nil

@@ -9,7 +9,6 @@ enum Limit: String, CaseIterable {
     case damageBesideFailedWrite = "Damage beside a failed write"
     case compactedDelete = "Compacted delete"
     case unfinishedCopy = "Unfinished copy"
-    case restoredSingleReplica = "Restored single replica"
     case restoredCatalog = "Restored catalog"
     case changeWithoutEpoch = "Change without an epoch"
 }
@@ -44,10 +43,6 @@ final class Ledger {
         let change: Operation
         /// The disks that have acknowledged the change or served it since.
         var holders: Set<DiskNumber>
-        /// Whether a restored disk acknowledged it without any other replica.
-        let isFromRestoredDisk: Bool
-        /// Whether the server that acknowledged it has ended since.
-        var hasLostCoordinator = false
         /// When a fault last took the change from a disk.
         var lastFault: Ticks?
     }
@@ -72,7 +67,6 @@ final class Ledger {
     private struct Entry {
         var keys = [Key](repeating: Key(), count: History.keyCount)
         var disks: [DiskNumber: [Record]] = [:]
-        var restoredDisks: Set<DiskNumber> = []
     }
 
     private var volumes: [VolumeID: Entry] = [:]
@@ -100,11 +94,7 @@ final class Ledger {
         guard var key = key(change.key, of: change.volume),
             key.promise?.change.began ?? 0 <= change.began
         else { return }
-        let isRestored =
-            change.disks.count == 1
-            && volumes[change.volume]?.restoredDisks.isSuperset(of: change.disks) == true
-        key.promise = Promise(
-            change: change, holders: change.disks, isFromRestoredDisk: isRestored)
+        key.promise = Promise(change: change, holders: change.disks)
         key.candidates.removeAll { $0.ended < change.began }
         volumes[change.volume]?.keys[change.key] = key
     }
@@ -113,15 +103,6 @@ final class Ledger {
     func noteServing(_ disk: DiskNumber, of id: VolumeID) {
         for key in 0..<History.keyCount where disks(having: key, of: id).contains(disk) {
             volumes[id]?.keys[key].promise?.holders.insert(disk)
-        }
-    }
-
-    func noteEnd(of server: ObjectIdentifier) {
-        for id in volumes.keys {
-            for key in 0..<History.keyCount
-            where promise(key, of: id)?.change.coordinator == server {
-                volumes[id]?.keys[key].promise?.hasLostCoordinator = true
-            }
         }
     }
 
@@ -140,13 +121,7 @@ final class Ledger {
         for id in volumes.keys {
             observe(nil, on: disk, of: id, .outside)
             observe(records[id], on: disk, of: id, .outside)
-            if records[id] != nil { noteRestored(disk, of: id) }
         }
-    }
-
-    /// Notes that a disk has the files that some replica had at an earlier time.
-    func noteRestored(_ disk: DiskNumber, of id: VolumeID) {
-        volumes[id]?.restoredDisks.insert(disk)
     }
 
     /// Takes what a disk has of a volume now, `nil` for no replica; returns the changes that this loses.
@@ -157,7 +132,6 @@ final class Ledger {
         let before = volumes[id]?.disks[disk]
         guard before != records else { return [] }
         volumes[id, default: Entry()].disks[disk] = records
-        if records == nil { volumes[id]?.restoredDisks.remove(disk) }
         guard let before else { return [] }
         return before.indices.compactMap { key in
             guard let promise = promise(key, of: id), isCurrent(before[key].content, key, of: id),

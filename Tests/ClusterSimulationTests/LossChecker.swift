@@ -102,7 +102,7 @@ final class LossChecker {
             }
             let cause: Ledger.Cause = verifiedAt == nil ? .outside : .product(isMerge: false)
             for loss in ledger.observe(records, on: disk, of: id, cause) {
-                var limit = limit(for: loss.promise, loss.record, of: id, on: disk)
+                var limit = limit(for: loss.record, of: id, on: disk)
                 if loss.promise.lastFault ?? -1 >= verifiedAt ?? 0 {
                     limit = .faultAfterVerification
                 }
@@ -190,16 +190,15 @@ final class LossChecker {
         }
         if isSaved, loss.replacement == .damaged { return .damageBesideFailedWrite }
         if isSaved, loss.isMerge { return .mergeByClocks }
-        return limit(for: loss.promise, loss.record, of: id, on: machine.diskNumber)
+        return limit(for: loss.record, of: id, on: machine.diskNumber)
     }
 
     /// Why the product cannot know that a disk has a change which the others lack.
     private func limit(
-        for promise: Ledger.Promise, _ record: Ledger.Record, of id: VolumeID,
+        for record: Ledger.Record, of id: VolumeID,
         on disk: Ledger.DiskNumber
     ) -> Limit? {
         if record.content == .absent, !record.isTombstone { return .compactedDelete }
-        if promise.isFromRestoredDisk, promise.hasLostCoordinator { return .restoredSingleReplica }
         return absentAfterRestore[id]?.contains(disk) == true ? .restoredCatalog : nil
     }
 
@@ -225,7 +224,7 @@ final class LossChecker {
                     let history = world.oracle.volumes[id],
                     !ledger.isCurrent(world.oracle.visible(content, in: history), key, of: id)
                 else { continue }
-                guard let limit = limit(for: promise, record, of: id, on: holder.diskNumber) else {
+                guard let limit = limit(for: record, of: id, on: holder.diskNumber) else {
                     return world.fail(
                         5,
                         "status is healthy while \(machine.address.host) serves \(content) and "
@@ -260,7 +259,7 @@ extension Server {
 
 extension Machine {
     /// Whether a file lies among the records that reconciliations have saved aside.
-    fileprivate func hasSaved(_ number: Int, of id: VolumeID) -> Bool {
+    func hasSaved(_ number: Int, of id: VolumeID) -> Bool {
         let body = Operation.body(of: number)
         // A record has the length of its data before it, so `7:` is not found in `17:`.
         let wanted = [UInt8(body.utf8.count >> 8), UInt8(body.utf8.count & 0xff)] + body.utf8

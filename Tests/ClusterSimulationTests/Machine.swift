@@ -343,7 +343,6 @@ final class Machine: @unchecked Sendable {
             }
         }
         world.noteRollback(of: self, only: id)
-        world.losses.ledger.noteRestored(diskNumber, of: id)
     }
 
     func editNames(_ edit: (inout [String: Inode]) -> Void) {

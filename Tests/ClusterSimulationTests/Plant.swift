@@ -94,6 +94,8 @@ enum Plant: String, CaseIterable, Sendable {
     case probe
     /// Members do not store an epoch before it is committed.
     case storeEpoch
+    /// A member takes part in a merge although another has stored a later epoch.
+    case outdatedMember
 
     /// A rebase leaves out the tombstones for deleted files of the base.
     case tombstone
@@ -237,6 +239,7 @@ extension World {
         if plant == .toolCopy, leader?.lockHolder != nil {
             status.base = register.catalog[id]?.encodings.listed.last?.encoding
         }
+        if plant == .outdatedMember { status.hasUsedEpochs = false }
         if plant == .witness { status.isWitness = true }
         if plant == .health { status.hasUnreplicatedChanges = false }
         if plant == .outdatedCatalog { (status.storedEpoch, status.wasActive) = (0, false) }

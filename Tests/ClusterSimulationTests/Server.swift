@@ -175,7 +175,6 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         }
         connection = nil
         world.oracle.endChanges(of: self)
-        world.losses.ledger.noteEnd(of: ObjectIdentifier(self))
     }
 
     func closeIndexes() {

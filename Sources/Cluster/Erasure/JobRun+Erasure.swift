@@ -5,6 +5,10 @@ internal import ReplicaControl
 /// Passes each erasure step to the type that executes it, and keeps what later steps need.
 extension JobRun {
     mutating func perform(erasure step: ErasureStep) async throws(StepError) {
+        // A forced decode must work without the members that a new epoch needs.
+        if case .rebase(_, let base) = step, base != .full(acceptsLoss: true) {
+            try await renewEpochBeforeCompaction()
+        }
         let shards = ShardRun(self)
         switch step {
         case .write(let source, let ratio, let domain, let targets):

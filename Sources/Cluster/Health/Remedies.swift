@@ -63,14 +63,22 @@ package struct Remedies<Map: ClusterMap> {
     ///
     /// This is normally a repair. If no server can take a new replica, ``makeRoom(in:)`` decides.
     private func completion(of volume: VolumeHealth) -> [JobRequest] {
+        let repair = repair(of: volume)
+        // The leader repairs by itself once the connected replicas are accepted.
+        return volume.mayBeStale && repair == [.repair] ? [.accept(nil)] : repair
+    }
+
+    private func repair(of volume: VolumeHealth) -> [JobRequest] {
         do throws(Obstacle) {
             let set = volume.set
             guard EncodingPlanner(planner: planner, set: set).removalOfStranded() == nil else {
                 return [.repair]
             }
             _ =
-                set.isEncoded
-                ? try planner.replacement(in: set) : try planner.plan(.repair, for: set.id)
+                volume.mayBeStale
+                ? try planner.repair(set)
+                : set.isEncoded
+                    ? try planner.replacement(in: set) : try planner.plan(.repair, for: set.id)
         } catch {
             if error.kind == .refused, volume.set.isCatalogEnabled { return makeRoom(in: volume) }
         }

@@ -61,6 +61,9 @@ package struct VolumeHealth: Sendable {
     package var severity: Severity? { issues.map(\.kind.severity).max() }
     package var isHealthy: Bool { !issues.contains { $0.kind.severity.isFault } }
 
+    /// Whether the volume is repaired only after an operator has accepted its connected replicas.
+    package var mayBeStale: Bool { ReplicaEvidence(self.set).mayMembersBeStale }
+
     package func has(_ kind: VolumeIssue.Kind) -> Bool { issues.contains { $0.kind == kind } }
 
     package func issues(in directory: DirectoryID) -> [VolumeIssue] {

@@ -47,6 +47,30 @@ struct ReplicaEvidence {
         return status.isWitness || stored.map { $0 >= set.row.memberEpoch } == true
     }
 
+    /// Returns whether a restarted member has stored an older epoch than an intact other member.
+    ///
+    /// The other one began its epoch with every earlier change, and this one has taken none since.
+    func isOutdated(_ member: ObservedReplica, beside others: [ObservedReplica]) -> Bool {
+        guard set.row.mode == .epochs, let status = member.status, status.hasUsedEpochs,
+            !status.isWitness, let own = Self.storedEpoch(status, authority: set.authority)
+        else { return false }
+        return others.compactMap(\.status).contains {
+            !$0.isIncomplete && Self.storedEpoch($0, authority: set.authority) ?? 0 > own
+        }
+    }
+
+    /// Whether the volume is being adopted, and its unseen members may have gone on without these.
+    ///
+    /// That takes epochs: under SeaweedFS's protocol, changes fail while a replica is away.
+    var mayMembersBeStale: Bool {
+        self.set.hasUnseenMembers
+            && self.set.members.compactMap(\.status).contains {
+                $0.hasUsedEpochs
+                    || $0.storedEpoch != 0
+                        && Self.storedEpoch($0, authority: self.set.authority) == nil
+            }
+    }
+
     /// Returns whether the members provably have every change that this replica acknowledged.
     ///
     /// `replica` is `nil` if the replica in `directory` is not open.
@@ -83,6 +107,11 @@ extension ObservedReplica {
         server.directories.first { $0.id.bits == status?.movedFrom }?.id
     }
 
+    /// Whether the replica has opened as its volume's only one, which needs no leader to take changes.
+    ///
+    /// It may have taken some before its last restart, and it does not remember those.
+    var hasOpenedAlone: Bool { status.map { $0.phase == .single && !$0.isWitness } ?? false }
+
     /// Whether a member's files may have been swapped for others since its last activation.
     var mayBeForeign: Bool {
         guard let status, supports(.shards) else { return false }
@@ -91,14 +120,15 @@ extension ObservedReplica {
 }
 
 extension VolumeRow {
-    /// Returns whether a replica's role proves nothing, because it has accepted unreplicated
+    /// Returns whether a replica's role proves nothing, because it may have unreplicated
     /// changes, or its files came from another directory in a move that the row has not followed.
     func isUnreliable(about replica: ObservedReplica) -> Bool {
         guard let status = replica.status else { return false }
         let isFollowed =
             self[replica.directory] == .excluded
             && replica.formerDirectory.flatMap { self[$0] } == .retired
-        return status.hasUnreplicatedChanges || status.movedFrom != 0 && !isFollowed
+        return status.hasUnreplicatedChanges || replica.hasOpenedAlone
+            || status.movedFrom != 0 && !isFollowed
     }
 
     /// Drops the missing members; only a witness shows that the others have all their changes.

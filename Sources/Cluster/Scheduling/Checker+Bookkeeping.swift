@@ -105,9 +105,13 @@ extension Checker {
             }
             if isForeign { row.unlist(replica.directory) }
         }
-        // Unlist a member whose files came from another server, so that they are not overwritten.
+        // Unlist a member whose files may have changes of their own, so that they are not overwritten.
         guard row.mode == .epochs, row.stage == .established else { return }
-        let foreignReplicas = set.members.filter(hasFilesOfAnotherServer)
+        let foreignReplicas = set.members.filter {
+            // Changes that the replica still remembers make a reconfiguration compare the members.
+            hasFilesOfAnotherServer($0)
+                || note.isBackFromBeingAlone($0) && $0.status?.hasUnreplicatedChanges == false
+        }
         guard !foreignReplicas.isEmpty, foreignReplicas.count < row.members.count else { return }
         for foreignReplica in foreignReplicas { row.unlist(foreignReplica.directory) }
         row.endEpoch()
@@ -222,7 +226,7 @@ extension Checker {
                 note.hasReached(since + Checker.adoptionTime, now: now)
             {
                 row.completeAdoption(without: LegacyEvidence.stale(in: set).map(\.directory))
-            } else if !set.members.isEmpty, isOverdue() {
+            } else if !set.members.isEmpty, !ReplicaEvidence(set).mayMembersBeStale, isOverdue() {
                 row.completeAdoption()
             }
         } else {

@@ -137,6 +137,13 @@ extension Planner {
 
     /// Plans to add one member to a volume that is not whole, without the repair delay.
     func replacement(in set: ReplicaSet) throws(Obstacle) -> Job {
+        if ReplicaEvidence(set).mayMembersBeStale {
+            throw Obstacle(
+                conditions.isWarmingUp ? .busy : .refused,
+                "these masters have not seen all replicas of volume \(set.id), so those on "
+                    + "\(set.urls) may be stale: start the other servers, or give up their changes "
+                    + "(weed volume accept \(set.id))")
+        }
         if set.responsive.count >= set.wanted {
             // Enough members are responding, so give up the missing ones instead of replacing them.
             var row = set.row

@@ -122,6 +122,11 @@ package struct VolumeSchedulingState: Sendable {
     /// Returns whether a status predates the fence recorded in `resets`.
     func isOutdated(_ status: ReplicaStatus) -> Bool { status.epoch < resets[status.openID] ?? 0 }
 
+    /// Returns whether a replica is back from a time when it was alone, by a current heartbeat.
+    func isBackFromBeingAlone(_ replica: ObservedReplica) -> Bool {
+        replica.hasOpenedAlone && replica.status.map(isOutdated) == false
+    }
+
     /// Records why a needed job cannot start, and schedules another check.
     mutating func add(_ new: Obstacle, now: Duration) {
         if new.kind != .busy, obstacle.isEmpty { obstacle = new.description }

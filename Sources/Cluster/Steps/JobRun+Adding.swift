@@ -132,7 +132,8 @@ extension JobRun {
             throw StepError(.unreachable, "a replica of volume \(id) has disconnected")
         }
         for _ in 0..<JobRun.catchUpRounds {
-            let mirror = Reconciliation(.mirror, sources: sources)
+            let mirror = Reconciliation(
+                .mirror, sources: sources, savesDisplaced: target.status?.isIncomplete == true)
             let reply = try await direct(target, .reconcile(mirror), epoch: epoch)
             if reply.files < JobRun.fewDifferences { break }
         }

@@ -250,7 +250,7 @@ extension JobRun {
     /// Compacts the volume if the garbage ratio of any member exceeds `threshold`.
     ///
     /// Every member with garbage is compacted. They switch to their new files once all are done.
-    func compact(_ threshold: Double) async throws(StepError) {
+    mutating func compact(_ threshold: Double) async throws(StepError) {
         let members = try currentReplicas().members
         let garbage = try await measureGarbage(of: members)
         guard garbage.contains(where: { $0 > threshold }) else { return }
@@ -261,12 +261,13 @@ extension JobRun {
             for (number, member) in wanting.enumerated() {
                 begun.append(member.server)
                 // The members take turns, so their progress adds up to that of one server.
-                try await call(.compact(id), on: member.server) {
+                try await call(.compact(id), on: member.server) { [self] in
                     report(
                         $0, of: member.info.size, on: wanting[0].server.key,
                         part: (number, of: wanting.count))
                 }
             }
+            if try currentReplicas().isActive { try await renewEpochBeforeCompaction() }
             let set = try currentReplicas()
             guard set.isActive, set.members.map(\.directory) == members.map(\.directory) else {
                 throw StepError(.stale, "a replica was lost during the compaction")

@@ -37,6 +37,7 @@ struct JobRun: Sendable {
     private var steps: [Step]
     private var position = 0
     private var hasReplanned = false
+    private var hasRenewedEpoch = false
 
     private init(job: Job, environment: any ClusterEnvironment) {
         (self.job, self.environment, steps) = (job, environment, job.steps)
@@ -146,6 +147,21 @@ struct JobRun: Sendable {
             }
             steps.insert(contentsOf: try await plan(toward: goal), at: position + 1)
         }
+    }
+
+    /// Begins an epoch, once, before a step drops tombstones.
+    ///
+    /// A snapshot from before those deletes then has an older epoch, and stays out of merges.
+    mutating func renewEpochBeforeCompaction() async throws(StepError) {
+        guard !hasRenewedEpoch, try currentReplicas().row.mode == .epochs else { return }
+        _ = try await awaitActiveMembers()
+        steps.insert(.reconfigure(MemberChange()), at: position)
+        try await enter(steps[position])
+        try await Reconfiguration(self, MemberChange()).run()
+        steps.remove(at: position)
+        try await enter(steps[position])
+        _ = try await awaitActiveMembers()
+        hasRenewedEpoch = true
     }
 
     // MARK: Shared by all steps

@@ -372,6 +372,9 @@ struct Reconfiguration: Sendable {
         if hasWitness(members) {
             members = members.filter(\.replica.isWitness) + members.filter(isAheadOfCatalog)
         }
+        // An outdated member would bring back the files whose deletes the others have compacted.
+        let (evidence, all) = (ReplicaEvidence(set), members.map(\.replica))
+        members.removeAll { evidence.isOutdated($0.replica, beside: all) }
         // Incomplete members count fully only if there are no others.
         let areAllIncomplete = members.allSatisfy(\.isIncomplete)
         let trusted = members.filter { areAllIncomplete || !$0.isIncomplete }
@@ -501,7 +504,8 @@ struct Reconfiguration: Sendable {
         let mayBeForeign = replica.mayBeForeign && !isBeingMoved(replica)
         let mirror = Reconciliation(
             .mirror, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
-            savesDisplaced: isMember && (isMerged || !source.isWitness || mayBeForeign))
+            savesDisplaced: target.isIncomplete
+                || isMember && (isMerged || !source.isWitness || mayBeForeign))
         report(try await job.direct(replica, .reconcile(mirror), epoch: epoch), of: target)
     }
 

@@ -45,7 +45,11 @@ struct ReplicaGate {
             }
             return nil
         }
-        var epoch = try await beginEpoch(for: directory, unlisting: false)
+        // After the fence, nothing shows any more that the replica has been alone.
+        let note = try job.environment.withState { [id] scheduler, _, _ in scheduler.notes[id] }
+        var epoch = try await beginEpoch(
+            for: directory,
+            unlisting: (note ?? VolumeSchedulingState()).isBackFromBeingAlone(replica))
         let reply = try await job.direct(replica, .fence(resetsChanges: false), epoch: epoch)
         replica = replica.replacing(status: reply.status)
         if set.row.formerMembers.contains(directory) { try await awaitVerdictOfMembers() }

@@ -112,7 +112,9 @@ extension Advice {
             )
         }
         var remedy = stopped.isEmpty ? "" : "Restart \(stopped.listed(5)). "
-        if let holder = view.conditions.lockHolder {
+        if volumes.allSatisfy(\.mayBeStale) {
+            remedy += "Start all volume servers."
+        } else if let holder = view.conditions.lockHolder {
             remedy += "Repair is paused while \(holder) holds the admin lock."
         } else if let delay = view.scheduler.settings.repairDelay {
             remedy +=
@@ -134,9 +136,13 @@ extension Advice {
         }
         if let blocked, let (ids, commands) = sharedRemedy(.underReplicated, of: blocked) {
             remedy +=
-                " No server can take a replica of volume \(ids.listed(8)) as "
-                + "\(blocked.set.row.replication) requires. Add one, or go on with the servers that "
-                + "are there: " + commands
+                blocked.mayBeStale
+                ? " These masters have not seen all replicas of volume \(ids.listed(8)), so the "
+                    + "connected ones may be stale, and are not copied. If the others are lost, give "
+                    + "up their changes: " + commands
+                : " No server can take a replica of volume \(ids.listed(8)) as "
+                    + "\(blocked.set.row.replication) requires. Add one, or go on with the servers that "
+                    + "are there: " + commands
         }
         return HealthIssue(
             .atRisk, title(.underReplicated, "is", "are", "under-replicated"),

@@ -275,6 +275,7 @@ struct Compactor: ~Copyable, Sendable {
         throws(NeedleError) -> UInt64
     {
         try approach(progress, for: volume)
+        volume.syncReplicaFile()
         return try volume.exclusively { () throws(NeedleError) in
             let began = ContinuousClock.now
             try volume.compactor.switchOver(progress, for: volume)

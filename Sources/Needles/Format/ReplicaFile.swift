@@ -21,6 +21,10 @@ package struct ReplicaFile: Sendable, Equatable {
     package var epoch: UInt64 = 0
     /// Whether the replica was ever allowed to take changes from clients.
     package var wasActive: Bool
+    /// Whether the replica has ever shared an epoch with other members.
+    ///
+    /// Earlier releases drop this flag, so it also shows that ``Volume/syncReplicaFile()`` was used.
+    package var hasUsedEpochs = false
     /// `host:port` of other members; those that do not fit into the file are left out.
     package var peers: [String] = []
     /// What an encoded volume must survive, in the form that the leader gave; 0 for a plain one.
@@ -49,6 +53,7 @@ package struct ReplicaFile: Sendable, Equatable {
                 as: (UInt32, UInt64, UInt64, UInt64, UInt8).self), magic == ReplicaFile.magic
         else { return }
         (self.directory, wasActive) = (directory, flags & 1 != 0)
+        hasUsedEpochs = flags & 4 != 0
         if flags & 2 != 0 {
             goal = buffer.getInteger(at: ReplicaFile.length - 2, as: UInt16.self) ?? 0
         }
@@ -64,7 +69,7 @@ package struct ReplicaFile: Sendable, Equatable {
     func bytes(lastAppend: UInt64) -> [UInt8] {
         // The goal comes last, behind a zero that ends the list of peers for release 0.3.
         let room = ReplicaFile.length - 4 - (goal == 0 ? 0 : 3)
-        let flags: UInt8 = (wasActive ? 1 : 0) | (goal == 0 ? 0 : 2)
+        let flags: UInt8 = (wasActive ? 1 : 0) | (goal == 0 ? 0 : 2) | (hasUsedEpochs ? 4 : 0)
         var body = ByteBuffer(capacity: room)
         body.writeMultipleIntegers(
             ReplicaFile.magic, directory, epoch, lastAppend, flags)
@@ -91,11 +96,27 @@ final class ReplicaFileStore: Sendable {
     ///
     /// This is a separate lock, so that readers of ``content`` never wait for the disk.
     let writing = Mutex(())
+    /// The number of epochs that were written without a sync, and how many of them a sync covers.
+    let writtenEpochs = Atomic(0)
+    let syncedEpochs = Atomic(0)
 }
 
 extension Volume {
     /// The cached content of the replica file; `nil` if the volume has none.
     package var replicaFile: ReplicaFile? { replicaFileStore.content.withLock { $0 } }
+
+    /// Makes the stored epoch durable; this precedes the first change or compaction in that epoch.
+    ///
+    /// An older epoch than another member's then proves that the replica is behind. The sync waits
+    /// until now, so that a restart needs none for idle volumes. A failure is left to the next call,
+    /// because a full disk must still take deletes. Blocks.
+    func syncReplicaFile() {
+        let written = replicaFileStore.writtenEpochs.load(ordering: .acquiring)
+        guard written > replicaFileStore.syncedEpochs.load(ordering: .acquiring),
+            (try? environment.disk.open(paths.replica, .readWrite).sync()) != nil
+        else { return }
+        replicaFileStore.syncedEpochs.max(written, ordering: .releasing)
+    }
 
     /// Changes the replica file; `edit` returns whether the change has to survive a power failure.
     ///
@@ -118,7 +139,12 @@ extension Volume {
                 let file = try disk.open(paths.replica, exists ? .readWrite : .create)
                 try unsafe file.write(bytes.span.bytes, at: 0)
                 if old?.directory == 0 { try file.truncate(to: UInt64(bytes.count)) }
-                guard isDurable else { return }
+                guard isDurable else {
+                    if new.hasUsedEpochs, new.epoch != old?.epoch {
+                        replicaFileStore.writtenEpochs.add(1, ordering: .releasing)
+                    }
+                    return
+                }
                 try file.sync()
                 // The file may have been created without a sync.
                 try disk.syncDirectory(paths.directory)

@@ -123,6 +123,7 @@ extension Volume {
     }
 
     func sync(_ data: DataFile) throws(NeedleError) {
+        syncReplicaFile()
         do throws(DiskError) {
             try data.file.sync()
         } catch {

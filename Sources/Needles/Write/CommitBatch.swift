@@ -407,6 +407,7 @@ struct CommitBatch: ~Copyable {
         flush()
         let isChanged = position > start
         if failure == nil, isChanged && mustSync || mustSyncEarlierWrites {
+            volume.syncReplicaFile()
             // The last space of a full disk is for the deletes of all its volumes.
             if isChanged, !volume.isLowOnSpace {
                 data.preallocation.extend(

@@ -18,6 +18,7 @@ extension ReplicaStatus {
             configured = ReplicaPlacement(stored: UInt8(clamping: message.configured))
         }
         standby = message.standby
+        hasUsedEpochs = message.hasUsedEpochs_p
         history = ReplicaHistory(firstWrite: message.firstWrite, formerSize: message.formerSize)
         goal = ProtectionGoal(stored: UInt16(clamping: message.goal))
         if !message.base.isEmpty {
@@ -47,6 +48,7 @@ extension ReplicaStatus {
             $0.scrubOverdue = isScrubOverdue
             $0.keepsReplicaFile = true
             $0.wasActive = wasActive
+            $0.hasUsedEpochs_p = hasUsedEpochs
             $0.storedEpoch = storedEpoch
             $0.movedFrom = movedFrom
             ($0.firstWrite, $0.formerSize) = (history.firstWrite, history.formerSize)

@@ -31,6 +31,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
     public var goal: UInt32 = 0
     public var firstWrite: UInt64 = 0
     public var formerSize: UInt64 = 0
+    public var hasUsedEpochs_p = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -57,6 +58,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         case 22: try reader.read(&goal)
         case 23: try reader.read(&firstWrite)
         case 24: try reader.read(&formerSize)
+        case 25: try reader.read(&hasUsedEpochs_p)
         default: reader.keep()
         }
     }
@@ -83,6 +85,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         writer.write(22, goal)
         writer.write(23, firstWrite)
         writer.write(24, formerSize)
+        writer.write(25, hasUsedEpochs_p)
     }
 }
 

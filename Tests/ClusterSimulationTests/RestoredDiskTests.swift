@@ -1,0 +1,94 @@
+import Allocation
+import Model
+import ReplicaControl
+import Synchronization
+import Testing
+
+@testable import Cluster
+@testable import Needles
+
+/// Replicas from the past, which must neither win over current ones nor lose changes of their own.
+@Suite(.serialized) struct RestoredDiskTests {
+    /// The snapshot is taken while the server runs, so only the vacuum's own epoch tells it apart.
+    @Test func aRestoredMemberDoesNotReviveVacuumedDeletes() {
+        World.play(racks: [2], catching: [.outdatedMember]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.machines[1].takeBackup()
+            try world.delete(0, in: id, on: 0)
+            try world.perform(.vacuum(threshold: 0, isAutomatic: false), for: id)
+            let wanted = world.contents(id, on: 0)
+            world.machines[0].cutPower()
+            try world.restoreSnapshot(on: 1)
+            world.machines[0].start()
+            try world.waitForOrder(id, on: [0, 1])
+            try world.expect(world.contents(id, on: 1) == wanted, "the delete")
+            try world.expect(world.machines[1].hasSaved(0, of: id), "the saved file")
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func aPowerCutDoesNotMakeAMemberLoseToARestoredOne(isOfEarlierRelease: Bool) {
+        World.play(racks: [2], seeds: 1...6) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            let old = try world.volume(id, on: 0).replicaFile
+            try world.volume(id, on: 0).updateReplicaFile { _ in true }
+            world.machines[0].server?.suspend(id)
+            try world.run(for: second)
+            world.machines[1].takeBackup()
+            try world.put(0, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)
+            if isOfEarlierRelease {
+                try world.volume(id, on: 0).updateReplicaFile { file in
+                    file = old
+                    file?.hasUsedEpochs = false
+                    return true
+                }
+            }
+            world.machines[0].cutPower()
+            try world.restoreSnapshot(on: 1)
+            world.machines[0].start()
+            try world.waitForOrder(id, on: [0, 1])
+            try world.expect(world.contents(id, on: 1) == wanted, "the overwrite")
+        }
+    }
+
+    @Test(arguments: [JobRequest.move(from: nil, to: nil), .setReplication(.init(stored: 1))])
+    func aRestoredSingleReplicaKeepsItsWritesOverARestart(after request: JobRequest) {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(0, on: [0])
+            world.machines[0].takeBackup()
+            try world.perform(request, for: id)
+            try world.waitForOrder(id)
+            world.elect(after: 10 * second)
+            try world.restoreSnapshot(on: 0)
+            try world.run(for: 3 * second)
+            try world.put(0, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)
+            world.machines[0].stop()
+            world.machines[0].start()
+            try world.followAdvice(for: id)
+            try world.expect(world.contents(id, on: 1) == wanted, "the overwrite")
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func newMastersCopyAPossiblyStaleReplicaOnlyOnRequest(doOthersReturn: Bool) {
+        World.play(racks: [5], seeds: 1...1, repairDelay: .seconds(8)) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            world.machines[2].stop()
+            try world.put(0, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)
+            for machine in world.machines.prefix(2) { machine.stop() }
+            world.recoverMasters(from: MasterState())
+            world.machines[2].start()
+            try world.run(for: 20 * second)
+            _ = try? world.perform(.repair, for: id)
+            try world.expect(world.holders(of: id) == [2], "no copy")
+            if doOthersReturn { for machine in world.machines { machine.start() } }
+            for machine in world.machines where machine.server == nil { machine.wipe() }
+            try world.followAdvice(for: id)
+            try world.expect(
+                (world.contents(id, on: 2) == wanted) == doOthersReturn, "the newest files left")
+        }
+    }
+}
