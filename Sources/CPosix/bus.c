@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <setjmp.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -15,6 +16,8 @@
 static struct sigaction before;
 static int maps = -1;
 static atomic_flag is_taken = ATOMIC_FLAG_INIT;
+// Where this thread continues after a fault, while it is in weed_read_mapped.
+static __thread sigjmp_buf *volatile recovery __attribute__((tls_model("initial-exec")));
 
 static int digit(char c) { return c <= '9' ? c - '0' : c - 'a' + 10; }
 
@@ -74,7 +77,11 @@ static void tell(const char *name) {
 }
 
 static void on_bus_error(int number, siginfo_t *info, void *context) {
-    (void)context;
+    if (recovery && info->si_code == BUS_ADRERR) {
+        // The mask is restored here, because saving it would cost every read a system call.
+        pthread_sigmask(SIG_SETMASK, &((ucontext_t *)context)->uc_sigmask, 0);
+        siglongjmp(*recovery, 1);
+    }
     static char name[PATH_MAX + 16];
     // a second thread waits for the first one to end the process
     while (atomic_flag_test_and_set(&is_taken)) pause();
@@ -85,6 +92,18 @@ static void on_bus_error(int number, siginfo_t *info, void *context) {
     }
     sigaction(number, &before, 0);
     raise(number);
+}
+
+int weed_read_mapped(int (*body)(void *), void *context) {
+    sigjmp_buf point;
+    if (sigsetjmp(point, 0)) {
+        recovery = 0;
+        return EIO;
+    }
+    recovery = &point;
+    int result = body(context);
+    recovery = 0;
+    return result;
 }
 
 int weed_watch_mapped_files(void) {

@@ -47,14 +47,14 @@ import Glibc
     private func position(_ bytes: UnsafeRawBufferPointer) -> (CInt, MDB_val, MDB_val) {
         var name = unsafe MDB_val(bytes)
         var value = unsafe MDB_val()
-        let code = unsafe mdb_cursor_get(raw, &name, &value, MDB_SET_RANGE)
+        let code = unsafe weed_mdb_cursor_get(raw, &name, &value, MDB_SET_RANGE)
         return unsafe (code, name, value)
     }
 
     private func move(_ operation: MDB_cursor_op) throws(LMDBError) -> Record? {
         var name = unsafe MDB_val()
         var value = unsafe MDB_val()
-        let code = unsafe mdb_cursor_get(raw, &name, &value, operation)
+        let code = unsafe weed_mdb_cursor_get(raw, &name, &value, operation)
         return try unsafe record(code, name, value)
     }
 

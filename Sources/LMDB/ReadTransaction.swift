@@ -130,7 +130,7 @@ import Synchronization
         var bytes = key.bigEndian
         let code = unsafe withUnsafeMutableBytes(of: &bytes) { bytes in
             var name = unsafe MDB_val(mv_size: 8, mv_data: bytes.baseAddress)
-            return unsafe mdb_get(raw, table.dbi, &name, &value)
+            return unsafe weed_mdb_get(raw, table.dbi, &name, &value)
         }
         guard code == 0 || code == MDB_NOTFOUND else {
             throw LMDBError(code: code, call: "mdb_get", path: environment.path)
@@ -145,7 +145,7 @@ import Synchronization
         try environment.checkOwner(of: table)
         let code = unsafe key.withUnsafeBytes { bytes in
             var name = unsafe MDB_val(bytes)
-            return unsafe mdb_get(raw, table.dbi, &name, &value)
+            return unsafe weed_mdb_get(raw, table.dbi, &name, &value)
         }
         guard code == 0 || code == MDB_NOTFOUND else {
             throw LMDBError(code: code, call: "mdb_get", path: environment.path)

@@ -1,6 +1,6 @@
 internal import CPosix
 
-/// Handles I/O errors on memory-mapped files, which terminate the process.
+/// Handles I/O errors on memory-mapped files, which terminate the process unless LMDB is searching.
 public enum MappedFiles {
     /// Installs a handler that names the failed file before the process exits.
     ///

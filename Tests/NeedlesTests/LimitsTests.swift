@@ -56,7 +56,9 @@ import Testing
     }
 
     /// A disk that cannot read a mapped page gives the signal that a page cut off gives, too.
-    @Test func `an index that its disk cannot read ends the process once`() async throws {
+    @Test func `an index that its disk cannot read is rebuilt while the process goes on`()
+        async throws
+    {
         let scratch = Scratch()
         let bench = Bench(scratch)
         let volume = try bench.create()
@@ -64,20 +66,21 @@ import Testing
         volume.close()
         let index = try #require(bench.indexFile)
         try await ExitTestInput(path: scratch.path).pass {
-            await #expect(processExitsWith: .signal(SIGBUS)) {
+            await #expect(processExitsWith: .success) {
                 let path = try ExitTestInput.take().path
                 MappedFiles.watch()
                 let bench = Bench(Scratch(existing: path))
                 let volume = try bench.open().volume
                 guard try volume.get(1) != nil, let file = bench.indexFile else { exit(2) }
                 guard unsafe truncate("\(path)/\(file)", 8192) == 0 else { exit(3) }
-                for key in NeedleKey(1)...3000 { _ = try volume.get(key) }
-                exit(4)
+                for key in NeedleKey(1)...3000 where try volume.get(key) != pattern(key, 50) {
+                    exit(4)
+                }
             }
         }
         #expect(!scratch.names.contains(index))
         let (again, report) = try bench.open()
-        #expect(report.notes == ["index built from the data file"])
+        #expect(report.notes == [])
         for key in NeedleKey(1)...3000 { #expect(try again.get(key) == pattern(key, 50)) }
         again.close()
     }

@@ -63,6 +63,10 @@ int weed_epoll_wait(int epoll, uint32_t *events, uint64_t *tokens, int count, in
 /// 0, or -1 and errno.
 int weed_watch_mapped_files(void);
 
+/// Returns `body(context)`, or EIO if that meets an unreadable mapped page after `weed_watch_mapped_files`.
+/// `body` is then abandoned, so it must hold no lock.
+int weed_read_mapped(int (*body)(void *), void *context);
+
 /// The type of the file system that holds a path, as statfs(2) lists them; -1 and errno.
 int64_t weed_file_system_type(const char *path);
 
