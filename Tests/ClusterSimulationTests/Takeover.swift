@@ -28,7 +28,9 @@ final class Takeover {
     /// The number of faults in the shards, which have only their parity to show damage.
     var faults = 0
     /// The disk whose journal alone has the first delete, and the shards that came with it.
-    private var journal: (disk: Ledger.DiskNumber, shards: [Int])?
+    private var journal: (disk: Ledger.DiskNumber, shards: [Int], delete: Operation)?
+    /// That delete, once it is lost without a trace.
+    private var lostDelete: Operation?
 
     /// Spreads the shards over all servers, which restart for that; only the last knows of a delete.
     init?(in world: World) {
@@ -51,7 +53,7 @@ final class Takeover {
             for number in numbers { files[Takeover.suffix(number)] = shards[number] }
             if machine === last.machine {
                 files["ecj"] = [0, 0, 0, 0, 0, 0, 0, 2]
-                journal = (machine.diskNumber, numbers)
+                journal = (machine.diskNumber, numbers, acknowledged[1])
             }
             machine.stop()
             machine.editNames { names in
@@ -178,7 +180,7 @@ final class Takeover {
     /// Checks the replica that a conversion has built.
     func checkExtraction(on server: Server) {
         guard let contents = server.contents(id) else { return }
-        if isJournalLostUnnoticed { isExcused = true }
+        if isJournalLostUnnoticed { lostDelete = journal?.delete }
         check(contents)
         converted = converted ?? contents
         world.coverage.count("conversions")
@@ -194,7 +196,7 @@ final class Takeover {
     private func check(_ contents: [Content]) {
         for (key, change) in acknowledged.enumerated()
         where contents[key] != (change.isDelete ? .absent : .file(change.number))
-            && !(contents[key] == .absent && attempted.contains(key))
+            && !(contents[key] == .absent && attempted.contains(key)) && change !== lostDelete
         {
             // Even a forced conversion has to record a file that it cannot read as lost.
             guard !isExcused && faults <= 1 || contents[key] == .absent else { continue }
