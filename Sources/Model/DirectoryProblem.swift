@@ -23,6 +23,8 @@ package struct DirectoryProblem: Sendable, Equatable {
         case damaged = 7
         /// Replicas were deleted, but their files could not be removed.
         case undeleted = 8
+        /// The directory was in service, and can no longer be read.
+        case failed = 9
     }
 
     package let kind: Kind
@@ -39,7 +41,7 @@ package struct DirectoryProblem: Sendable, Equatable {
     /// Whether the directory may hold needed data that the server does not serve.
     package var hidesContent: Bool {
         switch kind {
-        case .unknown, .unusable, .unsupported, .unopenable, .duplicates: true
+        case .unknown, .unusable, .failed, .unsupported, .unopenable, .duplicates: true
         case .unwritable, .missing, .damaged, .undeleted: false
         }
     }
@@ -55,6 +57,10 @@ package struct DirectoryProblem: Sendable, Equatable {
 
     package static func unusable(_ reason: String) -> String {
         "not used, and its volumes are not served: \(reason); restart the server once that is fixed"
+    }
+
+    package static func failed(_ error: String) -> String {
+        "not used, and its volumes are not served: the disk cannot be read (\(error))"
     }
 
     package static func unsupported(volumes: String) -> String {

@@ -35,6 +35,11 @@ public struct DiskError: Error, Sendable, Equatable, CustomStringConvertible {
     public var isPermission: Bool { code == EACCES || code == EPERM || code == EROFS }
     /// Whether a block is unreadable; file systems with their own checksums do not all say `EIO`.
     package var isMediaError: Bool { [EIO, EBADMSG, ENODATA, EILSEQ, EUCLEAN].contains(code) }
+    /// Whether a block is unreadable, or its whole device or file system is gone.
+    package var isDeviceError: Bool {
+        isMediaError
+            || [ENXIO, ENODEV, ENOTCONN, ESTALE, EREMOTEIO, ENOLINK, ESHUTDOWN].contains(code)
+    }
 
     /// A message such as `pwrite /data/3.dat: No space left on device (errno 28)`.
     public var description: String {

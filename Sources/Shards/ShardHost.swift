@@ -53,6 +53,7 @@ package final class ShardHost: Sendable {
     /// Finds the shards of a directory, and lets it take new ones.
     package func open(_ directory: ShardDirectory) {
         let keeper = ShardKeeper(directory, of: store, scrubPeriod: scrubPeriod)
+        store.open(directory: directory.number)
         do {
             try keeper.discover()
         } catch {
@@ -60,6 +61,17 @@ package final class ShardHost: Sendable {
         }
         let scrubber = ShardScrubber(directory: directory.number, of: store, period: scrubPeriod)
         directories.withLock { $0[directory.number] = (keeper, scrubber) }
+    }
+
+    /// Stops reporting and using the shards of a failed directory, and leaves its files alone.
+    package func close(directory: Int) {
+        directories.withLock { $0[directory] = nil }
+        store.close(directory: directory)
+    }
+
+    /// Returns the paths of up to `limit` shards in a directory; never blocks.
+    package func paths(inDirectory number: Int, limit: Int) -> [String] {
+        store.paths(in: number, limit: limit)
     }
 
     /// Stops all operations and scrubs for a shutdown, without waiting for them.

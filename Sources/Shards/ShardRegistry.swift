@@ -13,11 +13,15 @@ struct ShardRegistry {
     /// For each directory, a number that grows with every change in it.
     private(set) var revisions: [Int: Int] = [:]
 
+    /// The directories that have failed, whose files do not count.
+    var closed: Set<Int> = []
+
     /// The copies of a shard, starting with the listed one.
     subscript(id: ShardID) -> [ShardCopy] {
         get { copies[id] ?? [] }
         set {
-            let ranked = newValue.filter { !$0.isDamaged } + newValue.filter(\.isDamaged)
+            let usable = newValue.filter { !closed.contains($0.directory.number) }
+            let ranked = usable.filter { !$0.isDamaged } + usable.filter(\.isDamaged)
             for copy in self[id] {
                 members[copy.directory.number]?.remove(id)
                 revisions[copy.directory.number, default: 0] += 1

@@ -41,6 +41,12 @@ final class ShardStore: Sendable {
             .filter { $0.directory.number == directory }
     }
 
+    /// Returns the paths of up to `limit` files of a directory.
+    func paths(in directory: Int, limit: Int) -> [String] {
+        state.withLock { $0.registry.ids(in: directory) }.prefix(limit).flatMap(copies(of:))
+            .filter { $0.directory.number == directory }.map(\.path)
+    }
+
     /// Returns whether a directory has a shard of the same volume, but of another encoding.
     func hasOtherEncoding(than shard: ShardID, in directory: Int) -> Bool {
         table.shards(of: shard.volume).contains { other in
@@ -123,6 +129,14 @@ final class ShardStore: Sendable {
     }
 
     // MARK: Findings
+
+    /// Forgets the files of a failed directory, and ignores new ones until it is opened.
+    func close(directory: Int) {
+        state.withLock { _ = $0.registry.closed.insert(directory) }
+        for copy in copies(in: directory) { forget(copy) }
+    }
+
+    func open(directory: Int) { state.withLock { _ = $0.registry.closed.remove(directory) } }
 
     /// Adds a file that was found at startup.
     func add(_ copy: ShardCopy) {

@@ -88,8 +88,9 @@ final class ClockWatch: Sendable {
                 logger.notice("the clock is trusted again")
             }
         }
-        let (memory, usable) = (trust.memory, store.usableDirectories)
-        for queues in directories.all where queues.stall == nil && usable.contains(queues.path) {
+        let memory = trust.memory
+        for (number, queues) in directories.all.enumerated()
+        where queues.stall == nil && store.isInService(number) {
             let path = queues.path
             guard state.withLock({ $0.saved[path]?.differs(from: memory) }) != false else {
                 continue

@@ -92,6 +92,17 @@ extension VolumeService {
 
     /// Builds the content of a heartbeat as of `time`, by default the present.
     func makeReport(now time: TrustedTime? = nil) -> ServerReport {
+        while true {
+            // A directory in service without its volumes would tell the leader that they are gone.
+            let failures = store.directoryFailures
+            var report = reportOfAllDirectories(now: time)
+            guard failures == store.directoryFailures else { continue }
+            for number in failures.keys { report.withdraw(directory: number) }
+            return report
+        }
+    }
+
+    private func reportOfAllDirectories(now time: TrustedTime?) -> ServerReport {
         let (port, now) = (self.port, time ?? store.clock.time)
         // Read these before the volumes, so that a volume that opens meanwhile is not missed.
         let (opening, closed) = (store.openingVolumes, store.closedDirectories)

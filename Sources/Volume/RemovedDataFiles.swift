@@ -29,6 +29,7 @@ final class RemovedDataFiles: Sendable {
     /// Returns a message for each volume whose data file is known to be gone; blocks.
     func run() -> [String] {
         let (store, settings) = (service.store, service.configuration.store)
+        guard store.isInService(number) else { return [] }
         store.forgetRemovedDuplicates(in: number)
         return store.volumes(suspects().union(feed.take()), inDirectory: number).compactMap {
             volume in

@@ -320,7 +320,7 @@ public final class VolumeService: Sendable {
 
     var isHealthy: Bool {
         state.withLock { !$0.isDraining && !$0.isStopping }
-            && zip(directories.all, store.directoryIDs).contains { $0.stall == nil && !$1.isEmpty }
+            && directories.all.enumerated().contains { $1.stall == nil && store.isInService($0) }
     }
 
     var isStopping: Bool { state.withLock { $0.isStopping } }

@@ -98,6 +98,8 @@ struct ClientRead: Sendable {
         } catch  where error.isBaseUnreachable {
             world.coverage.count("reads without a base")
             return nil
+        } catch  where server.outage.isFailing {
+            return nil
         } catch {
             world.coverage.count("reads of damaged files")
             world.shards.checkDamage(of: id)

@@ -85,7 +85,7 @@ extension Report {
         for shard in message.delta.changedShards { report.shards[shard.id] = shard }
         for id in message.delta.removedShards { report.shards[id] = nil }
         for (id, entry) in message.report.replicas { report.replicas[id]?.isHeld = entry.isHeld }
-        report.rooms = message.report.rooms
+        (report.rooms, report.hasFailedDisk) = (message.report.rooms, message.report.hasFailedDisk)
         report.unconvertedShards = message.report.unconvertedShards
         (report.isFull, report.peerFailures) = (message.report.isFull, message.report.peerFailures)
         return report

@@ -279,9 +279,12 @@ import Testing
         }
     }
 
-    @Test func aRepairEndsAnAdoption() {
+    @Test func aRepairEndsTheAdoptionOfAVolumeThatNeverUsedEpochs() {
         World.play(racks: [2]) { world in
             let id = try world.makeVolume(1, on: [0, 1])
+            world.machines[1].stop()
+            try world.machines[1].disk.remove(world.machines[1].paths(id).replica)
+            world.machines[1].start()
             world.machines[0].wipe()
             world.machines[0].start()
             var empty = MasterState()

@@ -20,6 +20,7 @@ struct Report: Equatable {
     /// A bit for each shard in SeaweedFS's format.
     var unconvertedShards: [VolumeID: UInt32] = [:]
     var isFull = false
+    var hasFailedDisk = false
     var rooms: [DirectoryRoom] = []
     var peerFailures: [String: String] = [:]
 }
@@ -57,25 +58,26 @@ final class Connection: @unchecked Sendable {
         self.key = key
         lists = HeartbeatLists(seed: machine.world.seed &* 1000 &+ UInt64(key))
         directories = machine.directories
-        facts = Connection.facts(machine, key, directories, isSilent: false, [:])
+        facts = Connection.facts(machine, key, directories, isSilent: false, Report())
     }
 
     var isUsable: Bool { !isClosed && !leader.hasEnded }
 
     func setSilent(_ isSilent: Bool) {
-        facts = Connection.facts(machine, key, directories, isSilent: isSilent, report.peerFailures)
+        facts = Connection.facts(machine, key, directories, isSilent: isSilent, report)
     }
 
     private static func facts(
         _ machine: Machine, _ key: ServerKey, _ directories: [Machine.Directory], isSilent: Bool,
-        _ peerFailures: [String: String]
+        _ report: Report
     ) -> ConnectedServer {
         ConnectedServer(
             key: key, id: directories[0].name, address: machine.address, location: machine.location,
             host: machine.world.plant == .host ? "" : machine.hostID,
-            directories: directories.map { ($0.name, $0.path) }, diskTypes: machine.diskTypes,
+            directories: report.hasFailedDisk ? [] : directories.map { ($0.name, $0.path) },
+            diskTypes: machine.diskTypes,
             level: machine.world.plant == .ownDisks ? .shards : .current,
-            isSilent: isSilent, peerFailures: peerFailures)
+            isSilent: isSilent, peerFailures: report.peerFailures)
     }
 
     /// Messages may be late, but keep their order.
@@ -178,6 +180,10 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
             connections.sort { $0.machine.number < $1.machine.number }
         }
         (connection.report, connection.lastHeard) = (report, world.now)
+        if before.hasFailedDisk != report.hasFailedDisk {
+            connection.setSilent(false)
+            markDirty(world.oracle.ids)
+        }
         if isFirst || connection.facts.isSilent || before.peerFailures != report.peerFailures {
             connection.setSilent(false)
             markDirty(connection)
@@ -274,7 +280,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
 
     func replicas(of id: VolumeID) -> [ObservedReplica] {
         connections.compactMap { connection in
-            guard let entry = connection.report.replicas[id] else { return nil }
+            guard let entry = connection.report.replicas[id], !connection.report.hasFailedDisk
+            else { return nil }
             return ObservedReplica(
                 server: connection.facts, directory: entry.directory,
                 info: entry.info, status: entry.status, isNew: connection.new.contains(id),
@@ -294,7 +301,9 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         guard world.hasErasure else { return [] }
         var found: [ObservedShard] = []
         for connection in connections {
-            guard let shards = connection.shards[id] else { continue }
+            guard let shards = connection.shards[id], !connection.report.hasFailedDisk else {
+                continue
+            }
             let server = connection.facts
             found += shards.map {
                 ObservedShard(

@@ -40,6 +40,9 @@ struct OperatorFaults {
                 machine.stop()
                 machine.start(after: world.isFaulty ? duration : 0)
             }
+        case .diskOutage:
+            server.outage.begin(world.pick(from: SimulatedDisk.Outage.allCases) ?? .reads)
+            server.after(3 * duration) { server.outage.end() }
         case .wrongKey: machine.wrongKey = (since: world.now, until: world.now + 4 * duration)
         default: return false
         }

@@ -277,7 +277,7 @@ extension Server {
     func contents(_ id: VolumeID) -> [Content]? {
         guard isAlive, let volume = volumes[id] else { return nil }
         if let known = readings[id], known.isCurrent(volume) { return known.contents }
-        let reading = Reading(volume, in: world)
+        let reading = outage.bypassed { Reading(volume, in: world) }
         readings[id] = reading
         return reading.contents
     }

@@ -96,6 +96,8 @@ enum Plant: String, CaseIterable, Sendable {
     case storeEpoch
     /// A member takes part in a merge although another has stored a later epoch.
     case outdatedMember
+    /// A disk is not probed while it is idle.
+    case idleProbe
 
     /// A rebase leaves out the tombstones for deleted files of the base.
     case tombstone
@@ -242,6 +244,13 @@ extension World {
         if plant == .outdatedMember { status.hasUsedEpochs = false }
         if plant == .witness { status.isWitness = true }
         if plant == .health { status.hasUnreplicatedChanges = false }
+        // These replicas have opened alone, which would get them compared in spite of the bug.
+        if plant == .outdatedCatalog || plant == .successor, status.phase == .single,
+            let row = register.catalog[id],
+            row.mode == .epochs || row[server.machine.directory] != .member
+        {
+            status.phase = .inactive
+        }
         if plant == .outdatedCatalog { (status.storedEpoch, status.wasActive) = (0, false) }
         guard plant == .successor || plant == .roles, let row = register.catalog[id] else {
             return status

@@ -19,7 +19,7 @@ struct VolumeImage: Sendable {
 
     init(_ volume: Volume) throws(NeedleError) {
         let snapshot = volume.snapshot
-        data = try snapshot.local.read(at: 0, count: Int(snapshot.local.length))
+        data = try snapshot.local.skippingBadSectors.read(at: 0, count: Int(snapshot.local.length))
         var rows = try volume.legacyIndex()
         while let piece = try rows.next() { index += piece }
         info = try volume.infoFile()

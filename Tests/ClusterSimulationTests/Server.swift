@@ -44,6 +44,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     private(set) var seaweedFS: UnconvertedHost?
     /// Whether a shard has been deleted since the server last looked at its files.
     var hasUnnoticedLoss = false
+    private(set) lazy var outage = DiskOutage(of: self)
 
     init(_ machine: Machine) {
         self.machine = machine
@@ -165,6 +166,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
 
     func end(closesConnections: Bool) {
         world.tell("\(name) ends")
+        outage.end()
         (isAlive, machine.endedAt) = (false, world.now)
         closeIndexes()
         (volumes, replicaHost, shards, seaweedFS) = ([:], nil, nil, nil)
@@ -205,7 +207,27 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
 
     // MARK: Heartbeats
 
+    /// Does what ``DirectoryWatch`` does for a store, except that a restart reopens the volumes.
+    private func followDisk() {
+        switch outage.tick() {
+        case nil: break
+        case .failed:
+            world.tell("\(name) takes its disk out of service")
+            world.coverage.count("failed disks")
+            for volume in volumes.values { volume.withdraw() }
+            closeIndexes()
+            volumes = [:]
+            for number in machine.directories.indices { shards?.close(directory: number) }
+            statusChanged()
+        case .recovered:
+            machine.crash()
+            machine.start()
+        }
+    }
+
     private func tick() {
+        followDisk()
+        guard isAlive else { return }
         for volume in openVolumes where isOver(volume, by: 6) && absences[volume.id] == nil {
             world.tell("\(name) deletes expired volume \(volume.id)")
             world.coverage.count("expired replicas")
@@ -242,6 +264,10 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
 
     /// What a heartbeat would say now.
     var report: Report {
+        guard !outage.isNoticed else {
+            for id in host.knownVolumes { host.forgetIfClosed(id) }
+            return Report(isFull: true, hasFailedDisk: true)
+        }
         var report = Report(absences: absences, isFull: space.reason != nil)
         if world.plant != .peerHealth { report.peerFailures = host.peerFailures }
         report.rooms = machine.directories.indices.map { world.planted(machine.room(in: $0)) }

@@ -22,7 +22,7 @@ enum Disturbance: CaseIterable, Sendable {
     case shardDamage, shardLoss, shardClone, tableDamage
 
     case restoreWithCatalog, restoreMembers, clone, foreignDisk, lateDisk, retireDirectory
-    case gracefulStop, wrongKey
+    case gracefulStop, wrongKey, diskOutage
 
     /// Those that have to meet every kind of step.
     static let faults = Array(allCases.prefix { $0 != .create })

@@ -292,6 +292,9 @@ extension World {
         coverage.count("healthy verdicts")
         let connected = leader.connections.filter { $0.report.replicas[id] != nil }.map(\.machine)
         losses.checkHealthy(id, named: lookup(id), connected: connected)
+        if let dead = lookup(id).first(where: { $0.server?.outage.isOverdue == true }) {
+            fail(5, "volume \(id) is healthy, although \(dead.address.host) cannot read its disk")
+        }
         checkKeys(of: id)
         shards.checkHealthy(set, leader)
         let members = folded(set.row).members.compactMap { machine(with: $0)?.server?.contents(id) }

@@ -24,6 +24,8 @@ extension World {
         for machine in machines {
             makeRoom(on: machine)
             machine.wrongKey.until = 0
+            // Status asks for a restart after a failed write, even if the disk works again.
+            if machine.server?.outage.hasOccurred == true { machine.crash() }
             machine.returnDisk()
             machine.start()
             machine.server?.frozenUntil = 0

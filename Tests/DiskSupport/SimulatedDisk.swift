@@ -56,6 +56,7 @@ final class SimulatedDisk: Disk {
         var failNextSync: CInt?
         /// No file can grow.
         var isFull = false
+        var outage: Outage?
         var directSupport = DirectSupport.accepted
         var direct = DirectCounts()
         /// The value of `operations` at the last read of a nameless file.
@@ -65,6 +66,9 @@ final class SimulatedDisk: Disk {
         /// The length that was last reserved under each name.
         var reserved: [String: UInt64] = [:]
     }
+
+    /// How the whole device fails.
+    enum Outage: CaseIterable { case reads, allCalls, gone }
 
     /// Operations that claim success and do nothing: a planted bug.
     enum Lie: Sendable { case sync, syncDirectory, truncateFurther }
@@ -95,6 +99,7 @@ final class SimulatedDisk: Disk {
     func begin(
         _ call: String, _ path: String, _ place: UInt64 = 0, _ length: Int = 0
     ) throws(DiskError) -> Bool {
+        try checkOutage(call, path)
         let (wasCut, strikes) = state.withLock { state -> (Bool, Bool) in
             if state.isCut { return (true, false) }
             state.operations += 1
@@ -112,6 +117,11 @@ final class SimulatedDisk: Disk {
         }
         if wasCut { throw off(call, path) }
         return strikes
+    }
+
+    func checkOutage(_ call: String, _ path: String, isRead: Bool = false) throws(DiskError) {
+        guard let outage = state.withLock({ $0.outage }), isRead || outage != .reads else { return }
+        throw DiskError(call: call, path: path, code: outage == .gone ? ENODEV : EIO)
     }
 
     /// Reports the cut to whoever waits for it and gives the error of the struck call.
@@ -132,6 +142,7 @@ final class SimulatedDisk: Disk {
     }
 
     func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> any DiskFile {
+        try checkOutage("open", path)
         let known = state.withLock { $0.names[path] }
         switch mode {
         case .read, .readWrite:

@@ -18,6 +18,8 @@ final class Inode: Sendable {
     }
 
     private let state: Mutex<State>
+    /// The bytes that cannot be read.
+    let badRange = Mutex<Range<UInt64>>(0..<0)
 
     init(durable: [UInt8] = []) {
         state = Mutex(State(content: durable, durable: durable))
@@ -165,6 +167,10 @@ final class SimulatedFile: DiskFile {
         into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64
     ) throws(DiskError) -> Int {
         if disk.isCut { throw disk.off("pread", path) }
+        try disk.checkOutage("pread", path, isRead: true)
+        if inode.badRange.withLock({ $0.overlaps(offset..<offset + UInt64(buffer.count)) }) {
+            throw DiskError(call: "pread", path: path, code: EIO)
+        }
         if path.hasSuffix("(nameless)") { disk.state.withLock { $0.lastSpoolRead = $0.operations } }
         return unsafe inode.read(into: buffer, at: offset)
     }

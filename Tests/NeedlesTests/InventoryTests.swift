@@ -25,6 +25,15 @@ import Testing
 
     private func move(_ path: String, to other: String) { #expect(unsafe rename(path, other) == 0) }
 
+    @Test func aMissingDirectoryThatHeldNoVolumeIsNotCreated() throws {
+        try open().close()
+        move(paths[1], to: scratch.file("away"))
+        let store = try open()
+        defer { store.close() }
+        #expect(!PosixDisk().exists(paths[1]))
+        #expect(store.directoryStatuses[1].problem?.contains("mount its disk") == true)
+    }
+
     @Test(arguments: 0..<3)
     func aMissingDirectoryIsReportedAndNotCreated(position: Int) throws {
         let id = try fill()[position]

@@ -192,9 +192,9 @@ def system() -> list[Step]:
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
         "metrics-check", "move-check", "package-check", "real-input"]}
     checks["package-check"] += " && tools/package-check --release trixie"
-    waiting = ["access", "addresses", "backup", "clocks", "cluster-check", "containers", "conversion", "deploy", "many_volumes",
-               "masters-check", "move-check", "package-check", "pages", "peers", "rules", "scrub", "secure_commands", "secure_rollout",
-               "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk"]
+    waiting = ["access", "addresses", "backup", "clocks", "cluster-check", "containers", "conversion", "deploy", "failed_disks",
+               "many_volumes", "masters-check", "move-check", "package-check", "pages", "peers", "rules", "scrub", "secure_commands",
+               "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk"]
     return [
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),

@@ -28,9 +28,12 @@ struct Extraction {
         let label = encoding.id
         let results = await keys.inParallel { [job] key throws(StepError) -> [ObservedShard] in
             let server = try job.server(key)
+            guard let directory = server.directories.first?.id else {
+                throw StepError(.unreachable, "all disks of \(server.url) have failed")
+            }
             return try await ShardRun(job).perform(.freeze(set.name, as: label), on: server).shards
                 .map {
-                    ObservedShard(server: server, directory: server.directories[0].id, status: $0)
+                    ObservedShard(server: server, directory: directory, status: $0)
                 }
         }
         var frozen: [ObservedShard] = []

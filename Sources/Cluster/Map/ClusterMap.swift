@@ -68,7 +68,7 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
     /// The machine that the server runs on: its `-hostId`, or else the host of its address.
     package let host: String
     let groups: FailureGroups
-    /// The usable data directories.
+    /// The usable data directories; empty if all have failed.
     ///
     /// If the server reports no directories, this has a single entry whose name is the server's id.
     package let directories: [DirectoryRow]
@@ -96,7 +96,7 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
         self.location = location
         self.host = host.isEmpty ? address.host : host
         groups = FailureGroups(key, host: self.host, location)
-        self.directories = (directories.isEmpty ? [(id, "")] : directories).map { name, path in
+        self.directories = directories.map { name, path in
             var row = DirectoryRow(name: name, serverID: id, url: address.http)
             (row.path, row.dataCenter, row.rack) = (path, location.dataCenter, location.rack)
             (row.publicURL, row.grpcPort) = (publicURL, UInt16(clamping: address.grpcPort))

@@ -9,7 +9,7 @@ extension Advice {
     var servers: [HealthIssue] {
         [
             identityConflicts, writeKeyMismatches, readKeyMismatches, peerFailures, duplicates,
-            silentServers, damage,
+            silentServers, failedDisks, damage,
             directories,
             fullDisks, absentServers,
         ].compactMap(\.self)
@@ -141,11 +141,27 @@ extension Advice {
         return nil
     }
 
+    private var failedDisks: HealthIssue? {
+        let lines = problems { $0.kind == .failed }
+        guard !lines.isEmpty else { return nil }
+        return HealthIssue(
+            .attention,
+            lines.count == 1
+                ? "1 data directory has failed" : "\(lines.count) data directories have failed",
+            reasons: lines.limited,
+            remedy: "Check the disk, its cable and the kernel log. A disk that can be read again "
+                + "returns by itself, or with a restart if it was mounted anew. Otherwise its replicas "
+                + "and shards are repaired from the others. To replace it, see \"A disk has failed\" in "
+                + "the manual.")
+    }
+
     private var directories: HealthIssue? {
         var lines: [String] = []
         for server in view.topology.sortedServers {
             let shown = server.problems.filter {
-                guard $0.kind == .missing else { return !$0.isOfVolumes && $0.kind != .duplicates }
+                guard $0.kind == .missing else {
+                    return !$0.isOfVolumes && ![.duplicates, .failed].contains($0.kind)
+                }
                 // The server's message about a replaced disk lists missing volumes, which may have
                 // been repaired since. If the catalog knows the lost directory, it has current
                 // information on those volumes, so omit the list.

@@ -92,7 +92,10 @@ extension MasterShared {
     /// warming up falls back to the catalog and then to ``LastKnownLocations``. A follower uses
     /// only that cache, which ignores `collection`.
     func places(of id: VolumeID, collection: String = "") -> [ServerLocation] {
-        let places = topology.places(of: id, collection: collection)
+        var places = topology.places(of: id, collection: collection)
+        if places.isEmpty, retryAfter == nil {
+            places = topology.lastResorts(of: id, collection: collection)
+        }
         guard places.isEmpty, retryAfter != nil, topology.catalog[id]?.stage != .deleted else {
             return places
         }

@@ -223,7 +223,7 @@ struct ServerNode: ProtocolPeer {
             key: key, id: id, address: location.address.expecting(directories: disks),
             publicURL: publicURL,
             location: Location(dataCenter: dataCenter, rack: rack), host: hostID,
-            directories: usable,
+            directories: disks.isEmpty ? [(id, "")] : usable,
             diskTypes: maxVolumes.keys.sorted(), level: level,
             isSilent: isSilent, peerFailures: peerFailures,
             nearlyFull: zip(UInt32(0)..., diskIDs).compactMap {
@@ -354,8 +354,9 @@ struct ServerNode: ProtocolPeer {
 
     /// Returns the scheduler's view of this server's replica of a volume.
     func replica(of id: VolumeID) -> ObservedReplica? {
-        guard let facts, let reported = volumes[id] else { return nil }
-        let directory = directory(reported.info.diskID, facts)
+        guard let facts, let reported = volumes[id],
+            let directory = directory(reported.info.diskID, facts)
+        else { return nil }
         return ObservedReplica(
             server: facts, directory: directory, info: reported.info, status: reported.status,
             isNew: reported.isNew, isHeld: held.contains(id),
@@ -364,13 +365,13 @@ struct ServerNode: ProtocolPeer {
 
     /// Returns the scheduler's view of one of this server's shards.
     func observed(_ shard: ShardStatus) -> ObservedShard? {
-        facts.map {
-            ObservedShard(server: $0, directory: directory(shard.diskID, $0), status: shard)
-        }
+        guard let facts, let directory = directory(shard.diskID, facts) else { return nil }
+        return ObservedShard(server: facts, directory: directory, status: shard)
     }
 
-    func directory(_ disk: UInt32, _ facts: ConnectedServer) -> DirectoryID {
-        (disk < diskIDs.count ? diskIDs[Int(disk)] : nil) ?? facts.directories[0].id
+    /// Returns `nil` for a directory that has failed, whose content a later part of the heartbeat removes.
+    func directory(_ disk: UInt32, _ facts: ConnectedServer) -> DirectoryID? {
+        disk < diskIDs.count ? diskIDs[Int(disk)] : facts.directories.first?.id
     }
 
     func absence(of id: VolumeID) -> Absence? {

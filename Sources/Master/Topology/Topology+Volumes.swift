@@ -63,6 +63,22 @@ extension Topology {
         return isWanted ? places(entry) : []
     }
 
+    /// Returns a server whose member is in a failed directory, and may still yield some files.
+    func lastResorts(of id: VolumeID, collection: String) -> [ServerLocation] {
+        guard collection.isEmpty || catalog[id]?.collection.isExactly(collection) == true else {
+            return []
+        }
+        for member in memberDirectories(of: id) ?? [] {
+            guard let server = server(at: member.url), !server.isLeaving,
+                server.problems.contains(where: {
+                    $0.kind == .failed && $0.directory == member.path
+                })
+            else { continue }
+            return [server.location]
+        }
+        return []
+    }
+
     /// Returns the locations that a lookup of the volume lists.
     func places(_ entry: VolumeEntry) -> [ServerLocation] {
         // Passing the method itself would copy the topology into a closure.

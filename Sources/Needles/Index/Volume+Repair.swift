@@ -20,6 +20,13 @@ extension Volume {
         if isClosed || successor != nil { throw .closed(id) }
         // Another thread may have replaced the index while this one waited for the lock.
         guard current === damaged else { return }
+        // A rebuild cannot help if the index is unreadable because its disk has failed.
+        if let health = monitor?.health {
+            health.suspect()
+            guard !health.hasFailed, ReadProbe.isReadable(current.data.localFile) else {
+                throw .io("volume \(id): \(reason), and its data file cannot be read")
+            }
+        }
         environment.logger.error(
             "volume \(id): \(reason); rebuilding the index from the data file")
         try current.data.thin?.repairTable(paths: paths, on: environment.disk)

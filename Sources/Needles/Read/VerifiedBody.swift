@@ -121,7 +121,14 @@ final class VerifiedBody: Sendable {
         let time = watch.beginVerifying()
         buffer.clear()
         if mayBlock {
-            try readAppending(&buffer, file, at: offset, count: count)
+            do throws(NeedleError) {
+                try readAppending(&buffer, file, at: offset, count: count)
+            } catch .io(let reason) {
+                distrust()
+                throw .damaged(
+                    volume, offset: record, expected: "the data of needle \(hex(id))", found: reason
+                )
+            }
         } else if try !readAppendingCached(&buffer, file, at: offset, count: count) {
             return false
         }

@@ -63,6 +63,10 @@ extension Volume {
                 return try read(
                     key, cookie: cookie, includeDeleted: includeDeleted, streamsBase: streamsBase)
             }
+            if case .io(let reason) = error, !entry.isDeleted, !generation.data.isInBase(entry) {
+                let file = Recovery.DamagedFile(cookie: cookie, offset: entry.offset, found: reason)
+                noteDamage(key, file, in: generation.data)
+            }
             throw recordingDamage(error, key, cookie, in: generation.data)
         }
     }

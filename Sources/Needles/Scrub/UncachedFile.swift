@@ -16,7 +16,7 @@ package final class UncachedFile: DiskFile {
     private static let keptBlocks = 32
     /// The alignment that `O_DIRECT` requires of offsets, lengths and addresses.
     private static let alignment = 4096
-    private static let filler: UInt8 = 0xa5
+    static let filler: UInt8 = 0xa5
 
     private struct State {
         var pacer: Pacer
@@ -94,6 +94,17 @@ package final class UncachedFile: DiskFile {
 
     /// Reads exactly `count` bytes, or returns `nil` on a media error.
     private func fetch(at offset: UInt64, count: Int) throws(DiskError) -> [UInt8]? {
+        do {
+            return try readFromDisk(at: offset, count: count)
+        } catch {
+            guard error.isMediaError else { throw error }
+            (source as? MonitoredFile)?.monitor.health.suspect()
+            return nil
+        }
+    }
+
+    /// Reads exactly `count` bytes at an aligned offset, and hides no error.
+    func readFromDisk(at offset: UInt64, count: Int) throws(DiskError) -> [UInt8] {
         let unit = UncachedFile.alignment
         let rounded = (count + unit - 1) / unit * unit
         var memory: [UInt8] = state.withLock { state in
@@ -103,18 +114,13 @@ package final class UncachedFile: DiskFile {
         if memory.count < rounded + unit { memory = Array(repeating: 0, count: rounded + unit) }
         defer { state.withLock { [memory] in $0.scratch = memory } }
         var bytes: [UInt8] = []
-        do throws(DiskError) {
-            try unsafe memory.withUnsafeMutableBufferPointer { all throws(DiskError) in
-                let raw = UnsafeMutableRawBufferPointer(all)
-                let first = -Int(bitPattern: raw.baseAddress) & (unit - 1)
-                let part = unsafe UnsafeMutableRawBufferPointer(
-                    rebasing: raw[first..<first + rounded])
-                let read = try unsafe readDirectly(into: part, at: offset)
-                bytes = unsafe Array(UnsafeRawBufferPointer(rebasing: part[..<min(read, count)]))
-            }
-        } catch {
-            guard error.isMediaError else { throw error }
-            return nil
+        try unsafe memory.withUnsafeMutableBufferPointer { all throws(DiskError) in
+            let raw = UnsafeMutableRawBufferPointer(all)
+            let first = -Int(bitPattern: raw.baseAddress) & (unit - 1)
+            let part = unsafe UnsafeMutableRawBufferPointer(
+                rebasing: raw[first..<first + rounded])
+            let read = try unsafe readDirectly(into: part, at: offset)
+            bytes = unsafe Array(UnsafeRawBufferPointer(rebasing: part[..<min(read, count)]))
         }
         return bytes.count == count ? bytes : bytes + repeatElement(0, count: count - bytes.count)
     }

@@ -201,8 +201,10 @@ struct DirectorySpace: Sendable {
 
     /// The latest reading of each directory; never blocks.
     var readings: [Reading] {
-        zip(latest.state.withLock { $0.readings }, workers).map { reading, workers in
-            guard let stall = workers.monitor?.stall else { return reading }
+        let withdrawn = table.state.withLock { $0.slots.failures }
+        return latest.state.withLock { $0.readings }.enumerated().map { number, reading in
+            if let failure = withdrawn[number] { return .unusable(reading.status.path, failure) }
+            guard let stall = workers[number].monitor?.stall else { return reading }
             let old = reading.status
             var stalled = reading
             stalled.status = DirectoryStatus(
@@ -284,7 +286,7 @@ struct DirectorySpace: Sendable {
             shards: needs.largestShardSet,
             volumeSize: VacuumReserve.volumeSize(onDiskOf: space.total))
         sample.isReadOnly = readOnly.contains(number) || disk.isReadOnly(at: directory.path)
-        sample.writeFailure = workers[number].monitor?.writes.failure
+        sample.writeFailure = workers[number].monitor?.health.writes.failure
         if directory.keepsRoomToVacuum {
             sample.missingReserve = gates[number].reserve?.missingBytes(of: space.total) ?? 0
         }
@@ -334,7 +336,7 @@ struct DirectorySpace: Sendable {
     func probeWrites(_ number: Int, logger: Logger) {
         let status = latest.state.withLock { $0.readings[number].status }
         // On a full disk, the probe would take the space that deletes need.
-        guard let probe = workers[number].monitor?.writes,
+        guard let probe = workers[number].monitor?.health.writes,
             status.problem == nil || status.failsWrites
         else { return }
         let before = probe.failure

@@ -12,7 +12,7 @@ package final class DiskMonitor: Sendable {
     private static let missLimit = 192
 
     package let path: String
-    let writes = WriteProbe()
+    let health = DirectoryHealth()
     private let isShared: Bool
     private let reason: String
     private let shortCalls: CallTimer
@@ -64,18 +64,28 @@ package final class DiskMonitor: Sendable {
         try longCalls.measure(call)
     }
 
+    /// Like ``measure(_:)``, for a call whose error may mean that the disk has failed.
+    func measureAccess<R>(_ call: () throws(DiskError) -> R) throws(DiskError) -> R {
+        do {
+            return try measure(call)
+        } catch {
+            if error.isDeviceError { health.suspect() }
+            throw error
+        }
+    }
+
     /// Like ``measure(_:)``, for a call that changes the disk.
     func measureWrite<R>(_ call: () throws(DiskError) -> R) throws(DiskError)
         -> R
     {
-        try writes.observe { () throws(DiskError) in try measure(call) }
+        try health.writes.observe { () throws(DiskError) in try measureAccess(call) }
     }
 
     /// Like ``measureLong(_:)``, for a call that changes the disk.
     func measureLongWrite<R>(_ call: () throws(DiskError) -> R)
         throws(DiskError) -> R
     {
-        try writes.observe { () throws(DiskError) in try measureLong(call) }
+        try health.writes.observe { () throws(DiskError) in try measureLong(call) }
     }
 
     /// Whether the device's queue may be full, so that an event loop must not start reads.

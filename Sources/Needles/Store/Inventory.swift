@@ -63,7 +63,7 @@ final class Inventory: Sendable {
         DirectoryRecord.parse((try? disk.readFile(path, limit: DirectoryRecord.textLimit)) ?? [])
     }
 
-    /// Returns an error message if `path` is, or is inside, a missing directory that held volumes.
+    /// Returns an error message if `path` is, or is inside, a missing directory that was in use.
     ///
     /// Call this before ``begin(_:ids:)``.
     func refusal(toCreate path: String) -> String? {
@@ -72,8 +72,12 @@ final class Inventory: Sendable {
             let recalled = configuration.recalledDirectories.filter { $0.path == directory.path }
             guard wanted.starts(with: (absolutePath(directory.path) + "/").utf8),
                 !configuration.disk.exists(directory.path),
-                let record = own ?? recalled.max(by: { $0.time < $1.time }), !record.volumes.isEmpty
+                let record = own ?? recalled.max(by: { $0.time < $1.time })
             else { continue }
+            guard !record.volumes.isEmpty else {
+                return "\(directory.path) is missing, although this server has used it; mount its "
+                    + "disk, or create it empty to start without any shards that it held"
+            }
             return
                 "\(directory.path) is missing, and held volumes "
                 + "\(record.volumes.map(\.id).listed()); mount its disk, or create it empty to start "
@@ -163,6 +167,7 @@ final class Inventory: Sendable {
     /// Blocks. The next call retries failed writes.
     func update(_ table: VolumeStore.Table, ids: [String]) {
         isStale.store(false, ordering: .relaxed)
+        let ids = ids.enumerated().map { table.failure(of: $0) == nil ? $1 : "" }
         let isChanged = state.withLock { state in
             let isChanged = prune(table, &state)
             let missing = table.state.withLock { $0.missing }
@@ -307,7 +312,7 @@ final class Inventory: Sendable {
 extension VolumeStore {
     /// Returns an error message if creating `path` would recreate a missing data directory.
     ///
-    /// Only a directory that held volumes counts, because its disk may just not be mounted.
+    /// Only a directory that was in use counts, because its disk may just not be mounted.
     package static func refusal(toCreate path: String, _ configuration: StoreConfiguration)
         -> String?
     {

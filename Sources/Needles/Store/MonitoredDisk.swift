@@ -2,7 +2,7 @@ internal import Platform
 internal import Synchronization
 
 /// A wrapper around a disk that lets a ``DiskMonitor`` time the calls, to detect a slow or stalled
-/// disk, and that reports failed writes to its ``WriteProbe``.
+/// disk, and that reports errors to its ``DirectoryHealth``.
 struct MonitoredDisk: Disk {
     let base: any Disk
     let monitor: DiskMonitor
@@ -11,7 +11,7 @@ struct MonitoredDisk: Disk {
         let open = { () throws(DiskError) in try base.open(path, mode) }
         let creates = mode == .create || mode == .createOrTruncate
         return MonitoredFile(
-            try creates ? monitor.measureWrite(open) : monitor.measure(open), monitor)
+            try creates ? monitor.measureWrite(open) : monitor.measureAccess(open), monitor)
     }
 
     func openNameless(in directory: String) throws(DiskError) -> any DiskFile {
@@ -85,7 +85,7 @@ final class MonitoredFile: DiskFile {
         -> Int
     {
         defer { monitor.noteRead() }
-        return try monitor.measure { () throws(DiskError) in
+        return try monitor.measureAccess { () throws(DiskError) in
             try unsafe base.read(into: buffer, at: offset)
         }
     }
@@ -96,7 +96,8 @@ final class MonitoredFile: DiskFile {
         if monitor.isCongested, !base.isCached(at: offset, length: UInt64(buffer.count)) {
             return nil
         }
-        let count = try unsafe base.readCached(into: buffer, at: offset)
+        // After an error the caller reads again on a thread that may block, which reports it.
+        let count = try? unsafe base.readCached(into: buffer, at: offset)
         if count == nil { monitor.noteMiss() }
         return count
     }

@@ -8,6 +8,10 @@ struct SlotTable: Sendable {
     private(set) var notOpen: [VolumeID: VolumeStore.Slot] = [:]
     /// The volumes whose slot is `failed` because a deletion could not remove their files.
     private(set) var undeleted: Set<VolumeID> = []
+    /// Why each directory that is out of service has failed.
+    private(set) var failures: [Int: String] = [:]
+    /// The slots of those directories; their ids are free for copies in other directories.
+    private(set) var withdrawn: [Int: [VolumeID: VolumeStore.Slot]] = [:]
     private var openIDs = SortedList<VolumeID>()
     /// An upper bound of the ids for which an earlier volume may have left index files behind.
     var largestFormerID: VolumeID = 0
@@ -29,8 +33,45 @@ struct SlotTable: Sendable {
                 largestFormerID = max(largestFormerID, id)
                 return
             }
+            // Work that has a slot reserved finishes first, so that it cannot replace another slot.
+            if failures[newValue.directory] != nil, newValue.isSettled {
+                (withdrawn[newValue.directory, default: [:]][id], all[id]) = (newValue, nil)
+                largestFormerID = max(largestFormerID, id)
+                return
+            }
             if case .open = newValue { openIDs.insert(id) } else { notOpen[id] = newValue }
             changes.announce(id, in: newValue.directory)
+        }
+    }
+
+    /// Takes a directory out of service, and returns its slots.
+    mutating func withdraw(_ directory: Int, _ reason: String) -> [VolumeStore.Slot] {
+        failures[directory] = reason
+        let own = all.values.filter { $0.directory == directory }
+        for slot in own { self[slot.name.id] = slot }
+        return own
+    }
+
+    /// Returns why a volume is out of service, if it is in a failed directory.
+    func withdrawal(of id: VolumeID) -> String? {
+        withdrawn.first { $0.value[id] != nil }.flatMap { failures[$0.key] }
+    }
+
+    /// Hands over the withdrawn volumes with an id for closing, and remembers only their names.
+    mutating func takeWithdrawn(_ id: VolumeID) -> [Volume] {
+        let volumes = withdrawn.values.compactMap { $0[id]?.volume }
+        for volume in volumes {
+            withdrawn[volume.directory]?[id] = .unmounted(
+                directory: volume.directory, volume.paths.name)
+        }
+        return volumes
+    }
+
+    /// Puts a directory back into service, and returns the volumes that have files there.
+    mutating func restore(_ directory: Int) -> [VolumeName] {
+        failures[directory] = nil
+        return (withdrawn.removeValue(forKey: directory) ?? [:]).values.map(\.name).sorted {
+            $0.id < $1.id
         }
     }
 

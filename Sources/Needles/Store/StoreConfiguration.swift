@@ -80,6 +80,8 @@ public struct StoreConfiguration: Sendable {
     /// If this is `nil`, stalls are not detected. If it is set, status and capacity queries and
     /// cached reads never wait for a disk, and so are safe to call on an event loop.
     package var stallTimeout: Duration?
+    /// Seconds between test reads of an idle disk, or 0 for none; they need a ``stallTimeout``.
+    package var probeSeconds = 20
     /// The limits that the resources of the process set on the volumes of all directories together.
     package var volumeLimits: [VolumeLimit] = []
     /// Supplies the bases of thin replicas, which are not served without it.

@@ -87,10 +87,12 @@ extension VolumeStore {
 
     /// The problems of all directories, except for damage in open volumes.
     package var problems: [DirectoryProblem] {
-        let refusals = zip(directoryStatuses, space.failures).compactMap { status, failure in
-            status.problem.map {
-                DirectoryProblem(failure == nil ? .unwritable : .unusable, in: status.path, $0)
-            }
+        let withdrawn = directoryFailures
+        let refusals = directoryStatuses.enumerated().compactMap { number, status in
+            let kind: DirectoryProblem.Kind =
+                withdrawn[number] != nil
+                ? .failed : space.failures[number] != nil ? .unusable : .unwritable
+            return status.problem.map { DirectoryProblem(kind, in: status.path, $0) }
         }
         // Masters up to release 0.3 expect the missing volumes at the end of a directory's text.
         let missing = [DirectoryProblem](.missing, missingVolumeProblems)

@@ -7,7 +7,7 @@ struct UsableDirectory {
     let id: String
     let files: [String]
 
-    /// Opens a directory, and creates a missing one unless `inventory` says that it held volumes.
+    /// Opens a directory, and creates a missing one unless `inventory` says that it was in use.
     init(
         _ directory: StoreConfiguration.Directory, _ disk: any Disk, inventory: Inventory?
     ) throws(NeedleError) {
@@ -27,9 +27,18 @@ struct UsableDirectory {
             try? IndexLocation.write(indexPath, in: directory.path)
         }
         files = try Needles.disk { () throws(DiskError) in try disk.list(directory.path) }
+        if inventory != nil { try requireReadable(on: disk) }
         guard !isReadOnly || files.contains(where: UsableDirectory.holdsData) else {
             throw .invalid("\(directory.path) is on a read-only file system and holds no volumes")
         }
+    }
+
+    /// Throws if the page cache hides a dead disk, whose indexes could end the process at each start.
+    private func requireReadable(on disk: any Disk) throws(NeedleError) {
+        let names =
+            Array(files.lazy.filter(Self.holdsData).prefix(ReadProbe.fileLimit)) + ["vol_dir.uuid"]
+        let probe = ReadProbe(samples: names.map { .path("\(path)/\($0)", on: disk) })
+        if case .unreadable(let error) = probe.run() { throw NeedleError(error) }
     }
 
     /// Returns whether a name is that of a data file, a shard, or a shard that SeaweedFS wrote.

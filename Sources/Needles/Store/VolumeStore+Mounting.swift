@@ -80,8 +80,9 @@ extension VolumeStore {
     /// Blocks like ``mount(_:)``. Skips volumes that were unmounted or are still being received.
     public func mountNew() throws(NeedleError) -> [String] {
         var lines: [String] = []
-        for directory in usableDirectories {
-            if let stall = monitors.first(where: { $0?.path == directory })??.stall {
+        for (number, directory) in configuration.directories.map(\.path).enumerated()
+        where isInService(number) {
+            if let stall = monitors[number]?.stall {
                 lines.append(stall)
                 continue
             }
@@ -118,7 +119,7 @@ extension VolumeStore {
         var names: Set<String> = []
         var found: VolumeName?
         for (number, directory) in configuration.directories.enumerated()
-        where space.failures[number] == nil && !isSkipped[number] {
+        where isInService(number) && !isSkipped[number] {
             let files = try disk { () throws(DiskError) in
                 try configuration.disk.list(directory.path)
             }

@@ -168,7 +168,7 @@ extension VolumeStore {
         let (disk, paths) = (configuration.disk, configuration.paths(number, name))
         guard configuration.directories.count > 1, !disk.exists(paths.replica) else { return }
         for other in configuration.directories.indices
-        where other != number && space.failures[other] == nil
+        where other != number && isInService(other)
             && workers[other].monitor?.isSlow != true
         {
             let old = configuration.paths(other, name)

@@ -15,8 +15,9 @@ extension VolumeStore {
 
     func beginTicking() {
         for number in workers.indices where space.failures[number] == nil {
+            let watch = DirectoryWatch(number, of: self)
             workers[number].ticker.submit { [table, space, configuration, logger] in
-                VolumeStore.tick(number, table, space, configuration, logger)
+                VolumeStore.tick(number, table, space, configuration, watch, logger)
             }
         }
         SystemThread.detach(name: "watch") { [table, monitors, bypass, logger] in
@@ -39,7 +40,7 @@ extension VolumeStore {
     /// Runs one directory's periodic syncs, space checks and checkpoints until the store closes.
     private static func tick(
         _ number: Int, _ table: Table, _ space: DirectorySpace, _ configuration: StoreConfiguration,
-        _ logger: Logger
+        _ watch: DirectoryWatch?, _ logger: Logger
     ) {
         var pause = tickMilliseconds
         if case .interval(let milliseconds) = configuration.sync {
@@ -63,6 +64,7 @@ extension VolumeStore {
             sinceMeasurement += pause
             if sinceMeasurement >= spaceMilliseconds {
                 sinceMeasurement = 0
+                guard watch?.tick() != false else { continue }
                 space.probeWrites(number, logger: logger)
                 space.measure(number)
                 space.restoreReserve(number)

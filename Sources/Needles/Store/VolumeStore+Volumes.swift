@@ -20,7 +20,8 @@ extension VolumeStore {
             case .failed(_, _, let reason)?: .failed(reason)
             case .deleting?, .unmounted?: .absent
             case nil:
-                (state.unserved[id]?.reason ?? state.missing[id].map(reason) ?? space.outOfReach)
+                (state.slots.withdrawal(of: id) ?? state.unserved[id]?.reason ?? state.missing[id]
+                    .map(reason) ?? space.outOfReach)
                     .map(VolumeLookup.outOfReach) ?? .absent
             }
         }
@@ -98,6 +99,7 @@ extension VolumeStore {
             state.slots[id] = .opening(directory: number, name)
             return state.slots.count
         }
+        table.closeWithdrawn(id)
         // The masters now stop asking for volumes, so the log has to say why.
         if let refusal = configuration.refusalOfNewVolume(at: count) {
             logger.warning("\(refusal)")
@@ -134,6 +136,8 @@ extension VolumeStore {
             case .opening?: throw .invalid("volume \(id) is loading: retry the delete shortly")
             case _ where state.moves[id]?.isSwitching == true:
                 throw .invalid("volume \(id) is changing its directory: retry the delete shortly")
+            case nil where state.slots.withdrawal(of: id) != nil:
+                throw .invalid("volume \(id) is not deleted, because its directory cannot be read")
             case nil where space.outOfReach != nil:
                 throw .invalid("volume \(id) is not deleted: \(space.outOfReach ?? "")")
             case .deleting?, nil: throw .noVolume(id)
@@ -150,7 +154,7 @@ extension VolumeStore {
             // leave only a stale duplicate, which the next start would serve.
             let isDuplicate = table.state.withLock { $0.duplicates[id] != nil }
             for number in configuration.directories.indices
-            where !keepsDuplicates && number != slot.directory && space.failures[number] == nil
+            where !keepsDuplicates && number != slot.directory && isInService(number)
                 && (isDuplicate || workers[number].monitor?.isSlow != true)
             {
                 let paths = configuration.paths(number, slot.name)
@@ -220,6 +224,14 @@ extension VolumeStore {
 extension VolumeStore.Slot {
     /// The volume, if it is open.
     var volume: Volume? { if case .open(let volume) = self { volume } else { nil } }
+
+    /// Whether an attempt to open the volume has ended, and it is neither unmounted nor being deleted.
+    var isSettled: Bool {
+        switch self {
+        case .open, .failed: true
+        case .opening, .deleting, .unmounted: false
+        }
+    }
 
     /// The position of the volume's directory in the store's configuration.
     var directory: Int {

@@ -34,6 +34,7 @@ public final class VolumeStore: Sendable {
         /// The ignored duplicates of volumes that were found more than once.
         var duplicates: [VolumeID: [DuplicateCopy]] = [:]
         var closedDirectories: Set<String> = []
+        var tenant: (any DirectoryTenant)?
         var report: [String] = []
         var isClosed = false
         /// Directories that had stalled when the store was closed.
@@ -308,6 +309,9 @@ public final class VolumeStore: Sendable {
         let missing = finish(across: finished) { self.writeLegacyIndexes(of: writable) }
         let released = finish(in: finished) { [self] number in
             for volume in volumes(inDirectory: number) { volume.release() }
+            for id in table.state.withLock({ $0.slots.withdrawn[number] ?? [:] }).keys {
+                table.closeWithdrawn(id)
+            }
             workers[number].maintainers.shutdown()
             workers[number].committers.shutdown()
         }

@@ -264,13 +264,17 @@ extension VolumeStore {
     }
 
     /// Starts to receive a replica, which needs no free slot if it is thin.
+    ///
+    /// The leader tells replicas apart by their directories, so its copy may replace one out of reach.
     package func receive(
-        _ id: VolumeID, collection: String, diskType: String, length: UInt64, isThin: Bool
+        _ id: VolumeID, collection: String, diskType: String, length: UInt64, isThin: Bool,
+        isForLeader: Bool = false
     ) throws(NeedleError) -> IncomingVolume {
         guard length >= UInt64(SuperBlock.length) else {
             throw .invalid("volume \(id): \(length) bytes is not a valid data file size")
         }
-        if table.state.withLock({ $0.slots[id] == nil }), let place = space.outOfReach {
+        if !isForLeader, table.state.withLock({ $0.slots[id] == nil }), let place = space.outOfReach
+        {
             throw .invalid(
                 "refusing to copy volume \(id), which could create a duplicate: \(place), or without "
                     + "that directory")

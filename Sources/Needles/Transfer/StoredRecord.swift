@@ -71,7 +71,8 @@ extension Volume {
                 return .damaged(try data.remains(of: entry))
             } catch {
                 // Without the checksums, a peer would take its intact record for another version.
-                if error.isBaseUnreachable { throw error }
+                // The same goes for a disk that is failing as a whole.
+                if error.isBaseUnreachable || !ReadProbe.isReadable(data.localFile) { throw error }
                 return .damaged(RecordRemains(checksums: [], length: record.length))
             }
         }

@@ -15,6 +15,7 @@ public struct DataSnapshot: Sendable {
     public let revision: UInt16
     /// The snapshot's length in bytes, up to the end of the last record.
     public let length: UInt64
+    private var skipsBadSectors = false
 
     /// Wraps an immutable file other than a data file.
     init(_ file: any DiskFile, length: UInt64, revision: UInt16 = 0) {
@@ -40,6 +41,36 @@ public struct DataSnapshot: Sendable {
         guard let thin = file as? ThinFile else { return self }
         let file = ThinFile(thin.table.header, local: thin.local, base: thin.base.acceptingLoss)
         return DataSnapshot(file, length: length, revision: revision)
+    }
+
+    /// The same state, in which a bad sector reads as filler, for a caller that verifies each record.
+    package var skippingBadSectors: DataSnapshot {
+        var snapshot = self
+        snapshot.skipsBadSectors = true
+        return snapshot
+    }
+
+    /// Reads sector by sector after `error`, and throws if the file is unreadable as a whole.
+    private func salvage(at offset: UInt64, count: Int, after error: NeedleError)
+        throws(NeedleError) -> [UInt8]
+    {
+        guard skipsBadSectors else { throw error }
+        var bytes: [UInt8] = []
+        while bytes.count < count {
+            let start = offset + UInt64(bytes.count)
+            let size = min(count - bytes.count, Int(ReadProbe.sector - start % ReadProbe.sector))
+            var sector = try? readBuffer(file, at: start, count: size)
+            if sector == nil {
+                // The first sector has the superblock, without which a copy is useless.
+                guard start >= ReadProbe.sector, ReadProbe.isReadable(file) else { throw error }
+                sector = try? readBuffer(file, at: start, count: size)
+            }
+            guard sector?.readableBytes ?? size == size else { throw error }
+            bytes +=
+                sector.map { Array($0.readableBytesView) }
+                ?? Array(repeating: UncachedFile.filler, count: size)
+        }
+        return bytes
     }
 
     /// Returns whether a short range, aligned like a record, seems to begin or end in a lost page.
@@ -70,7 +101,12 @@ public struct DataSnapshot: Sendable {
     ///
     /// Blocks.
     public func read(at offset: UInt64, count: Int) throws(NeedleError) -> [UInt8] {
-        let bytes = try readBuffer(file, at: offset, count: count)
+        let bytes: ByteBuffer
+        do {
+            bytes = try readBuffer(file, at: offset, count: count)
+        } catch {
+            return try salvage(at: offset, count: count, after: error)
+        }
         guard bytes.readableBytes == count else {
             throw .io(
                 "\(file.path): expected \(count) bytes at \(offset), found \(bytes.readableBytes)")

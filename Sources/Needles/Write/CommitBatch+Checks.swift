@@ -28,7 +28,13 @@ extension CommitBatch {
             entry.summary = (try? volume.summarizedEntry(key))?.summary
         }
         if data.isInBase(entry) { return (entry, data.baseRow(key, entry)?.knownCookie) }
-        return (entry, try data.cookie(key, entry))
+        do {
+            return (entry, try data.cookie(key, entry))
+        } catch {
+            // A file in a bad sector must be replaceable, like one whose header is corrupt.
+            guard ReadProbe.isReadable(data.localFile) else { throw error }
+            return (entry, try? data.cookie(key, entry))
+        }
     }
 
     /// Returns whether a request with `cookie` may overwrite or delete the existing needle `old`.

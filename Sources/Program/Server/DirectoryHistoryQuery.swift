@@ -54,7 +54,7 @@ struct DirectoryHistoryQuery: Sendable {
         return areKnown ? [] : await records()
     }
 
-    /// Keeps the master of `weed server` from recreating a missing directory that held volumes.
+    /// Keeps the master of `weed server` from recreating a missing data directory.
     static func checkMasterDirectory(
         _ configuration: ServerConfiguration, loops: Loops
     ) async throws(CommandFailure) {

@@ -222,6 +222,7 @@ struct VolumeFlags {
     let compactionMBps: Int
     let maintenanceMBps: Int
     let scrubPeriodSeconds: Int
+    let diskProbeSeconds: Int
     let cachedUploadMBps: Int
     let preStopSeconds: Int
     let images: ImageFlags
@@ -287,6 +288,12 @@ struct VolumeFlags {
             prefix + "maintenanceMBps", default: 0, VolumeFlags.maintenanceHelp)
         scrubPeriodSeconds = flags.value(
             prefix + "scrubPeriodSeconds", default: 1_209_600, VolumeFlags.scrubHelp)
+        diskProbeSeconds = flags.value(
+            prefix + "diskProbeSeconds", default: 20,
+            """
+            Seconds between test reads of each data directory, which find a failed disk while it is \
+            idle. With 0, a disk is tested only after an error, and can sleep.
+            """)
         cachedUploadMBps = flags.value(
             prefix + "cachedUploadMBps", default: 200,
             """

@@ -177,6 +177,7 @@ struct VolumeSettings: Sendable {
     var maintenanceBytesPerSecond: Int
     /// The period within which every record is verified; 0 disables the scrub.
     var scrubPeriodSeconds: Int
+    var diskProbeSeconds: Int
     /// The write rate above which large uploads bypass the page cache; 0 is unlimited.
     var cachedBytesPerSecond: Int
     /// How to serve reads of volumes on other servers.
@@ -235,6 +236,8 @@ struct VolumeSettings: Sendable {
             flags.maintenanceMBps, "\(prefix)maintenanceMBps")
         scrubPeriodSeconds = try Checked.seconds(
             flags.scrubPeriodSeconds, "\(prefix)scrubPeriodSeconds", 0...31_536_000)
+        diskProbeSeconds = try Checked.seconds(
+            flags.diskProbeSeconds, "\(prefix)diskProbeSeconds", 0...31_536_000)
         cachedBytesPerSecond = try VolumeSettings.rateLimit(
             flags.cachedUploadMBps, "\(prefix)cachedUploadMBps")
         readMode = flags.readMode

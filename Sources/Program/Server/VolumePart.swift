@@ -228,6 +228,7 @@ extension VolumeConfiguration {
         rack = settings.rack
         hostID = settings.hostID
         scrubPeriodSeconds = settings.scrubPeriodSeconds
+        store.probeSeconds = settings.diskProbeSeconds
         imageWorkers = settings.images.workers
         fixesOrientation = settings.images.fixesOrientation
         fileSizeLimit = settings.fileSizeLimit

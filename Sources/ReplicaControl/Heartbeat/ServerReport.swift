@@ -87,6 +87,13 @@ public struct ServerReport: Sendable, Equatable {
         }
     }
 
+    /// Reports a failed directory like one that could not be opened, so that its content is missed.
+    package mutating func withdraw(directory number: Int) {
+        directoryIDs[number] = ""
+        unconvertedShards.removeAll { $0.diskID == number }
+        for shard in shards.all where shard.diskID == number { shards[shard.id] = nil }
+    }
+
     /// The statuses of all replicas.
     package var statuses: [VolumeID: ReplicaStatus] {
         replicas.all.reduce(into: [:]) { $0[$1.info.id] = $1.status }

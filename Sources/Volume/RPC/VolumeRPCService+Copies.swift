@@ -35,7 +35,9 @@ extension VolumeRPCService {
             id, service.store,
             otherwise: RPCError(code: .notFound, message: "not found volume id \(id)"))
         let plain = request.acceptsLoss ? volume.snapshot.acceptingLoss : volume.snapshot
-        let data = request.acceptsThin ? plain.local : plain
+        let stored = request.acceptsThin ? plain.local : plain
+        // Only a weed server names itself, and it verifies each record of its copy.
+        let data = request.holder.isEmpty ? stored : stored.skippingBadSectors
         let revision = request.compactionRevision
         guard revision == VolumeRPCService.anyRevision || revision == UInt32(data.revision) else {
             throw RPCError(code: .unknown, message: "volume \(id) is compacted")
@@ -228,7 +230,8 @@ extension VolumeRPCService {
                 if order.mayLag, store.volume(id) != nil { throw NeedleError.exists(id) }
                 return try store.receive(
                     id, collection: status.collection, diskType: DiskTypeName.inner(diskType),
-                    length: status.datFileSize, isThin: status.hasPlainSize)
+                    length: status.datFileSize, isThin: status.hasPlainSize,
+                    isForLeader: request.isJoining)
             } catch NeedleError.exists {
                 throw RPCError(
                     code: .unknown,

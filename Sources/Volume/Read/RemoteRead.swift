@@ -53,8 +53,24 @@ enum RemoteRead {
         let ask = ReadRequest(request, urlName: nil)
         let job = ReadJob(
             request: request, ask: ask, exchange: exchange, fileID: fileID, context: context)
+        guard let volume = context.store.withdrawnVolume(fileID.volume) else { return forward(job) }
+        // A failed directory may still yield the file, but only a last member is known to be current.
+        let tryHere = { job.perform(.readLocally(isConfirmed: false), in: volume) }
+        guard let locationCache = context.locationCache else { return tryHere() }
+        locationCache.find(volume.id, copies: 1, on: exchange.loop) { result in
+            let isLast =
+                switch result {
+                case .success(let others): others.isEmpty && locationCache.isNamed(volume.id)
+                case .failure: volume.replication.copies == 1
+                }
+            if isLast { tryHere() } else { forward(job) }
+        }
+    }
+
+    private static func forward(_ job: ReadJob) {
+        let (request, exchange, fileID) = (job.request, job.exchange, job.fileID)
         let missing = missing(job)
-        guard let locationCache = context.locationCache else { return giveUp(job, missing) }
+        guard let locationCache = job.context.locationCache else { return giveUp(job, missing) }
         guard locationCache.mayForward(request, for: fileID.volume) else {
             return giveUpIfUnknown(job, missing, locationCache)
         }
@@ -72,7 +88,7 @@ enum RemoteRead {
                 // Do not log while the volume is opening, because the master may not be known yet.
                 if missing.status != 503 {
                     let reason = error.message(for: fileID.volume, copies: 1)
-                    context.failures.report(fileID, VolumeUnusable(reason: reason))
+                    job.context.failures.report(fileID, VolumeUnusable(reason: reason))
                 }
                 job.send(missing.status == 404 ? .failure(503) : missing)
             }
@@ -85,6 +101,7 @@ enum RemoteRead {
         var mode = context.readMode
         if mode == .local {
             switch context.store.lookup(job.fileID.volume) {
+            case _ where context.store.withdrawnVolume(job.fileID.volume) != nil: mode = .proxy
             case .absent, .outOfReach: return nil
             case .open, .opening, .failed: mode = .proxy
             }

@@ -134,7 +134,9 @@ struct ServerShardEnvironment: ShardEnvironment {
         state.value.maintenance ? "volume server \(address.url) is in maintenance mode" : nil
     }
 
-    func isStalled(_ directory: Int) -> Bool { directories.all[directory].stall != nil }
+    func isStalled(_ directory: Int) -> Bool {
+        directories.all[directory].stall != nil || !directories.store.isInService(directory)
+    }
 
     func statusChanged() { server.statusChanged() }
 

@@ -42,6 +42,19 @@ final class ShardService: Sendable {
         }
     }
 
+    /// Lets the shards of a directory follow its health.
+    private struct Tenant: DirectoryTenant {
+        let host: ShardHost
+        let places: [ShardDirectory]
+
+        func files(inDirectory number: Int, limit: Int) -> [String] {
+            host.paths(inDirectory: number, limit: limit)
+        }
+
+        func close(directory number: Int) { host.close(directory: number) }
+        func open(directory number: Int) { host.open(places[number]) }
+    }
+
     init(
         _ environment: ServerShardEnvironment, bases: BaseSources, unconverted: UnconvertedHost,
         scrubPeriod: Int, logger: Logger
@@ -61,13 +74,16 @@ final class ShardService: Sendable {
 
     /// Finds the shards on disk, which must precede the first heartbeat, and starts their upkeep.
     func start(_ configuration: StoreConfiguration) async {
-        await inEachDirectory { [host, store = directories.store] number in
-            let place = configuration.directories[number]
-            host.open(
+        let store = directories.store
+        let tenant = Tenant(
+            host: host,
+            places: configuration.directories.enumerated().map {
                 ShardDirectory(
-                    number: number, path: place.path, diskType: place.diskType,
-                    disk: store.monitoredDisk(ofDirectory: number)))
-        }
+                    number: $0, path: $1.path, diskType: $1.diskType,
+                    disk: store.monitoredDisk(ofDirectory: $0))
+            })
+        store.setTenant(tenant)
+        await inEachDirectory { if store.isInService($0) { tenant.open(directory: $0) } }
         bases.use(host)
         let (host, directories) = (host, directories)
         let ticks = usableDirectories.map { number in
@@ -91,6 +107,7 @@ final class ShardService: Sendable {
 
     /// Ends running operations, and saves what is known about the shards.
     func stop() async {
+        directories.store.setTenant(nil)
         bases.use(nil)
         host.interrupt()
         for task in upkeep.withLock({ exchange(&$0, with: []) }) { task.cancel() }

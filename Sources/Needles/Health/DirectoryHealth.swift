@@ -1,0 +1,64 @@
+internal import Platform
+internal import Synchronization
+
+/// Decides whether a data directory has failed, which means that nothing in it can be read.
+///
+/// A failed read or write may concern one sector or file, so it only makes a ``ReadProbe`` due.
+/// A directory that is full, read-only or slow has not failed.
+final class DirectoryHealth: Sendable {
+    /// A change of the verdict.
+    enum Change: Equatable {
+        case failed(DiskError)
+        case recovered
+    }
+
+    /// The number of probes in a row, a second apart, that change the verdict.
+    private static let probesToFail = 2, probesToRecover = 5
+
+    private struct State {
+        var seconds: UInt64 = 0
+        /// The probe that has shown the failure, and that has to succeed again.
+        var failedProbe: ReadProbe?
+        /// The number of probes in a row that contradict the verdict.
+        var contradictions = 0
+    }
+
+    let writes = WriteProbe()
+    private let isSuspected = Atomic(false)
+    private let state = Mutex(State())
+
+    var hasFailed: Bool { state.withLock { $0.failedProbe != nil } }
+
+    /// Notes an error of the disk.
+    func suspect() { isSuspected.store(true, ordering: .relaxed) }
+
+    /// Runs the probes if they are due; one thread calls this once a second, and it blocks.
+    ///
+    /// `probes` has one for each disk that the directory needs. An idle disk is read every `period`
+    /// seconds, or never if that is 0.
+    func tick(period: Int, probes: () -> [ReadProbe]) -> Change? {
+        var own = state.withLock { $0 }
+        defer { state.withLock { [own] in $0 = own } }
+        own.seconds += 1
+        if let probe = own.failedProbe {
+            own.contradictions =
+                probe.run(round: own.seconds) == .readable ? own.contradictions + 1 : 0
+            guard own.contradictions == Self.probesToRecover else { return nil }
+            (own.failedProbe, own.contradictions) = (nil, 0)
+            return .recovered
+        }
+        guard
+            isSuspected.exchange(false, ordering: .relaxed) || own.contradictions > 0
+                || period > 0 && own.seconds.isMultiple(of: UInt64(period))
+        else { return nil }
+        for probe in probes() {
+            guard case .unreadable(let error) = probe.run(round: own.seconds) else { continue }
+            own.contradictions += 1
+            guard own.contradictions == Self.probesToFail else { return nil }
+            (own.failedProbe, own.contradictions) = (probe, 0)
+            return .failed(error)
+        }
+        own.contradictions = 0
+        return nil
+    }
+}

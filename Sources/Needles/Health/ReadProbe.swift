@@ -1,0 +1,80 @@
+internal import Platform
+
+/// Finds out whether a disk can be read, from a few sectors of its files and past the page cache.
+struct ReadProbe: Sendable {
+    /// A file to read; an open one also shows the state of a disk that has been unmounted.
+    enum Sample {
+        case open(any DiskFile)
+        case path(String, on: any Disk)
+
+        fileprivate func file() throws(DiskError) -> any DiskFile {
+            switch self {
+            case .open(let file): file
+            case .path(let path, let disk): try disk.open(path, .read)
+            }
+        }
+    }
+
+    /// What a probe has found.
+    enum Verdict: Equatable {
+        case readable
+        case unreadable(DiskError)
+        /// No call has reached the disk, as when the process lacks descriptors.
+        case unknown
+    }
+
+    /// The number of files of one kind that a probe needs.
+    static let fileLimit = 8
+    static let sector: UInt64 = 4096
+    /// The number of sectors that are tried in each file, and that rule out a single bad one.
+    private static let places: UInt64 = 4
+
+    var samples: [Sample]
+
+    /// Reads until a sector succeeds; `round` varies the sectors, which a drive may have cached.
+    func run(round: UInt64 = 0) -> Verdict {
+        var (errors, small) = ([DiskError](), [any DiskFile]())
+        for sample in samples {
+            do throws(DiskError) {
+                let file = try sample.file()
+                let sectors = (try file.length() + Self.sector - 1) / Self.sector
+                if sectors == 1 { small.append(file) }
+                if sectors > 1, read(file, sectors, round, &errors) { return .readable }
+            } catch {
+                if error.isDeviceError { errors.append(error) }
+            }
+        }
+        // A small file may be stored in cached metadata, so it cannot outweigh enough failures.
+        for file in errors.count < Self.places ? small : [] where read(file, 1, round, &errors) {
+            return .readable
+        }
+        return errors.first.map(Verdict.unreadable) ?? .unknown
+    }
+
+    private func read(
+        _ file: any DiskFile, _ sectors: UInt64, _ round: UInt64, _ errors: inout [DiskError]
+    ) -> Bool {
+        let view = UncachedFile(file, end: .max, pacer: Pacer(nil)) { false }
+        let (count, first) = (min(sectors, Self.places), (round &* 0x9e37_79b1) % sectors)
+        for place in 0..<count {
+            let number = (first + place * sectors / count) % sectors
+            do throws(DiskError) {
+                _ = try view.readFromDisk(at: number * Self.sector, count: Int(Self.sector))
+                return true
+            } catch {
+                if error.isDeviceError { errors.append(error) }
+            }
+        }
+        return false
+    }
+
+    /// Returns whether some part of a file can be read, so that an error in it is a bad sector.
+    static func isReadable(_ file: any DiskFile) -> Bool {
+        ReadProbe(samples: [.open(file)]).run() == .readable
+    }
+}
+
+extension DataFile {
+    /// The replica's own file, which lacks the base if the replica is thin.
+    var localFile: any DiskFile { thin?.local ?? file }
+}

@@ -1,0 +1,77 @@
+import Model
+import ReplicaControl
+import Synchronization
+import Testing
+
+@testable import Cluster
+@testable import DiskSupport
+@testable import Needles
+
+/// Disks that fail under a running server, wholly or in one place.
+@Suite(.serialized) struct FailingDiskTests {
+    @Test(arguments: SimulatedDisk.Outage.allCases)
+    func anIdleDeadDiskIsRepairedAndCleanedUpWhenItReturns(_ kind: SimulatedDisk.Outage) {
+        World.play(racks: [3], seeds: 1...1, repairDelay: .seconds(5), catching: [.idleProbe]) {
+            world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.machines[0].server?.outage.begin(kind)
+            try world.run(for: 20 * second)
+            try world.expect(world.lookup(id).map(\.number) == [1, 2], "a repair")
+            try world.expect(world.machines[0].has(id), "the files on the failed disk")
+            try world.put(0, in: id, on: 1)
+            world.machines[0].server?.outage.end()
+            try world.waitForOrder(id, on: [1, 2])
+        }
+    }
+
+    /// The leader undoes a partial change from the member that refused it, which cannot be read.
+    @Test(arguments: SimulatedDisk.Outage.allCases, [false, true])
+    func aChangeThatMeetsADyingDiskDamagesNoOtherReplica(
+        _ kind: SimulatedDisk.Outage, isDelete: Bool
+    ) {
+        World.play(racks: [3], seeds: 1...2, repairDelay: .seconds(5)) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.machines[0].server?.outage.begin(kind)
+            _ = try world.attempt(0, in: id, on: 1, isDelete: isDelete)
+            try world.wait(for: "a repair") { world.lookup(id).map(\.number) == [1, 2] }
+            try world.expect(world.contents(id, on: 2)?.contains(.damaged) == false, "no damage")
+        }
+    }
+
+    @Test func theShardsOfADeadDiskAreRebuilt() {
+        World.play(racks: [4], seeds: 1...1, repairDelay: .seconds(5), hasErasure: true) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.perform(.encode(ShardRatio(data: 2, parity: 1), force: true), for: id)
+            try world.waitForOrder(id)
+            let holder = world.shards[id].files[0].machine
+            holder.server?.outage.begin(.allCalls)
+            try world.run(for: 40 * second)
+            let others = world.shards[id].files.filter { $0.machine !== holder && $0.intact != nil }
+            try world.expect(Set(others.map(\.id.number)).count == 3, "a rebuild")
+            holder.server?.outage.end()
+            try world.waitForOrder(id)
+        }
+    }
+
+    @Test func aFileInABadSectorIsRepairedAndItsReplicaCanBeCopied() {
+        World.play(racks: [3], seeds: 1...1, repairDelay: .seconds(5)) { world in
+            world.oracle.padding = 10_000
+            let id = try world.makeVolume(1, on: [0, 1])
+            let (wanted, machine) = (world.contents(id, on: 0), world.machines[0])
+            let start = try #require(try world.volume(id, on: 0).locate(3)).1.offset / 4096 * 4096
+            machine.disk.state.withLock { $0.names }[machine.paths(id).data]?.badRange.withLock {
+                $0 = start..<start + 4096
+            }
+            for key in [1, 2] { world.oracle.volumes[id]?.keys[key].damagedAt = world.now }
+            for key in [1, 2] {
+                let reply = try world.get(key, in: id, on: 0)
+                try world.expect(
+                    reply == wanted.map { .found($0[key]) }, "the other replica's file")
+            }
+            try world.run(for: 10 * second)
+            world.machines[1].wipe()
+            try world.waitForOrder(id, on: [0, 2])
+            try world.expect(world.contents(id, on: 2) == wanted, "all files")
+        }
+    }
+}

@@ -1,0 +1,216 @@
+#!/usr/bin/env python3
+"""Lets a disk with ext4 or XFS fail under a running server, and replaces it as the manual says.
+
+The disks are loop devices in a mount namespace of this script's own, which needs root. WEED_BINARY names the binary.
+"""
+
+import contextlib
+import fcntl
+import os
+import random
+import struct
+import subprocess
+import sys
+import threading
+import time
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
+from cells import Fault, check, run
+from erasure_cluster import Cluster
+from harness import Scratch, base_parser, fail, find_weed, say, seeded
+from skips import skip
+
+MARKER = "IN_PRIVATE_MOUNTS"
+LOOP_SET_STATUS64, LOOP_GET_STATUS64, SIZE_LIMIT_OFFSET = 0x4C04, 0x4C05, 32
+FAILED = "1 data directory has failed"
+
+
+class Disk:
+    """A mount point, and the image that is mounted there."""
+
+    def __init__(self, path, kind):
+        self.path, self.kind, self.directory = path, kind, path / "weed"
+        path.mkdir()
+
+    def mount_empty(self):
+        image = f"{self.path}.img"
+        run(["truncate", "--size=400M", image])
+        run([f"mkfs.{self.kind}", "-q", image])
+        run(["mount", "-o", "loop,noatime", image, str(self.path)])
+        os.unlink(image)
+        self.directory.mkdir()
+
+    def unmount(self):
+        subprocess.run(["umount", "--lazy", self.path], capture_output=True, check=False)
+
+    def shut_down(self):
+        """Makes every call fail, as after an error in the file system's journal."""
+        run(["xfs_io", "-x", "-c", "shutdown -f", str(self.path)])
+
+    def set_reachable(self, is_reachable):
+        """Takes the device away below the file system, whose cached pages stay readable, or brings it back."""
+        device = subprocess.check_output(["findmnt", "-no", "SOURCE", self.path], text=True).strip()
+        with open(device, "r+b") as file:
+            status = bytearray(fcntl.ioctl(file, LOOP_GET_STATUS64, bytes(232)))
+            struct.pack_into("Q", status, SIZE_LIMIT_OFFSET, 0 if is_reachable else 4096)
+            fcntl.ioctl(file, LOOP_SET_STATUS64, bytes(status))
+
+    def evict(self, pattern):
+        for path in self.directory.glob(pattern):
+            with open(path, "rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+class Site:
+    """Three servers, of which the first has all its volumes on the disk, and an empty second directory."""
+
+    def __init__(self, cluster, disk, seed):
+        self.cluster, self.disk, self.random = cluster, disk, random.Random(seed)
+        cluster.start(0)
+        self.server = cluster.new_server(f"-dir={disk.directory}")
+        cluster.join(self.server)
+        self.single = self.fill("single", "000", 5)
+        cluster.add(2)
+        # Three replicas on three servers can only be repaired onto the second directory.
+        self.protected = self.fill("replicated", "002", 600) | (encoded := self.fill("encoded", "002", 60))
+        cluster.run("volume encode -force -shards=4+2", next(iter(encoded)).split(",")[0])
+        self.busy = self.fill("busy", "002", 20)
+        self.server.terminate()
+        self.server.words.append(f"-dir={disk.directory},{self.server.directory}")
+        self.server.start()
+        self.await_health()
+        run(["sync", "--file-system", str(disk.path)])
+
+    def fill(self, collection, replication, count):
+        (volume,) = self.cluster.grow(collection, f"-replication={replication}", "-count=1")
+        files = {f"{volume},{key:x}12345678": self.random.randbytes(self.random.randint(1, 9000)) for key in range(16, 16 + count)}
+        for fid, data in files.items():
+            check(self.put(self.server, fid, data), f"the upload of {fid} failed")
+        return files
+
+    def put(self, server, fid, data):
+        return self.cluster.request(server.port, f"/{fid}", "POST", data, **{"Content-Type": "application/octet-stream"}).status == 201
+
+    def read(self, files, server):
+        for fid, data in files.items():
+            answer = self.cluster.request(server.port, f"/{fid}")
+            check(answer.status == 200 and answer.body == data, f"GET {fid} at {server.name}: {answer.status} {answer.body[:80]}")
+
+    def await_health(self):
+        self.cluster.wait("a healthy cluster", lambda: self.cluster.run("status"))
+
+    def await_report(self):
+        began = time.monotonic()
+        self.cluster.wait("the report", lambda: self.cluster.run("status", code=1, says=FAILED))
+        say(f"  reported after {time.monotonic() - began:.1f} s")
+
+    def await_repair(self):
+        def is_repaired():
+            check(not any(issues := [self.cluster.row(volume).get("issues") for volume in volumes]), f"{issues}")
+            return len(self.server.shards()) == 2
+        volumes = {int(fid.split(",")[0]) for fid in self.protected | self.busy}
+        self.cluster.wait("the repair", is_repaired)
+
+    @contextlib.contextmanager
+    def load(self):
+        """Reads and overwrites files at all servers; no read may fail, and an overwrite may be repeated."""
+        is_over, faults = threading.Event(), []
+
+        def work():
+            try:
+                while not is_over.wait(0.2):
+                    server, fid = self.random.choice(self.cluster.servers), self.random.choice(sorted(self.busy))
+                    self.read(dict(self.random.sample(sorted((self.protected | self.busy).items()), 10)), server)
+                    self.busy[fid] = self.random.randbytes(2000)
+                    self.cluster.wait("an overwrite", lambda at=server, fid=fid: self.put(at, fid, self.busy[fid]))
+            except (Fault, OSError) as fault:
+                faults.append(fault)
+
+        thread = threading.Thread(target=work)
+        thread.start()
+        try:
+            yield
+        finally:
+            is_over.set()
+            thread.join()
+        check(not faults, f"under load: {faults}")
+
+    def replace_disk(self):
+        self.server.terminate()
+        self.disk.unmount()
+        self.disk.mount_empty()
+        self.server.start()
+        self.cluster.await_servers()
+        self.cluster.wait("the lost volume", lambda: self.cluster.run("status", code=1, says="weed volume forget"))
+        self.cluster.run("volume forget", next(iter(self.single)).split(",")[0])
+        self.cluster.run("volume repair -all")
+        self.await_health()
+        self.cluster.run("volume verify -all")
+        self.cluster.stop(self.cluster.servers[1])
+        self.read(self.protected | self.busy, self.server)
+
+
+def shutdown(site):
+    with site.load():
+        site.disk.shut_down()
+        site.await_report()
+        site.await_repair()
+    site.replace_disk()
+
+
+def unplugged(site):
+    """Reads now meet index pages that are mapped, and cannot be loaded."""
+    site.disk.evict("*")
+    site.disk.set_reachable(False)
+    with site.load():
+        site.await_report()
+        site.await_repair()
+    site.replace_disk()
+
+
+def idle(site):
+    """No request meets the fault, and the page cache still has the files of the only replica."""
+    site.read(site.single, site.server)
+    site.disk.set_reachable(False)
+    site.await_report()
+    for server in site.cluster.servers:
+        site.read(site.single, server)
+    site.disk.set_reachable(True)
+    site.await_health()
+    site.read(site.single | site.protected, site.server)
+
+
+def main():
+    trials = {trial.__name__: trial for trial in [shutdown, unplugged, idle]}
+    parser = base_parser(__doc__.splitlines()[0])
+    parser.add_argument("--only", default=",".join(trials), help="the ways in which the disk fails")
+    parser.add_argument("--file-systems", default="ext4,xfs")
+    options = parser.parse_args()
+    os.environ["PATH"] += ":/usr/sbin:/sbin"
+    if MARKER not in os.environ:
+        if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode != 0:
+            return skip("failed disks", "this user cannot mount")
+        os.execvpe("unshare", ["unshare", "--mount", sys.executable, *sys.argv], {**os.environ, MARKER: "1"})
+    weed, seed, base = find_weed(options.weed), seeded(options.seed, "failed disks"), Path(Scratch(options, "failed-disks").path)
+    faults = []
+    for kind in options.file_systems.split(","):
+        for name in options.only.split(","):
+            say(f"{kind}, {name}")
+            cluster = Cluster(weed, base / f"{kind}-{name}", timeout=180)
+            disk = Disk(cluster.base / "disk", kind)
+            try:
+                disk.mount_empty()
+                trials[name](Site(cluster, disk, seed))
+            except Fault as fault:
+                faults.append(f"{kind}, {name}: {fault}")
+            finally:
+                cluster.close()
+                disk.unmount()
+    if faults:
+        fail("\n".join(faults))
+
+
+if __name__ == "__main__":
+    main()
