@@ -21,6 +21,9 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
     /// The write queue is full; the caller may retry.
     case overloaded(VolumeID)
     /// Bytes on disk are not what was written.
+    ///
+    /// The offset is `UInt64.max` if the result may be outdated, because a range of the data file was
+    /// lost together with the index.
     case damaged(VolumeID, offset: UInt64, expected: String, found: String)
     /// A system call failed; the text names call, file and reason.
     case io(String)
@@ -54,6 +57,9 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
         case .volumeFull(let volume, let size):
             "volume \(volume) is full: its index can address at most \(size) bytes"
         case .overloaded(let volume): "volume \(volume): too many pending writes, try again"
+        case .damaged(let volume, NeedleError.gapMarker, _, _):
+            "volume \(volume) lost part of its data, which may have held a change of this file: restore the "
+                + "volume, or accept the loss with weed volume mark -writable \(volume)"
         case .damaged(let volume, let offset, let expected, let found):
             "volume \(volume): at offset \(offset) expected \(expected), found \(found)"
         case .io(let text): text
@@ -92,6 +98,19 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
     /// Returns the error for a base that cannot be read at the moment, which is not damage.
     package static func baseUnreachable(_ text: String) -> NeedleError {
         .inUse(directory: text, pid: baseMarker)
+    }
+
+    /// Stands for the offset of a record that may have been lost, since no record can begin there.
+    private static let gapMarker = UInt64.max
+
+    /// Returns the error for a key whose newest record may have been lost in a damaged range.
+    static func mayBeOutdated(in volume: VolumeID) -> NeedleError {
+        .damaged(volume, offset: gapMarker, expected: "every change", found: "a lost range")
+    }
+
+    /// Whether a read was refused because its result may be outdated; the record itself is intact.
+    package var isDueToGap: Bool {
+        if case .damaged(_, NeedleError.gapMarker, _, _) = self { true } else { false }
     }
 
     /// Whether this error was made by ``baseUnreachable(_:)``.

@@ -123,7 +123,9 @@ final class DamageCase {
     }
 
     private func read(_ key: NeedleKey) throws(NeedleError) -> ByteBuffer? {
-        switch try volume.read(key, cookie: 0xc0ffee)?.body {
+        switch try volume.read(key, cookie: 0xc0ffee, streamsBase: false, acceptsOutdated: true)?
+            .body
+        {
         case nil: return nil
         case .bytes(let bytes)?: return bytes
         case .file(let body)?: return try body.read(at: 0, count: Int(body.length))

@@ -58,7 +58,7 @@ extension Volume {
 
     func readsAsDamaged(_ key: NeedleKey) -> Bool {
         do {
-            _ = try read(key, cookie: 0xc0ffee)
+            _ = try read(key, cookie: 0xc0ffee, streamsBase: false, acceptsOutdated: true)
             return false
         } catch {
             return if case .damaged = error { true } else { false }

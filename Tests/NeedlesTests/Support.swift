@@ -166,9 +166,11 @@ extension Volume {
         return try done.wait().get()
     }
 
-    /// The bytes of a needle; `nil` when there is none.
+    /// The bytes that the index leads to, even before a gap; `nil` when there are none.
     func get(_ key: NeedleKey, cookie: UInt32 = 0xc0ffee) throws -> [UInt8]? {
-        try read(key, cookie: cookie).map { try $0.allBytes() }
+        try read(key, cookie: cookie, streamsBase: false, acceptsOutdated: true).map {
+            try $0.allBytes()
+        }
     }
 
     /// Forgets the volume as a killed process would: nothing is tidied.

@@ -54,7 +54,8 @@ extension World {
                 continue
             }
             var content = version.content
-            let stored = try volume.read(key, cookie: World.cookie(key))
+            let stored = try volume.read(
+                key, cookie: World.cookie(key), streamsBase: false, acceptsOutdated: true)
             content.ttl = stored?.ttl ?? .none
             content.lastModified = stored?.lastModified
             let expected = Volume.fingerprint(

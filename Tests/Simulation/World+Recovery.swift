@@ -71,7 +71,10 @@ extension World {
     func observe(_ key: NeedleKey) throws -> Observed? {
         guard let volume = open else { throw Violation("no volume") }
         do {
-            guard let needle = try volume.read(key, cookie: World.cookie(key)) else { return nil }
+            guard
+                let needle = try volume.read(
+                    key, cookie: World.cookie(key), streamsBase: false, acceptsOutdated: true)
+            else { return nil }
             return try needle.observed()
         } catch {
             if disk.isCut { throw error }

@@ -63,7 +63,8 @@ package final class ClusterSource: ExportSource {
         let servers = try AdminSession.with(masters) { cluster async throws(ClientFailure) in
             try await cluster.readableReplicas(of: name.id, on: node)
         }
-        return (servers.filter { !$0.hasGaps } + servers.filter(\.hasGaps)).map { server, hasGaps in
+        return (servers.filter { !$0.hasGaps } + servers.filter(\.hasGaps)).map {
+            server, hasGaps, hasDoubtfulKeys in
             ExportReplica(hasGaps: hasGaps) {
                 let (data, rows) = (
                     try ScratchDirectory.namelessFile(), try ScratchDirectory.namelessFile()
@@ -76,7 +77,10 @@ package final class ClusterSource: ExportSource {
                             name, from: server, data: data, rows: rows, meter)
                     }
                 }
-                return try ReadOnlyVolume(name, data: data, rows: rows)
+                var volume = try ReadOnlyVolume(name, data: data, rows: rows)
+                // Only the server's own index records this, and it is not downloaded.
+                if hasDoubtfulKeys { volume.hasDoubtfulKeys = true }
+                return volume
             }
         }
     }
@@ -100,14 +104,14 @@ extension AdminSession {
     /// `hasGaps` is set for a replica that may have lost records to damage.
     fileprivate func readableReplicas(
         of id: VolumeID, on node: PeerAddress?
-    ) async throws(ClientFailure) -> [(server: PeerAddress, hasGaps: Bool)] {
+    ) async throws(ClientFailure) -> [(server: PeerAddress, hasGaps: Bool, hasDoubtfulKeys: Bool)] {
         var servers = try await volumes(named: [id])[0].replicas(on: node).map(\.node)
         if node == nil { servers = servers.filter(try await lookUp(id).contains) }
-        var replicas: [(server: PeerAddress, hasGaps: Bool)] = []
+        var replicas: [(server: PeerAddress, hasGaps: Bool, hasDoubtfulKeys: Bool)] = []
         for server in servers {
             // A server that does not respond is tried last, and the download reports its error.
             let status = try? await VolumeTransfer.status(of: id, at: server, channels)
-            replicas.append((server, status?.gapBytes != 0))
+            replicas.append((server, status?.gapBytes != 0, status?.gapEnd ?? 0 > 0))
         }
         return replicas
     }

@@ -8,6 +8,8 @@ package import Platform
 ///
 /// Recovery runs on a private copy of the index, so the directory is not modified. It may be
 /// read-only, in use by a server, or written by SeaweedFS. Changes after opening are not seen.
+///
+/// Unlike a ``Volume``, it also returns files that may be outdated, and a scan reports that as damage.
 package struct ReadOnlyVolume {
     /// One result of a scan.
     package enum Item {
@@ -32,6 +34,8 @@ package struct ReadOnlyVolume {
     /// The length of the data file.
     package let length: UInt64
     private let state: Volume.State
+    /// Whether a gap may hide the newest record of some keys, even if it has been compacted away.
+    package var hasDoubtfulKeys: Bool
     private var data: DataFile { state.generation.data }
 
     /// Opens a volume, blocking for a full scan if there is no usable index.
@@ -74,6 +78,7 @@ package struct ReadOnlyVolume {
         if !hasIndex { state.counts.damagedBytes += length - min(state.end, length) }
         self.length = length
         self.state = state
+        hasDoubtfulKeys = state.counts.doubtfulEnd > 0
         id = paths.name.id
     }
 
@@ -148,7 +153,11 @@ package struct ReadOnlyVolume {
                 guard try body(item) else { return }
             }
         }
-        if let tail = try damagedEnd(), try !body(.damage(tail)) { return }
+        var loss = try damagedEnd()
+        if loss == nil, skipped.isEmpty, hasDoubtfulKeys {
+            loss = "volume \(id) has lost some records; \(ReadOnlyVolume.unknownContent)"
+        }
+        if let loss, try !body(.damage(loss)) { return }
         var live = 0
         try forEachLiveEntry { _, _ in
             live += 1

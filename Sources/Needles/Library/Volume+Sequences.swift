@@ -49,6 +49,8 @@ extension Volume {
                             try volume.summarizedPage(range, limit: Keys.pageSize).entries
                         }
                     }
+                    // This follows the read, which may have rebuilt the index and met a gap.
+                    if volume.hasDoubtfulKeys { throw .mayBeOutdated(in: volume.id) }
                     page = entries.filter { !$0.entry.isDeleted }.map(\.key)[...]
                     if entries.count == Keys.pageSize, let last = entries.last?.key,
                         last < range.upperBound

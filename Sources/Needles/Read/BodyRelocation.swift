@@ -22,7 +22,9 @@ final class BodyRelocation: Sendable {
     /// Returns the body in the volume's new data file, unless its content differs; blocks.
     func find(_ old: FileBody) -> FileBody? {
         guard volume.hasReplaced(data),
-            let needle = try? volume.read(key, cookie: cookie, includeDeleted: true),
+            let needle = try? volume.read(
+                key, cookie: cookie, includeDeleted: true, streamsBase: false, acceptsOutdated: true
+            ),
             case .file(let new) = needle.body, new.hasSameContent(as: old)
         else { return nil }
         found.withLock { $0 = new }

@@ -47,7 +47,7 @@ extension Volume {
     ///
     /// May wait for the disk.
     public func isLive(_ key: NeedleKey) throws(NeedleError) -> Bool {
-        guard let (_, entry) = try locateRepairing(key) else { return false }
+        guard let (_, entry) = try locateRepairing(key, onlyCurrent: true) else { return false }
         return !entry.isDeleted
     }
 
@@ -58,7 +58,15 @@ extension Volume {
     public func isChunkManifest(
         _ key: NeedleKey, cookie: UInt32
     ) throws(NeedleError) -> Bool {
-        guard let (generation, entry) = try locateRepairing(key), !entry.isDeleted,
+        try isChunkManifest(key, cookie: cookie, acceptsOutdated: false)
+    }
+
+    /// With `acceptsOutdated`, this also answers for a key that ``mayBeOutdated(_:)``.
+    package func isChunkManifest(
+        _ key: NeedleKey, cookie: UInt32, acceptsOutdated: Bool
+    ) throws(NeedleError) -> Bool {
+        guard let (generation, entry) = try locateRepairing(key, onlyCurrent: !acceptsOutdated),
+            !entry.isDeleted,
             entry.size > 4, generation.data.version > 1
         else { return false }
         if let row = generation.data.baseRow(key, entry) {

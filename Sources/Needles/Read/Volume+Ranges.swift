@@ -45,7 +45,8 @@ extension Volume {
         _ key: NeedleKey, cookie: UInt32, into buffer: inout ByteBuffer, headroom: Int,
         isOnItsWay: inout Bool
     ) -> NeedleRanges? {
-        guard let (generation, entry) = try? locate(key, mayBlock: false), !entry.isDeleted,
+        guard let (generation, entry) = try? locate(key, mayBlock: false, onlyCurrent: true),
+            !entry.isDeleted,
             entry.size > 4,
             entry.size <= UInt32(Volume.largeBodyBytes), generation.data.version > 1
         else { return nil }

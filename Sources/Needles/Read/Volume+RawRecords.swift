@@ -12,7 +12,16 @@ extension Volume {
     public func cookie(
         of key: NeedleKey
     ) throws(NeedleError) -> (cookie: UInt32, size: UInt32)? {
-        guard let (generation, entry) = try locateRepairing(key), !entry.isDeleted else {
+        try cookie(of: key, acceptsOutdated: false)
+    }
+
+    /// With `acceptsOutdated`, this also answers for a key that ``mayBeOutdated(_:)``.
+    package func cookie(
+        of key: NeedleKey, acceptsOutdated: Bool
+    ) throws(NeedleError) -> (cookie: UInt32, size: UInt32)? {
+        guard let (generation, entry) = try locateRepairing(key, onlyCurrent: !acceptsOutdated),
+            !entry.isDeleted
+        else {
             return nil
         }
         guard let header = try generation.data.header(key, entry), header.id == key else {

@@ -15,7 +15,7 @@ extension Volume {
     ) throws(NeedleError) -> ReadOutcome {
         let located: (Generation, IndexEntry)?
         do {
-            located = try locate(key, mayBlock: false)
+            located = try locate(key, mayBlock: false, onlyCurrent: true)
         } catch .index {
             return .wouldBlock
         }
@@ -35,7 +35,8 @@ extension Volume {
 
     /// Reads a needle, blocking on the disk if necessary.
     ///
-    /// A damaged index is rebuilt first, which reads the whole volume.
+    /// A damaged index is rebuilt first, which reads the whole volume. Throws `.damaged` if the result
+    /// may be outdated, until ``setReadOnly(_:canDelete:)`` accepts the loss that has caused this.
     ///
     /// - Returns: `nil` if the needle is unknown, has expired or has another cookie. A deleted
     ///   needle is returned only with `includeDeleted`.
@@ -48,10 +49,12 @@ extension Volume {
     /// Like ``read(_:cookie:includeDeleted:)``, which loads up to 1 MiB from shards into memory.
     ///
     /// With `streamsBase`, every large needle stays in its shards, at the cost of reading it twice.
+    /// With `acceptsOutdated`, a key that ``mayBeOutdated(_:)`` is read anyway.
     package func read(
-        _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false, streamsBase: Bool
+        _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false, streamsBase: Bool,
+        acceptsOutdated: Bool = false
     ) throws(NeedleError) -> StoredNeedle? {
-        guard let (generation, entry) = try locateRepairing(key),
+        guard let (generation, entry) = try locateRepairing(key, onlyCurrent: !acceptsOutdated),
             includeDeleted || !entry.isDeleted
         else { return nil }
         do throws(NeedleError) {
@@ -61,7 +64,8 @@ extension Volume {
             // A base is deleted soon after the replica has left it.
             if error.isBaseUnreachable, hasReplaced(generation.data) {
                 return try read(
-                    key, cookie: cookie, includeDeleted: includeDeleted, streamsBase: streamsBase)
+                    key, cookie: cookie, includeDeleted: includeDeleted, streamsBase: streamsBase,
+                    acceptsOutdated: acceptsOutdated)
             }
             if case .io(let reason) = error, !entry.isDeleted, !generation.data.isInBase(entry) {
                 let file = Recovery.DamagedFile(cookie: cookie, offset: entry.offset, found: reason)
@@ -117,34 +121,35 @@ extension Volume {
     ///
     /// If `mayBlock` is false, this throws `.index` instead of waiting for the disk. A volume
     /// without a ``DiskMonitor`` does not guard against stalled disks, and ignores `mayBlock`.
-    func locate(_ key: NeedleKey, forWriting: Bool = false, mayBlock: Bool = true)
-        throws(NeedleError) -> (
-            Generation, IndexEntry
-        )?
-    {
-        let (generation, entry, isClosed, mayBeIndexed) = state.withLock { state in
+    ///
+    /// With `onlyCurrent`, this throws if a gap may hide a newer record of the key.
+    func locate(
+        _ key: NeedleKey, forWriting: Bool = false, mayBlock: Bool = true, onlyCurrent: Bool = false
+    ) throws(NeedleError) -> (Generation, IndexEntry)? {
+        let (generation, entry, isClosed, mayBeIndexed, doubtfulEnd) = state.withLock { state in
             (
                 state.generation, state.recent[key] ?? state.flushing?[key], state.isClosed,
-                key <= state.largestIndexedKey
+                key <= state.largestIndexedKey, state.counts.doubtfulEnd
             )
         }
         if isClosed {
             // A read that began before a move continues in the new directory.
             guard let successor else { throw .closed(id) }
-            return try successor.locate(key, mayBlock: mayBlock)
+            return try successor.locate(key, mayBlock: mayBlock, onlyCurrent: onlyCurrent)
         }
-        if let entry { return (generation, entry) }
-        guard mayBeIndexed else { return nil }
-        let index = generation.index
-        func lookup() throws(NeedleError) -> IndexEntry? {
-            try forWriting ? index.lookup(new: key) : index.lookup(key)
+        var found = entry
+        if found == nil, mayBeIndexed {
+            let index = generation.index
+            func lookup() throws(NeedleError) -> IndexEntry? {
+                try forWriting ? index.lookup(new: key) : index.lookup(key)
+            }
+            if let monitor = environment.monitor {
+                found = try mayBlock ? monitor.measure(lookup) : index.lookup(key, mayBlock: false)
+            } else {
+                found = try lookup()
+            }
         }
-        let found: IndexEntry?
-        if let monitor = environment.monitor {
-            found = try mayBlock ? monitor.measure(lookup) : index.lookup(key, mayBlock: false)
-        } else {
-            found = try lookup()
-        }
+        if onlyCurrent, found?.offset ?? 0 < doubtfulEnd { throw .mayBeOutdated(in: id) }
         return found.map { (generation, $0) }
     }
 
@@ -167,15 +172,15 @@ extension Volume {
         return index?.isSummaryResident(key) ?? true
     }
 
-    /// Like ``locate(_:forWriting:mayBlock:)``, but rebuilds a damaged index and retries.
-    func locateRepairing(_ key: NeedleKey, forWriting: Bool = false) throws(NeedleError) -> (
-        Generation, IndexEntry
-    )? {
+    /// Like ``locate(_:forWriting:mayBlock:onlyCurrent:)``, but rebuilds a damaged index and retries.
+    func locateRepairing(
+        _ key: NeedleKey, forWriting: Bool = false, onlyCurrent: Bool = false
+    ) throws(NeedleError) -> (Generation, IndexEntry)? {
         do {
-            return try locate(key, forWriting: forWriting)
+            return try locate(key, forWriting: forWriting, onlyCurrent: onlyCurrent)
         } catch .index(_, let reason) {
             try repairIndex(reason)
-            return try locate(key)
+            return try locate(key, onlyCurrent: onlyCurrent)
         }
     }
 }

@@ -81,6 +81,7 @@ package struct OfflineReindex {
         builder.counts.damagedBytes = max(unknown, old?.checkpoint.counts.damagedBytes ?? 0)
         builder.counts.wasRebuiltOverGap =
             unknown > 0 || old?.checkpoint.counts.wasRebuiltOverGap == true
+        if !acceptsLoss { builder.counts.gapEnd = old?.checkpoint.counts.doubtfulEnd ?? 0 }
         builder.counts.maxKey = max(builder.counts.maxKey, old?.checkpoint.counts.maxKey ?? 0)
         var checkpoint = try builder.checkpoint(at: walk.end)
         checkpoint.isDamaged = unknown > 0 || old?.checkpoint.isDamaged == true

@@ -12,14 +12,18 @@ public struct LiveNeedles: Sendable {
 
     private let volume: Volume
     private let generation: Volume.Generation
+    private let acceptsOutdated: Bool
     private var cursor: RecordCursor
     private var lookup = ScanLookup()
     /// The first damaged ranges, in file order.
     private var damage: [(range: Range<UInt64>, error: NeedleError)] = []
 
     /// Starts an iteration that stops at the current end of the volume.
-    public init(_ volume: Volume) {
-        self.volume = volume
+    public init(_ volume: Volume) { self.init(volume, acceptsOutdated: false) }
+
+    /// With `acceptsOutdated`, the files that a gap may have superseded are returned too.
+    package init(_ volume: Volume, acceptsOutdated: Bool) {
+        (self.volume, self.acceptsOutdated) = (volume, acceptsOutdated)
         let end: UInt64
         (generation, end) = volume.state.withLock { ($0.generation, $0.end) }
         cursor = RecordCursor(generation.data, to: end, of: volume)
@@ -28,7 +32,8 @@ public struct LiveNeedles: Sendable {
     /// Returns the next batch of files with their data in memory, or an empty array at the end.
     ///
     /// Blocks. Damaged ranges are skipped. After the last batch, this throws an error for one that
-    /// may hold a current file, so that the caller learns that files are missing.
+    /// may hold a current file, so that the caller learns that files are missing. Files that may be
+    /// outdated are left out, and reported in the same way.
     public mutating func next() throws(NeedleError) -> [StoredNeedle] {
         var needles: [StoredNeedle] = []
         var start = cursor.position
@@ -40,6 +45,8 @@ public struct LiveNeedles: Sendable {
         }
         guard needles.isEmpty else { return needles }
         try requireNoMissingFile()
+        // A compaction removes the damaged range, but not the doubt.
+        if volume.hasDoubtfulKeys { throw .mayBeOutdated(in: volume.id) }
         return []
     }
 
@@ -75,7 +82,9 @@ public struct LiveNeedles: Sendable {
                 throw .invalid(
                     "volume \(volume.id) was compacted while its files were read: try again")
             }
-            guard entry.offset == record.offset, !entry.isDeleted else { return nil }
+            guard entry.offset == record.offset, !entry.isDeleted,
+                acceptsOutdated || !volume.mayBeOutdated(record.header.id)
+            else { return nil }
             return try generation.data.read(
                 record.header.id, entry, loaded: cursor.bytes(of: record), inMemory: true)
         case .damage(let found):

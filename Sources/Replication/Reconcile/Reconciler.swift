@@ -121,7 +121,8 @@ struct Reconciler {
             same += try await access.run { [environment = access.environment] volume in
                 outcomes.compactMap { key, outcome in
                     guard case .intact(let other) = outcome,
-                        let own = try? volume.read(key, cookie: other.cookie),
+                        let own = try? volume.read(
+                            key, cookie: other.cookie, streamsBase: false, acceptsOutdated: true),
                         own.isCompressed || other.content.isCompressed
                     else { return nil }
                     // Hash the local metadata with the peer's data. The result equals the peer's

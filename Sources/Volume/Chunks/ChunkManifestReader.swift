@@ -232,7 +232,7 @@ struct LocalChunkFetcher: ChunkFetcher {
         case .open(let volume):
             // If the replica may be stale, leave the decision to the read.
             guard replicas.readRule(of: volume) == .local else { return true }
-            if volume.mayBeOutdated(chunk.key) || (try? volume.isLive(chunk.key)) ?? true {
+            if (try? volume.isLive(chunk.key)) ?? true {
                 return true
             }
             let next = replicas.readStep(
@@ -256,11 +256,8 @@ struct LocalChunkFetcher: ChunkFetcher {
     private static func find(
         _ chunk: FileID, in volume: Volume
     ) throws(ChunkError) -> (body: StoredNeedle.Body, isGzip: Bool) {
-        guard !volume.mayBeOutdated(chunk.key) else {
-            throw ChunkError(status: 500, fileID: chunk, reason: volume.gapRefusal)
-        }
         // A paused download keeps its chunk open, so a large one must not be in memory.
-        return try find(chunk) {
+        try find(chunk) {
             try volume.read(chunk.key, cookie: chunk.cookie, streamsBase: true)
         }
     }

@@ -100,7 +100,10 @@ final class CompatibilityReplicator: Sendable {
         let id = mutation.id
         Task {
             let checksum = try? await directories[volume].disk.run { () -> UInt32? in
-                guard try volume.cookie(of: id.key)?.cookie ?? id.cookie == id.cookie else {
+                guard
+                    try volume.cookie(of: id.key, acceptsOutdated: true)?.cookie ?? id.cookie
+                        == id.cookie
+                else {
                     return nil
                 }
                 try volume.reconcile([

@@ -52,7 +52,7 @@ extension VolumeRPCService {
         response: RPCWriter<VolumeServerPb_ReadAllNeedlesResponse>, context: ServerContext
     ) async throws {
         for id in request.volumeIds {
-            var files = LiveNeedles(try found(id))
+            var files = LiveNeedles(try found(id), acceptsOutdated: true)
             while true {
                 let before = files
                 let (needles, after) = try await run(on: disk(id)) { _ in

@@ -100,11 +100,12 @@ extension VolumeRPCService {
     /// manifest (the list of a large file's chunks).
     private func find(_ id: FileID, _ volume: Volume, skipsCookie: Bool) async throws -> LocalFile {
         let file = try await service.directories[volume].disk.run {
-            guard let cookie = try volume.cookie(of: id.key)?.cookie else {
+            guard let cookie = try volume.cookie(of: id.key, acceptsOutdated: true)?.cookie else {
                 return LocalFile(isKnown: try volume.isKnown(id.key))
             }
             // Ignore read errors, so that a damaged file can still be deleted.
-            let isManifest = (try? volume.isChunkManifest(id.key, cookie: cookie)) == true
+            let isManifest =
+                (try? volume.isChunkManifest(id.key, cookie: cookie, acceptsOutdated: true)) == true
             return LocalFile(cookie: cookie, isManifest: isManifest)
         }
         guard !skipsCookie, let cookie = file.cookie else { return file }

@@ -91,13 +91,12 @@ extension VolumeRPCService {
             }
         }
         return try await read(id, absent: "\(LegacyError.missingVolume) \(id)") { volume in
-            if volume.mayBeOutdated(key) {
-                throw RPCError(code: .dataLoss, message: volume.gapRefusal)
-            }
             do {
                 return try volume.cookie(of: key).flatMap {
                     try volume.read(key, cookie: $0.cookie)
                 }
+            } catch let error as NeedleError where error.isDueToGap {
+                throw RPCError(code: .dataLoss, message: error.description)
             } catch let error as NeedleError
                 where acceptsLoss && error.isBaseUnreachable && !volume.isBaseInOutage
             {

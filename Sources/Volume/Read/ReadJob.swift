@@ -62,22 +62,7 @@ struct ReadJob: Sendable {
 
     /// Serves the read from the local replica.
     private func read(_ volume: Volume) {
-        if let isOutdated = volume.mayBeOutdatedCached(fileID.key) {
-            return read(volume, mayBeOutdated: isOutdated)
-        }
-        exchange.loop.run({ volume.mayBeOutdated(fileID.key) }, on: pool) { result in
-            switch result {
-            case .success(let isOutdated): read(volume, mayBeOutdated: isOutdated)
-            case .failure(let error): fail(error)
-            }
-        }
-    }
-
-    private func read(_ volume: Volume, mayBeOutdated: Bool) {
         let (key, cookie) = (fileID.key, fileID.cookie)
-        guard !mayBeOutdated else {
-            return recover(from: .failure(500, message: volume.gapRefusal + "\n"))
-        }
         do {
             switch try volume.readCached(key, cookie: cookie, includeDeleted: includesDeleted) {
             case .found(let needle): respond(needle)
@@ -327,6 +312,9 @@ struct ReadJob: Sendable {
         // The volume has moved away since the read began.
         if case .closed? = error as? NeedleError, context.store.volume(fileID.volume) == nil {
             return RemoteRead.serve(request, exchange, fileID: fileID, context: context)
+        }
+        if (error as? NeedleError)?.isDueToGap == true {
+            return recover(from: .failure(500, message: "\(error)\n"))
         }
         if error.isTemporary {
             if error.lacksShards { context.failures.noteUnavailable() }
