@@ -95,7 +95,7 @@ extension AdminSession {
 
     /// Fetches the leader's health report, or returns `nil` for SeaweedFS.
     func healthSummary() async throws(ClientFailure) -> HealthSummary? {
-        // Only the leader knows the volumes, and followers do not forward this request.
+        // Only the leader knows the volumes, and followers of earlier releases do not forward this.
         let summary = try await client.withLeader(leader) { leader async throws(ClientFailure) in
             try await client.asking(only: leader).find(HealthSummary.self, at: "/cluster/report")
         }

@@ -5,7 +5,7 @@ internal import Platform
 
 /// A master's health report, from `/cluster/report`.
 ///
-/// The reports of followers and of earlier releases lack the optional fields.
+/// The optional fields are absent without a leader, and in the reports of earlier releases.
 struct ClusterReport: Decodable {
     struct HealthIssue: Decodable {
         var title: String
@@ -94,7 +94,7 @@ struct ClusterReport: Decodable {
     }
 
     /// Whether the cluster is healthy, which only the leader can tell.
-    var isHealthy: Bool { isLeader && troubles.allSatisfy(\.isNote) }
+    var isHealthy: Bool { (isLeader || volumes != nil) && troubles.allSatisfy(\.isNote) }
 
     private var totals: [String] {
         func count(up: Int, down: Int) -> String {

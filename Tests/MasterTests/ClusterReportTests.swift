@@ -1,3 +1,4 @@
+import HTTPServer
 import Model
 import Testing
 import ReplicaControl
@@ -22,6 +23,22 @@ import ReplicaControl
                 let response = try await http(master.port, method, path)
                 #expect(response.status == status, "\(path)")
             }
+        }
+    }
+
+    @Test func aFollowerGivesTheLeadersReportOrAnError() async throws {
+        try await withMasters { masters in
+            let relayed = try await http(masters.ports[1], "GET", "/cluster/report").body
+            #expect(relayed.hasPrefix(#"{"isLeader":false"#) && relayed.contains(#""volumes":0"#))
+            #expect(relayed.contains("start a volume server"))
+
+            await masters.servers[0].shutdown(grace: .zero)
+            let failed = try await http(masters.ports[1], "GET", "/cluster/report")
+            #expect(failed.status == 503 && failed.body.contains("has not supplied the report"))
+
+            masters.cluster.elect(nil)
+            let alone = try await http(masters.ports[1], "GET", "/cluster/report")
+            #expect(alone.status == 200 && alone.body.contains("No leader"))
         }
     }
 

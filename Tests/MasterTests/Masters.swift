@@ -10,7 +10,7 @@ struct Masters {
     let cluster = MemoryCluster()
     let cores: [MasterCore]
     let ports: [Int]
-    private let servers: [HTTPServer]
+    let servers: [HTTPServer]
     private let clients: [MasterClients]
 
     init(change: (inout MasterConfiguration) -> Void = { _ in }) async throws {

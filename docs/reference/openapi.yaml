@@ -605,15 +605,18 @@ paths:
       tags: [status]
       summary: Get the health report
       description: >-
-        `weed status` prints this report. Ask the leader: only it reports volumes and volume servers. Each request goes through
-        all volumes.
+        `weed status` prints this report. A follower forwards the request to the leader. A master that knows no leader reports
+        that as a trouble, without volumes and volume servers. Each request goes through all volumes.
       x-permission: {master: anyone}
       parameters:
         - $ref: "#/components/parameters/pretty"
       responses:
         "200":
-          description: This master's report.
+          description: The report.
           content: {application/json: {schema: {$ref: "#/components/schemas/ClusterReport"}}}
+        "503":
+          description: The leader has not responded to this follower.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
 
   /cluster/status:
     get:
@@ -2083,10 +2086,10 @@ components:
       description: The fields from `volumes` on come from the leader only.
       required: [isLeader, topologyId, version, troubles, masters]
       properties:
-        isLeader: {type: boolean}
+        isLeader: {type: boolean, description: Whether the master that was asked is the leader.}
         leader: {type: string, description: "The leader's host:port, if one is known."}
         topologyId: {type: string, description: The cluster id.}
-        version: {type: string, description: This master's version.}
+        version: {type: string, description: The version of the master that made the report.}
         troubles:
           type: array
           items: {$ref: "#/components/schemas/Trouble"}

@@ -8,15 +8,25 @@ import Synchronization
 extension MasterHandler {
     /// Serves `/cluster/report`: the status page's health issues and remedies, as JSON.
     ///
-    /// Only the leader's report includes volumes and volume servers.
-    func clusterReport(_ peers: PeerVersions, pretty: Bool) -> Reply {
+    /// A master that knows no leader reports that as its issue. `isLeader` describes the master
+    /// that the client has asked, because scripts find the leader by it.
+    func clusterReport(_ peers: PeerVersions, isForwarded: Bool, pretty: Bool) -> Reply {
         let cluster = core.clusterView()
         let view = cluster.masters
+        if let leader = view.shownLeader, cluster.leader == nil {
+            // This master knows nothing about volumes, so its report would look healthy.
+            var reply = Reply.error(
+                503,
+                "the leader \(leader.http) has not supplied the report: try again, or ask it directly",
+                pretty: pretty)
+            reply.retryAfter = 1
+            return reply
+        }
         let masters = MasterRow.rows(core, view, peers)
         let healthIssues = core.healthIssues(cluster)
         return .json(pretty: pretty) {
             $0.object {
-                $0.field("isLeader", view.isOwn)
+                $0.field("isLeader", view.isOwn && !isForwarded)
                 if let leader = view.shownLeader { $0.field("leader", leader.http) }
                 $0.field("topologyId", core.topologyID)
                 $0.field("version", core.configuration.version)

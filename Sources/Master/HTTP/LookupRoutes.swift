@@ -230,11 +230,12 @@ extension MasterHandler {
 
     /// Returns whether a request can be served without a leader.
     ///
-    /// That is true for the status pages, and for lookups of volumes whose locations are cached.
+    /// That is true for the status pages and the report, which say why there is none, and for
+    /// lookups of volumes whose locations are cached.
     func canServeWithoutLeader(_ route: Route, _ request: HTTPRequest) -> Bool {
         let text: String
         switch route {
-        case .page, .volumePage, .filePage: return true
+        case .page, .volumePage, .filePage, .clusterReport: return true
         case .file: text = MasterHandler.redirectVolume(request.path)
         case .lookup:
             let query = request.query

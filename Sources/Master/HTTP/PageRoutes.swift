@@ -12,7 +12,9 @@ extension MasterHandler {
         let showsCookies = showsCookies(request, exchange)
         Task(executorPreference: ListingExecutor.shared) {
             let peers = await clients.survey.versions(core)
-            var reply = clusterReport(peers, pretty: !(request.query["pretty"] ?? "").isEmpty)
+            var reply = clusterReport(
+                peers, isForwarded: request.hasHeader("x-weed-forwarded"),
+                pretty: !(request.query["pretty"] ?? "").isEmpty)
             if !showsCookies {
                 reply.body = ByteBuffer(bytes: CookieMask.json(reply.body.readableBytesView))
             }

@@ -40,9 +40,9 @@ enum Route: Sendable, Hashable, CaseIterable {
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .file, .page,
             .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
             .replicas, .forgetServer, .ids, .placement, .plan, .volumePage, .filePage, .rule,
-            .rules:
+            .rules, .clusterReport:
             .leader
-        case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .ownPage, .favicon,
+        case .clusterStatus, .clusterHealth, .health, .ready, .ownPage, .favicon,
             .statsCounter, .statsMemory, .statsTLS, .unclean, .unknown, .directories:
             .anyone
         }
@@ -53,7 +53,7 @@ enum Route: Sendable, Hashable, CaseIterable {
         switch self {
         case .assign, .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .file, .page,
             .moves, .drains, .jobs, .replicas, .ids, .placement, .plan, .volumePage, .filePage,
-            .rules:
+            .rules, .clusterReport:
             true
         default: false
         }
