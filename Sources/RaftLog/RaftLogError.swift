@@ -1,5 +1,6 @@
 public import LMDB
 public import Platform
+internal import Raft
 
 /// An error in opening, reading or writing the Raft log.
 public enum RaftLogError: Error, Sendable, Equatable, CustomStringConvertible {
@@ -41,6 +42,14 @@ public enum RaftLogError: Error, Sendable, Equatable, CustomStringConvertible {
             self = .damaged(
                 path: origin.path, record: origin.call, expected: "an intact page",
                 found: reason)
+        // LMDB's own messages advise a restore, after which a master would lack acknowledged entries.
+        case .pageNotFound(let origin), .corrupted(let origin):
+            self = .damaged(
+                path: origin.path, record: origin.call, expected: "an intact page",
+                found: "a missing or damaged one")
+        case .truncated(let path, let expected, let found):
+            self = .damaged(
+                path: path, record: "length", expected: "\(expected) bytes", found: "\(found)")
         default: self = .database(error)
         }
     }
@@ -55,19 +64,16 @@ public enum RaftLogError: Error, Sendable, Equatable, CustomStringConvertible {
         case .inUse(let directory, let process):
             "mdir \(directory) is in use by pid \(process.map(String.init) ?? "unknown")"
         case .lostLog(let node, let cluster, let detail):
-            "node \(node) of cluster \(cluster) lost its log (wiped or not mounted?). "
-                + "Not starting a new cluster. To rejoin: weed raft reset, "
-                + "then -peers=<a live master> (\(detail))"
+            LostStateAdvice.lostLog(node: node, cluster: cluster) + " (\(detail))"
         case .mixed(let directory, let field, let identity, let log):
             "\(directory): IDENTITY has \(field) \(identity), the log has \(log): the files are from "
-                + "different masters; restore a matching set"
+                + "different masters. First check -mdir and its mount. \(LostStateAdvice.text)"
         case .unreadableIdentity(let path, let reason):
-            "\(path): \(reason); restore the file, or move the directory away to start as a new master"
+            "\(path): \(reason). Check the disk. \(LostStateAdvice.text)"
         case .damaged(let path, let record, let expected, let found):
             "\(path): \(record): expected \(expected), found \(found); nothing was changed. A "
                 + "corrupt record is never truncated, because it may have been acknowledged. Keep "
-                + "the directory and check the disk, then rejoin with a new id (weed raft reset, "
-                + "-peers=<a live master>) or, for a single master, restore a backup"
+                + "the directory and check the disk. \(LostStateAdvice.text)"
         case .blankDirectory(let directory):
             "\(directory): no master state in this directory; check -mdir"
         case .olderVersion(let path, let version):

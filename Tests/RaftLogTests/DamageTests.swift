@@ -2,8 +2,9 @@ import Foundation
 import LMDB
 import Platform
 import Raft
-import RaftLog
 import Testing
+
+@testable import RaftLog
 
 @Suite struct DamageTests {
     private func filled() throws -> MasterDirectory {
@@ -110,10 +111,21 @@ import Testing
         #expect(
             text.hasSuffix(
                 " computed; nothing was changed. A corrupt record is never truncated, because it may "
-                    + "have been acknowledged. Keep the directory and check the disk, then rejoin "
-                    + "with a new id (weed raft reset, -peers=<a live master>) or, for a single "
-                    + "master, restore a backup"
+                    + "have been acknowledged. Keep the directory and check the disk. If other "
+                    + "masters are left, run weed raft reset and start with -peers=<one of them>. If this "
+                    + "was the only one, run weed raft reset and then weed raft adopt, which loses no "
+                    + "file; see \"All masters are lost\" in the manual"
             ))
+    }
+
+    @Test func noDamageAdvisesARestore() {
+        let errors = [
+            RaftLogError(.truncated(path: "data.mdb", expected: 8192, found: 100)),
+            .unreadableIdentity(path: "IDENTITY", reason: "empty"),
+        ]
+        for text in errors.map(\.description) {
+            #expect(text.hasSuffix(LostStateAdvice.text) && !text.contains("restore"))
+        }
     }
 
     @Test func `a missing, moved or foreign entry breaks the chain`() throws {

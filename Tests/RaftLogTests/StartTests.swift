@@ -8,7 +8,7 @@ import Testing
 @Suite struct StartTests {
     private func lostText(_ name: String, _ cluster: String, _ detail: String) -> String {
         "node \(name) of cluster \(cluster) lost its log (wiped or not mounted?). Not starting a "
-            + "new cluster. To rejoin: weed raft reset, then -peers=<a live master> (\(detail))"
+            + "new cluster. First check -mdir and its mount. \(LostStateAdvice.text) (\(detail))"
     }
 
     @Test(arguments: [nil, 0, 4096, 9000] as [Int?])
@@ -77,7 +77,8 @@ import Testing
         #expect(
             openingFailure(two)?.description
                 == "\(two.raft): IDENTITY has node \(names.0), the log has \(names.1): the files are "
-                + "from different masters; restore a matching set")
+                + "from different masters. First check -mdir and its mount. \(LostStateAdvice.text)"
+        )
     }
 
     @Test(arguments: ["", "garbage", "node 12\ncluster none\n", "node 0123456789abcdef\n"])

@@ -12,7 +12,7 @@ struct BootstrapRestartTests {
                 node: 1, phase: .member, identity: Sample.identity, isLogLost: true))
         let text =
             "node \(me) of cluster \(Sample.cluster) lost its log (wiped or not mounted?). Not "
-            + "starting a new cluster. To rejoin: weed raft reset, then -peers=<a live master>"
+            + "starting a new cluster. First check -mdir and its mount. \(LostStateAdvice.text)"
         #expect(subject.actions == [.stop(code: 78, message: text)])
         #expect(subject.bootstrap.isEnded)
     }
@@ -127,6 +127,21 @@ struct BootstrapRestartTests {
         #expect(subject.texts.filter { $0.hasPrefix("no quorum: 1/3") }.count == 2)
         subject.core(Sample.status(1, Sample.membership(1, 2, 3), leader: 3))
         #expect(subject.waiting.isEmpty)
+    }
+
+    @Test func aMasterThatHasMovedAdvisesNewPeersFirst() throws {
+        var subject = Subject(
+            .absent,
+            StoredBootstrapState(
+                node: 1, phase: .member, identity: Sample.identity,
+                membership: Sample.membership([1, 2, 3], address: { "old:\($0)" })))
+        subject.run(50)
+        for address in ["old:2", "old:3"] { subject.fail(address) }
+        let line = try #require(subject.waiting.first)
+        #expect(
+            line.contains(
+                "refused). This master has moved from old:1 to a:1. If the others have moved too, "
+                    + "restart it with -peers=<the new addresses>"))
     }
 
     @Test func aRemovedMemberIdles() {

@@ -128,7 +128,8 @@ extension RaftCommand {
             }
             Terminal.out(
                 "\(master.raft) was renamed to \(name); start the master with -peers=<a live "
-                    + "master> to join as a new node")
+                    + "master> to join as a new node. If no master is left, see weed help raft adopt"
+            )
         }
     }
 

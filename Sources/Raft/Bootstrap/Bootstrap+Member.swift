@@ -55,9 +55,15 @@ extension Bootstrap {
         }
         // Do not suggest forced recovery while DNS fails, since the other masters may be running.
         let isLookup = contacts.contains { $0.failure?.hasPrefix(Bootstrap.lookupFailure) == true }
+        // A master that has kept its address needs no hint, because the others call it there.
+        let recorded = membership[me]?.address ?? advertise
+        let first =
+            recorded == advertise
+            ? "Start them"
+            : BootstrapMessages.moved(from: recorded, to: advertise) + ". Otherwise start them"
         let text =
             "no quorum: \(reachable)/\(voters.count) reachable "
-            + "(\(reasons.joined(separator: ", "))). Start them, and check DNS, network and firewalls"
+            + "(\(reasons.joined(separator: ", "))). \(first), and check DNS, network and firewalls"
             + (isLookup ? "" : BootstrapMessages.lastResort)
         return RepeatedLogLine(subject: "quorum", text: text)
     }

@@ -21,8 +21,7 @@ enum BootstrapMessages {
     }
 
     static func lostLog(_ me: NodeID, _ cluster: String) -> String {
-        "node \(id(me)) of cluster \(cluster) lost its log (wiped or not mounted?). Not starting a "
-            + "new cluster. To rejoin: weed raft reset, then -peers=<a live master>"
+        LostStateAdvice.lostLog(node: id(me), cluster: cluster)
     }
 
     static func resuming(_ cluster: String, _ me: Member, _ membership: Membership) -> String {
@@ -34,6 +33,11 @@ enum BootstrapMessages {
     static func noPeersButMembers(_ cluster: String, _ membership: Membership) -> String {
         "ignoring -peers=none: cluster \(cluster) has \(membership.members.count) members. For a "
             + "single master, remove the others with weed raft remove" + lastResort
+    }
+
+    static func moved(from old: String, to new: String) -> String {
+        "This master has moved from \(old) to \(new). If the others have moved too, restart it with "
+            + "-peers=<the new addresses>, which loses nothing"
     }
 
     /// The suffix that suggests forced recovery, after a message has named the safe remedies.
