@@ -29,6 +29,11 @@ extension Topology {
             """
     }
 
+    /// The disk type of uploads that name none; `nil` in a cluster without hdd, where all name theirs.
+    var usualDiskType: String? {
+        connectedServers.contains { $0.diskTypes.contains("") } ? "" : nil
+    }
+
     /// Returns why the connected servers cannot hold a replication on a disk type, or on any if
     /// that is `nil`, however much room they have.
     func lackOfServers(for replication: ReplicaPlacement, diskType: String?) -> String? {

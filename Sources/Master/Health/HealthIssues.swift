@@ -56,8 +56,14 @@ extension MasterCore {
         let first =
             silentMasters(view.masters)
             + (leader.view.topology.servers.isEmpty ? [noServer(leader.view)] : [])
-        let unplaced = leader.view.unplacedUploads.issues(
+        var unplaced = leader.view.unplacedUploads.issues(
             in: leader.view.topology, now: leader.view.conditions.now)
+        if unplaced.isEmpty {
+            unplaced =
+                UnplacedDefaults(
+                    topology: leader.view.topology, replication: configuration.defaultReplication
+                ).issues
+        }
         let all =
             first + advice.volumes + leader.view.unknownServers + told + unplaced
             + RuleSurvey(leader.view).issues(advice) + SpaceIssues(advice: advice).all

@@ -5,8 +5,8 @@ import Pages
 
 /// The collections whose uploads have recently failed because no servers fit their defaults.
 ///
-/// Such a collection may have no volume whose health would show this. Defaults that nobody uses are
-/// no fault, and neither is an impossible setting that a client has chosen.
+/// Such a collection may have no volume whose health would show this. An impossible setting that a
+/// client has chosen is no fault.
 struct UnplacedUploads: Sendable {
     private static let limit = 16
     /// How long a failure is reported while its cause remains.
@@ -30,10 +30,7 @@ struct UnplacedUploads: Sendable {
             HealthIssue(
                 .unwritable, "Uploads with the default settings fail",
                 reasons: reasons.sorted().limited,
-                remedy:
-                    "Start or add volume servers with a suitable `-disk`, `-rack` and `-dataCenter`. "
-                    + "Or change the defaults, in the collection's rule or the masters' "
-                    + "`-defaultReplication`.")
+                remedy: UnplacedDefaults.remedy)
         ]
     }
 

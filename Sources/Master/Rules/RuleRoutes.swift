@@ -94,9 +94,7 @@ struct RuleRoutes {
                 406, "\(field.rawValue)=\(value): \(reason); add servers, or use force",
                 cause: .refused)
         }
-        // Uploads that name no disk type go to hdd. In a cluster without one, they all name theirs.
-        let hasHDD = topology.connectedServers.contains { $0.diskTypes.contains("") }
-        let usual = rule.diskType ?? (hasHDD ? "" : nil)
+        let usual = rule.diskType ?? topology.usualDiskType
         if rule.diskType != nil || rule.replication != nil { try require(usual, for: .disk) }
         if rule.replication != nil { try require(usual, for: .replication) }
         if rule.moveTo != nil { try require(rule.moveTo, for: .moveTo) }
