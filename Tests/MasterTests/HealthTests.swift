@@ -1,8 +1,9 @@
 import Allocation
-import Cluster
 import Model
 import ReplicaControl
 import Testing
+
+@testable import Cluster
 
 /// A catalog with volume 1 on the servers `a` and `b`, and a third server `c`.
 private struct FixedMap: ClusterMap {
@@ -107,6 +108,30 @@ private struct FixedMap: ClusterMap {
 }
 
 @Suite("Health is the difference between catalog and observation") struct HealthTests {
+    @Test func damageIsALossOnlyIfNoMemberCanRepairIt() throws {
+        var map = try FixedMap()
+        func isLost(afterRepairs count: Int) throws -> Bool {
+            var scheduler = Scheduler(
+                SchedulerSettings(repairDelay: nil, balanceInterval: nil, vacuumInterval: nil))
+            var note = VolumeSchedulingState()
+            for _ in 0..<count { note.backOffs[.heal, default: BackOff()].add(.heal, now: .zero) }
+            scheduler.notes[1] = note
+            let set = try #require(ReplicaSet(1, in: map))
+            return VolumeHealth(set, map, scheduler, map.conditions).severity == .unreadable
+        }
+        map.open[0].status?.damagedFiles = 1
+        #expect(try !isLost(afterRepairs: 2))
+        map.open[1].status?.damagedFiles = 1
+        #expect(try !isLost(afterRepairs: 1) && isLost(afterRepairs: 2))
+        map.open.removeLast()
+        #expect(try isLost(afterRepairs: 0))
+        map = try FixedMap()
+        for number in 0...1 {
+            map.open[number].status?.isIncomplete = true
+            #expect(try isLost(afterRepairs: 0) == (number == 1))
+        }
+    }
+
     @Test func anExcludedReplicaIsMissedUntilItIsReplaced() throws {
         var map = try FixedMap()
         let away = map.open[1].directory

@@ -1,4 +1,5 @@
 import Model
+import Pages
 import RPC
 import ReplicaControl
 import Testing
@@ -34,6 +35,17 @@ import WireMessages
             let drain = try await core.startDrain("a:1", path)
             #expect(drain.state == state && drain.remarks.joined().contains("cannot be removed"))
         }
+    }
+
+    @Test func aDamagedOnlyReplicaNeedsARestore() async throws {
+        let (core, server) = (try await makeCore(), FakeServer("a:1"))
+        server.add(VolumeInfo(id: 3, fileCount: 1))
+        server.update { $0.takesDirectives = true }
+        server.update { $0.statuses[3]?.damagedFiles = 1 }
+        try await core.report(server.report, from: server)
+        let issue = try #require(core.healthIssues(core.clusterView()).first)
+        #expect(issue.effect == .unreadable && issue.reasons == ["volume 3: damaged on a:1"])
+        #expect(issue.remedy.hasPrefix("Restore the files from a backup: `weed restore"))
     }
 
     @Test func otherReleasesAreUnderstood() {

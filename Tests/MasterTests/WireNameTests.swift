@@ -23,7 +23,7 @@ import Testing
             "unmounted failed expired removed gone disconnected")
         expect(
             VolumeIssue.Kind.self,
-            "lost onlyStale shardsLost underReplicated shardsMissing shardDamaged",
+            "lost onlyStale shardsLost filesLost underReplicated shardsMissing shardDamaged",
             "damaged incomplete diverged hints",
             "unreplicatedChanges failing silent peerFailure inactive unverified misplaced",
             "shardsMisplaced underProtected encoding converting",

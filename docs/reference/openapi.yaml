@@ -2682,13 +2682,14 @@ components:
         [lost, onlyStale, underReplicated, damaged, incomplete, diverged, hints, unreplicatedChanges, failing, silent,
          peerFailure, inactive, unverified, misplaced, overReplicated, settingsDiffer, notAdopted, readOnly, uniqueFiles,
          uncompared, orphan, stale, marked, scrubOverdue, compatibility, expired, shardsLost, shardsMissing, shardDamaged,
-         shardsMisplaced, underProtected, unlistedShards, converting, encoding]
+         shardsMisplaced, underProtected, unlistedShards, converting, encoding, filesLost]
       description: |-
         | Issue | Effect | Meaning |
         |---|---|---|
         | `lost` | `unreadable` | No replica is open. |
         | `onlyStale` | `unreadable` | No open replica is a member. |
         | `shardsLost` | `unreadable` | Too few shards are connected to restore the others. |
+        | `filesLost` | `unreadable` | Some files are damaged or lost in every connected member. |
         | `shardsMissing` | `atRisk` | Shards are missing. |
         | `shardDamaged` | `atRisk` | A shard is damaged. |
         | `underReplicated` | `atRisk` | Members are missing. |

@@ -52,6 +52,7 @@ package struct VolumeHealth: Sendable {
         // A volume that is being created has no data to check yet.
         guard job?.kind != .create else { return }
         for member in set.members { checkMember(member) }
+        if hasLostFiles { add(.filesLost) }
         checkMode()
         checkNonMembers()
         checkShards()
@@ -139,6 +140,20 @@ package struct VolumeHealth: Sendable {
         }
         if set.failingPeer(of: member) != nil { add(.peerFailure, member) }
         if info.isReadOnly { add(member.isMarkedReadOnly ? .marked : .readOnly, member) }
+    }
+
+    /// Whether some damage cannot be repaired from the members that are connected.
+    private var hasLostFiles: Bool {
+        let members = self.set.members
+        let incomplete = members.count { $0.status?.isIncomplete == true }
+        let sound = members.count {
+            $0.status?.isIncomplete != true && $0.status?.damagedFiles ?? 0 == 0
+        }
+        guard sound == 0, !members.isEmpty else { return false }
+        if members.count == 1 || incomplete == members.count { return true }
+        // The members may have different files damaged. A repair that achieves anything begins the
+        // count anew, so a second try means that the last one found nothing to copy.
+        return note?.errors[.heal] == nil && note?.backOffs[.heal]?.tries ?? 0 > 1
     }
 
     private mutating func checkMode() {

@@ -25,6 +25,8 @@ package struct VolumeIssue: Sendable, Hashable {
         case onlyStale
         /// Too few shards are connected to read a base.
         case shardsLost
+        /// Some files are damaged or lost in every connected member.
+        case filesLost
         case underReplicated
         case shardsMissing
         case shardDamaged
@@ -86,7 +88,7 @@ package struct VolumeIssue: Sendable, Hashable {
 
         package var severity: Severity {
             switch self {
-            case .lost, .onlyStale, .shardsLost: .unreadable
+            case .lost, .onlyStale, .shardsLost, .filesLost: .unreadable
             case .underReplicated, .damaged, .incomplete, .diverged, .hints, .unreplicatedChanges,
                 .failing, .shardsMissing, .shardDamaged:
                 .atRisk

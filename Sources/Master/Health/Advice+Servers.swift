@@ -119,8 +119,8 @@ extension Advice {
         return HealthIssue(
             .atRisk, "Some replicas are damaged", reasons: lines.limited,
             remedy:
-                "Affected files are read from other replicas, if any, and repaired from them. See "
-                + "the volume server's status page for the remedy. To check all volumes: "
+                "Files that are intact on another replica are read and repaired from there; others need "
+                + "a backup. The volume server's status page has the details. To check all volumes: "
                 + command("volume verify -all") + (unopenable ?? ""))
     }
 

@@ -10,6 +10,7 @@ extension Advice {
         let shards = ShardAdvice(advice: self)
         let unreadable = [
             lost, onlyStale, shards.lost, shards.unconverted(.shardsLost), shards.absentUnconverted,
+            LostFilesAdvice(advice: self).issue,
         ]
         let atRisk = [
             underReplicated, shards.missing, shards.damaged, shards.unconverted(.shardsMissing),
@@ -68,7 +69,12 @@ extension Advice {
         let hopeless = volumes.filter { commands(.lost, of: $0) == [.forget] }
         let ids = hopeless.prefix(20).map { "\($0.set.id)" }.joined(separator: " ")
         var options =
-            ids.isEmpty ? [] : ["If they are lost for good: " + command("volume forget \(ids)")]
+            ids.isEmpty
+            ? []
+            : [
+                "If they are lost for good, run this and then restore them from a backup, if any: "
+                    + command("volume forget \(ids)")
+            ]
         if let encoded = volumes.first(where: { commands(.lost, of: $0) != [.forget] }),
             let decode = remedy(.lost, of: encoded)
         {

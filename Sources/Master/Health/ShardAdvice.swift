@@ -162,9 +162,16 @@ struct ShardAdvice {
             (volume.set.id, reason(volume.set) + (volume.obstacle.map { "; \($0)" } ?? ""))
         }
         guard !reasons.isEmpty else { return nil }
+        // Shards that are damaged in the same place lose files, although enough of them exist.
+        let isLost =
+            kind.severity >= .atRisk
+            && advice.examples(kind).contains {
+                advice.commands(kind, of: $0) == [.decode(force: true)]
+            }
         return HealthIssue(
-            Self.effect(kind), advice.title(kind, "has", "have", title),
-            seconds: advice.seconds(kind), reasons: Advice.reasons(reasons), remedy: remedy())
+            isLost ? .unreadable : Self.effect(kind), advice.title(kind, "has", "have", title),
+            seconds: advice.seconds(kind), reasons: Advice.reasons(reasons),
+            remedy: remedy() + (isLost ? ". Then restore those files from a backup, if any." : ""))
     }
 
     private static func effect(_ kind: VolumeIssue.Kind?) -> HealthIssue.Effect {

@@ -169,13 +169,15 @@ extension VolumeService {
         var remedy =
             "Check the disk. To find other damaged files, run `weed volume verify -all \(flags)`. "
         if !copied.isEmpty, case .catalog = replicas.masters {
-            remedy += "Files that are intact on another replica are repaired from it automatically."
+            remedy +=
+                "Files that are intact on another replica are repaired from it automatically. "
+                + "Restore the others from a backup, or upload them again."
         } else if let first = copied.first {
             remedy +=
                 "Clients read these files from other replicas. Delete the damaged replica; a weed "
                 + "master replaces it unless the upgrade is held: `weed volume delete \(flags) \(first)`"
         } else {
-            remedy += "These files have no other replica: upload them again."
+            remedy += "These files have no other replica: upload them again, or restore a backup."
         }
         let count = Quantity.count(damaged.count, "file is", "files are")
         let bound = store.volumes.contains(where: \.hasUnlistedDamage) ? "At least " : ""
