@@ -6,7 +6,6 @@ internal import Flags
 internal import Model
 internal import ReplicaControl
 internal import Synchronization
-internal import WireMessages
 
 extension VolumeAdmin {
     /// `weed volume verify`.
@@ -43,7 +42,7 @@ extension VolumeAdmin {
         }
 
         /// The result of verifying one replica or shard.
-        private struct Finding: Sendable {
+        struct Finding: Sendable {
             var volume: VolumeID
             /// Empty for a shard that no connected server has.
             var node: String
@@ -52,11 +51,6 @@ extension VolumeAdmin {
             /// Empty if the replica is intact.
             var problems: [String] = []
         }
-
-        /// The maximum number of servers that verify concurrently.
-        private static let parallel = 32
-        /// SeaweedFS's scrub mode that verifies every checksum.
-        private static let fullScrub: UInt32 = 2
 
         func run() throws {
             let (ids, node, format) = (
@@ -76,14 +70,9 @@ extension VolumeAdmin {
                     Omissions.note(
                         closed.filter { ids.isEmpty || ids.contains($0.name.id) }.omission)
                 }
-                var work: [PeerAddress: [(VolumeID, UInt64)]] = [:]
-                for volume in volumes {
-                    for replica in volume.findReplicas(on: node) {
-                        work[replica.node, default: []].append((volume.id, replica.info.size))
-                    }
-                }
+                let work = volumes.flatMap { $0.findReplicas(on: node) }
                 var findings = await Verify.verifyShards(of: volumes, on: node, cluster)
-                let total = work.values.joined().reduce(0) { $0 + $1.1 }
+                let total = work.reduce(0) { $0 + $1.info.size }
                 let progress = ComparisonProgress("verify", total: total)
                 var entries = volumes.compactMap(\.entry)
                 if access == .available {
@@ -96,30 +85,10 @@ extension VolumeAdmin {
                     let server = finding.node.isEmpty ? "" : "\(finding.node): "
                     progress.recordDifference(Terminal.line(server + finding.problems[0]))
                 }
-                await OrderedWork.run(
-                    work.sorted { $0.key.http < $1.key.http }, parallel: Verify.parallel
-                ) {
-                    node, volumes in
-                    var found: [Finding] = []
-                    // Each server verifies one volume at a time.
-                    for (id, bytes) in volumes {
-                        let watcher = Task {
-                            await Verify.watch(id, on: node, of: bytes, progress, cluster)
-                        }
-                        let finding = await Verify.verify(id, on: node, cluster)
-                        watcher.cancel()
-                        progress.advance(bytes - (await watcher.value))
-                        if format == .text {
-                            for problem in finding.problems {
-                                progress.recordDifference(Terminal.line("\(node.http): \(problem)"))
-                            }
-                        }
-                        found.append(finding)
-                    }
-                    return found
-                } deliver: {
-                    findings += $0
-                }
+                findings += await ReplicaVerifier(
+                    cluster: cluster, access: access, followsMoves: node == nil, progress: progress,
+                    showsProblems: format == .text
+                ).verify(work)
                 progress.end()
                 // A replica that was never created has no finding. Nor have missing and diverged ones
                 // if the leader has no catalog, so report them in a single message.
@@ -181,6 +150,12 @@ extension VolumeAdmin {
                 // A server may have left while the job was waiting for its turn.
                 row = try await cluster.client.requireVolume(id)
             } catch {
+                // The volume may have been decoded or deleted since it was listed.
+                if let now = try? await cluster.client.volumesWithShards(id),
+                    now.allSatisfy({ $0.ratio == nil })
+                {
+                    return []
+                }
                 failure = "was not verified: \(error)"
             }
             let others = row.shards.filter {
@@ -222,47 +197,6 @@ extension VolumeAdmin {
                 }
             }
             return findings
-        }
-
-        /// Shows how far a server is with a replica until the task is cancelled, and returns that.
-        private static func watch(
-            _ id: VolumeID, on node: PeerAddress, of bytes: UInt64, _ progress: ComparisonProgress,
-            _ cluster: AdminSession
-        ) async -> UInt64 {
-            var shown: UInt64 = 0
-            while Terminal.showsStatus, (try? await Task.sleep(for: .seconds(1))) != nil {
-                let status = try? await cluster.ask(
-                    node, VolumeServerPb_VolumeServer.volumeStatus, .with { $0.volumeID = id })
-                // The size from the leader may lag behind the server's.
-                let share = status.map { Double($0.verifiedBytes) / Double(max(1, $0.volumeSize)) }
-                let done = max(
-                    shown, min(bytes, UInt64(min(share ?? 0, 1) * Double(min(bytes, 1 << 52)))))
-                progress.advance(done - shown)
-                shown = done
-            }
-            return shown
-        }
-
-        private static func verify(
-            _ id: VolumeID, on node: PeerAddress, _ cluster: AdminSession
-        ) async -> Finding {
-            var finding = Finding(volume: id, node: node.http)
-            do throws(CommandFailure) {
-                let response = try await cluster.ask(
-                    node, VolumeServerPb_VolumeServer.scrubVolume,
-                    .with {
-                        $0.mode = fullScrub
-                        $0.volumeIds = [id]
-                    }, within: nil)
-                finding.files = response.totalFiles
-                finding.problems = response.details
-                if response.details.isEmpty, !response.brokenVolumeIds.isEmpty {
-                    finding.problems = ["volume \(id) is damaged"]
-                }
-            } catch {
-                finding.problems = ["cannot read volume \(id): \(error)"]
-            }
-            return finding
         }
 
         private func report(_ findings: [Finding], unchecked: String?) throws(CommandFailure) {

@@ -44,6 +44,38 @@ extension BlackBox {
             #expect(try cluster.succeed("volume vacuum -garbage=0").contains("size now"))
         }
 
+        @Test("verify follows a volume that moves meanwhile, and skips a deleted one")
+        func verifyDuringChanges() throws {
+            let cluster = try AdminCluster(servers: 0)
+            try cluster.start(nil, "-maintenanceMBps=1")
+            for name in ["damaged", "slow", "moved", "deleted"] {
+                try cluster.succeed("volume grow -count=1 -collection=\(name)")
+            }
+            _ = try cluster.upload("to be damaged", "-collection=damaged")
+            let noise = (0..<500_000).map { _ in UInt64.random(in: 0 ... .max) }
+            let large = cluster.url.appending(path: "large.jpg")
+            try unsafe noise.withUnsafeBytes { unsafe Data($0) }.write(to: large)
+            try cluster.succeed("upload -collection=slow \(large.path)")
+            let file = try #require(
+                FileHandle(forUpdatingAtPath: cluster.directory(0) + "/damaged_1.dat"))
+            try file.seek(toOffset: 30)
+            try file.write(contentsOf: Data("##".utf8))
+            try cluster.start()
+
+            // The first finding shows that the command has listed the volumes.
+            let verify = try Child([
+                "volume", "verify", "-all", "-o", "json", "-master=\(cluster.address)",
+            ])
+            try cluster.servers[0].waitUntil("the damage is found") { $0.contains("checksum") }
+            verify.signal(SIGSTOP)
+            try cluster.succeed("volume move -to=\(try cluster.server(1)) 3")
+            try cluster.succeed("volume delete -yes 4")
+            verify.signal(SIGCONT)
+            #expect(
+                verify.wait() == 1 && verify.errors.contains("1 of 3 replicas"), "\(verify.output)")
+            #expect(verify.output.contains(try cluster.server(1)))
+        }
+
         @Test("listed, marked, grown, vacuumed, deleted")
         func volumes() throws {
             let cluster = try AdminCluster(servers: 2)
