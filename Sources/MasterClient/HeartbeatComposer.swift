@@ -25,6 +25,7 @@ struct HeartbeatComposer {
     private var sentPeerFailures: [String: String] = [:]
     private var sentKeyHashes = KeyHashes()
     private var sentFailedReload = false
+    private var sentSavedRecords: [String: VolumeID] = [:]
     private var sentClock = ClockStatus()
     private var sentHeld: [VolumeID] = []
     private var sentNearlyFull: [Bool] = []
@@ -77,6 +78,7 @@ struct HeartbeatComposer {
         sentPeerFailures = report.peerFailures
         sentKeyHashes = report.keyHashes
         sentFailedReload = report.hasFailedReload
+        sentSavedRecords = report.savedRecords
         sentClock = report.clock
         sentHeld = report.heldVolumes
         sentNearlyFull = report.rooms.map(\.isNearlyFull)
@@ -125,6 +127,7 @@ struct HeartbeatComposer {
         message.reportedProblems = report.problems
         message.peerFailures = report.peerFailures
         (message.keyMarks, message.readKeyMarks) = (report.keyHashes.write, report.keyHashes.read)
+        message.savedRecords = report.savedRecords
         message.isReloadFailing = report.hasFailedReload
         (message.clockLeadSeconds, message.clockJumpSeconds) = (sentClock.lead, sentClock.jump)
         message.isClockIndependent = sentClock.isIndependent
@@ -137,6 +140,7 @@ struct HeartbeatComposer {
             || report.closedDirectories != sentClosed || report.peerFailures != sentPeerFailures
             || report.keyHashes != sentKeyHashes || report.hasFailedReload != sentFailedReload
             || report.unconvertedShards != sentUnconvertedShards || report.clock != sentClock
+            || report.savedRecords != sentSavedRecords
             || report.rooms.map(\.isNearlyFull) != sentNearlyFull
     }
 

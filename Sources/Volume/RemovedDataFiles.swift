@@ -12,7 +12,8 @@ import ReplicaControl
 ///
 /// The check looks at the volumes that a ``RemovalWatch`` names, and at those that have changed or
 /// were swept. Without inotify, the sweep finds a removal later. The check also creates missing
-/// `.replica` (membership state) files, and forgets duplicates that have been removed from disk.
+/// `.replica` (membership state) files, forgets duplicates that have been removed from disk, and
+/// keeps ``SavedRecords`` current.
 final class RemovedDataFiles: Sendable {
     private let number: Int
     private let service: VolumeService
@@ -31,7 +32,17 @@ final class RemovedDataFiles: Sendable {
         let (store, settings) = (service.store, service.configuration.store)
         guard store.isInService(number) else { return [] }
         store.forgetRemovedDuplicates(in: number)
-        return store.volumes(suspects().union(feed.take()), inDirectory: number).compactMap {
+        let removed = watch.withLock { $0 }?.takeNames()
+        let suspects = suspects(among: removed)
+        let mayHaveChanged = removed?.contains {
+            $0.hasSuffix(".dat") || VolumeName(savedRecords: $0) != nil
+        }
+        if mayHaveChanged != false,
+            service.savedRecords.update(settings.directories[number].path, on: settings.disk)
+        {
+            service.reportSoon()
+        }
+        return store.volumes(suspects.union(feed.take()), inDirectory: number).compactMap {
             volume in
             service.replicas.claim(volume)
             let name = VolumeName(collection: volume.collection, id: volume.id)
@@ -56,10 +67,12 @@ final class RemovedDataFiles: Sendable {
         }
     }
 
-    /// Returns the volumes whose data file may have been removed since the last call.
-    private func suspects() -> Set<VolumeID> {
+    /// Returns the volumes whose data file may have been removed since the last check.
+    ///
+    /// `removed` is `nil` if no watch can tell.
+    private func suspects(among removed: Set<String>?) -> Set<VolumeID> {
         let known = watch.withLock { $0 }
-        guard let names = known?.takeNames() else {
+        guard let names = removed else {
             let started = startWatch()
             watch.withLock { $0 = started }
             if known == nil, started == nil { return [] }

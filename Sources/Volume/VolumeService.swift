@@ -32,6 +32,7 @@ public final class VolumeService: Sendable {
     let writePath: WritePath
     let writeHandler: WriteHandler
     let expiredVolumes: ExpiredVolumes
+    let savedRecords = SavedRecords()
     let clockWatch: ClockWatch
     /// Only the heartbeat task takes this lock, so nothing waits while an update reads an index.
     let reportedVolumes: Mutex<ReportedVolumes>

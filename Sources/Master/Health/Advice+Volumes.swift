@@ -20,7 +20,7 @@ extension Advice {
             misplaced, shards.misplaced, shards.underProtected, overReplicated, unwritable,
             uniqueFiles, uncompared,
             orphans, shards.unlisted, shards.converting, shards.encoding, stale, marked,
-            scrubOverdue, compatibility, shards.unconverted(nil),
+            scrubOverdue, compatibility, shards.unconverted(nil), savedRecords,
         ]
         return (unreadable + atRisk + others).compactMap(\.self)
     }

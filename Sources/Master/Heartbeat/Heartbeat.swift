@@ -104,6 +104,7 @@ struct Heartbeat: Sendable {
     /// Whether the server's last reload of its security settings failed.
     var hasFailedReload: Bool?
     var clock: ClockStatus?
+    var savedRecords: [String: VolumeID]?
     /// The id of the cluster that the server belongs to; empty if not reported.
     var topologyID = ""
     /// Whether the server believes that its cluster has no masters left.
@@ -212,6 +213,7 @@ extension Topology {
             ("absent volumes", heartbeat.absences.count, Topology.serverVolumeLimit),
             ("token keys", heartbeat.keyHashes?.write.count ?? 0, Topology.serverLimit),
             ("read token keys", heartbeat.keyHashes?.read.count ?? 0, Topology.serverLimit),
+            ("saved records", heartbeat.savedRecords?.count ?? 0, ServerReport.savedRecordLimit),
             ("failing peers", heartbeat.peerFailures?.count ?? 0, Topology.serverLimit),
             ("directories", server.disks.count, Topology.directoryLimit),
             ("directory sizes", heartbeat.directorySlots.count, Topology.directoryLimit),

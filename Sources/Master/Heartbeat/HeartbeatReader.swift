@@ -66,6 +66,7 @@ struct HeartbeatReader {
             )
             heartbeat.keyHashes = KeyHashes(write: message.keyMarks, read: message.readKeyMarks)
             heartbeat.hasFailedReload = message.isReloadFailing
+            heartbeat.savedRecords = message.savedRecords
             heartbeat.clock = ClockStatus(message)
         }
         (heartbeat.level, heartbeat.isStopping) = (

@@ -77,6 +77,8 @@ struct ServerNode: ProtocolPeer {
     /// Whether the server's last reload of its security settings failed.
     private(set) var hasFailedReload = false
     private(set) var clock = ClockStatus()
+    /// See ``ServerReport/savedRecords``.
+    private(set) var savedRecords: [String: VolumeID] = [:]
     /// Whether an operator has closed the server to new volumes.
     private(set) var isInMaintenance = false
     /// Whether the server has reported this cluster's id as its own.
@@ -167,6 +169,7 @@ struct ServerNode: ProtocolPeer {
         if let reported = heartbeat.problems { problems = reported }
         if let hashes = heartbeat.keyHashes { keyHashes = hashes }
         hasFailedReload = heartbeat.hasFailedReload ?? hasFailedReload
+        savedRecords = heartbeat.savedRecords ?? savedRecords
         clock = heartbeat.clock ?? clock
         if let reported = heartbeat.peerFailures, reported != peerFailures {
             (peerFailures, areFactsStale) = (reported, true)

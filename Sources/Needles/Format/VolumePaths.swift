@@ -1,5 +1,5 @@
 internal import Glibc
-internal import Model
+package import Model
 internal import Platform
 
 /// The paths of a volume's files.
@@ -124,5 +124,15 @@ struct VolumePaths: Sendable, Equatable {
         let path = index(generation)
         unsafe unlink(path)
         unsafe unlink(path + "-lock")
+    }
+}
+
+extension VolumeName {
+    /// Parses the name of a `.torn-*` or `.displaced-*` file, and returns `nil` for any other.
+    package init?(savedRecords file: String) {
+        guard let dot = file.lastIndex(of: "."),
+            file[dot...].hasPrefix(".torn-") || file[dot...].hasPrefix(".displaced-")
+        else { return nil }
+        self.init(baseName: String(file[..<dot]))
     }
 }

@@ -71,6 +71,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var hostID = ""
     public var readKeyMarks: [UInt32] = []
     public var problems: [MasterPb_DirectoryProblem] = []
+    public var savedRecords: [String: UInt32] = [:]
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -124,6 +125,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1022: try reader.read(&hostID)
         case 1023: try reader.read(&readKeyMarks)
         case 1040: try reader.read(&problems)
+        case 1050: try reader.read(&savedRecords)
         default: reader.keep()
         }
     }
@@ -177,6 +179,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1022, hostID)
         writer.write(1023, readKeyMarks)
         writer.write(1040, problems)
+        writer.write(1050, savedRecords)
     }
 }
 

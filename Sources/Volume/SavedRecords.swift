@@ -1,0 +1,32 @@
+import Model
+import Needles
+import Platform
+import ReplicaControl
+import Synchronization
+
+/// Lists the `.torn-*` and `.displaced-*` files whose replica has left their directory.
+///
+/// They may hold the only version of a file, so they are never deleted automatically. The leader
+/// names those whose volume is gone altogether, or deleted content would stay on disk unnoticed.
+final class SavedRecords: Sendable {
+    private let found = Mutex<[String: [(path: String, volume: VolumeID)]]>([:])
+
+    /// The files for a heartbeat; those beyond its limit appear once others have been removed.
+    var reported: [String: VolumeID] {
+        let all = found.withLock { $0 }.sorted { $0.key < $1.key }.flatMap(\.value)
+        return Dictionary(all.prefix(ServerReport.savedRecordLimit).map { ($0, $1) }) { $1 }
+    }
+
+    /// Lists a directory again, and returns whether the result has changed; blocks.
+    func update(_ directory: String, on disk: any Disk) -> Bool {
+        guard let names = try? Set(disk.list(directory)) else { return false }
+        let files = names.compactMap { file -> (path: String, volume: VolumeID)? in
+            guard let name = VolumeName(savedRecords: file), !names.contains("\(name).dat") else {
+                return nil
+            }
+            return ("\(directory)/\(file)", name.id)
+        }.sorted { $0.path < $1.path }
+        let old = found.withLock { $0.updateValue(files, forKey: directory) } ?? []
+        return old.map(\.path) != files.map(\.path)
+    }
+}
