@@ -153,6 +153,7 @@ extension VolumeService {
         report.keyHashes = KeyHashes(
             write: policy.writeTokens.hashes, read: policy.readTokens.hashes)
         report.hasFailedReload = configuration.access.hasFailedReload
+        report.savedRecords = savedRecords.reported
         report.clock = clockWatch.status
         return report
     }
