@@ -102,6 +102,11 @@ extension VolumeAdmin.Replication {
         }
         if after.has(.misplaced) { text += ", replicas to be moved" }
         guard after.ratio != nil else { return text }
+        if after.failureDomain != before.failureDomain,
+            let domain = after.failureDomain.flatMap(FailureDomain.init(parsing:))
+        {
+            return text + "; the leader spreads the shards to survive the loss of a \(domain.noun)"
+        }
         return text
             + "; these are thin replicas, and `weed volume encode -survive` spreads the shards"
     }

@@ -84,6 +84,21 @@ import Testing
         }
     }
 
+    @Test(arguments: [("bc", UInt8(20), true), ("b", 11, false)])
+    func aSettingAcrossRacksReachesTheShardsOrIsRefused(racks: String, stored: UInt8, fits: Bool) {
+        World.play(racks: [4], seeds: 1...1, hasErasure: true) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.perform(.encode(ShardRatio(data: 4, parity: 2), force: false), for: id)
+            try world.addServers(inRacks: racks)
+            let job = try? world.perform(.setReplication(ReplicaPlacement(stored: stored)), for: id)
+            try world.expect((job?.state == .done) == fits, "a refusal of what does not fit")
+            try world.run(for: 30 * second)
+            let survived = DiskSurvey(id, in: world).survivedLosses(of: DiskSurvey.group(.rack))
+            try world.expect(
+                survived == (fits ? 1 : 0), "another protection than \(survived) racks")
+        }
+    }
+
     @Test func jobsThatFitOnlyOneAfterTheOtherWait() {
         World.play(racks: [3], seeds: 1...1, hasErasure: true) { world in
             world.oracle.padding = 14_000
@@ -133,5 +148,18 @@ import Testing
             let moved = ids.count { machine.directory(of: $0).id == machine.directories[1].id }
             try world.expect(moved == 2, "two moves, and not \(moved)")
         }
+    }
+}
+
+extension World {
+    /// Starts a server for each letter, in that rack of the first data center.
+    fileprivate func addServers(inRacks racks: String) throws {
+        for rack in racks {
+            let location = Location(dataCenter: "one", rack: "\(rack)")
+            machines.append(
+                Machine(self, number: machines.count, location: location, diskTypes: [""]))
+            machines.last?.start()
+        }
+        try run(for: 20 * second)
     }
 }

@@ -300,6 +300,26 @@ struct ShardPlanner<Map: ClusterMap> {
         throw tooFewPlaces(for: shards.encoding.ratio, domain, bytes: shards.encoding.baseSize)
     }
 
+    /// Returns the wider failure domain that an operator's replication setting asks of the shards.
+    ///
+    /// Throws if they cannot follow. A setting that reaches no further than the present one passes
+    /// anyway, and so does any while members are lacking, because it may be the only way to go on.
+    func domain(following setting: ReplicaPlacement) throws(Obstacle) -> FailureDomain? {
+        let asked = FailureDomain(setting)
+        guard let base = set.base, asked > set.row.encodings.domain else { return nil }
+        do {
+            try planner.requireRebasable(set)
+            try requireSpreadable(base, over: asked)
+            return asked
+        } catch {
+            guard asked > FailureDomain(set.row.replication), set.isWhole else { return nil }
+            throw Obstacle(
+                error.kind,
+                "with replication \(setting), its shards must survive the loss of a \(asked.noun) too, as "
+                    + "after weed volume encode -survive=\(asked) \(set.id): \(error)")
+        }
+    }
+
     /// Plans the moves that make the shards survive more, if there are any.
     ///
     /// Throws if the shards break the rule, and no move helps.

@@ -239,8 +239,12 @@ extension Planner {
     /// Plans a change of the replication setting that an operator has asked for.
     private func change(_ set: ReplicaSet, to replication: ReplicaPlacement) throws(Obstacle) -> Job
     {
+        let shards = ShardPlanner(planner: self, set: set)
         guard replication != set.row.replication || set.members.count > replication.copies else {
-            return Job(.replication, set, [])
+            guard let domain = try shards.domain(following: replication) else {
+                return Job(.replication, set, [])
+            }
+            return Job(.replication, set, [.reconfigure(MemberChange(domain: domain))])
         }
         try requireAllMembers(set)
         if set.isEncoded, replication.copies == 1, set.members.count > 1 {
@@ -252,11 +256,13 @@ extension Planner {
         if replication.copies > 1 {
             try ThinReplicaPlanner(planner: self, set: set).requireLasting(replication)
         }
-        return try resize(set, to: replication)
+        return try resize(set, to: replication, domain: shards.domain(following: replication))
     }
 
     /// Plans to commit a setting and drop surplus members; the checker then adds or moves replicas.
-    func resize(_ set: ReplicaSet, to replication: ReplicaPlacement) throws(Obstacle) -> Job {
+    func resize(_ set: ReplicaSet, to replication: ReplicaPlacement, domain: FailureDomain? = nil)
+        throws(Obstacle) -> Job
+    {
         if replication.copies > set.members.count { try requireCatalog(set) }
         var staying = set.members
         while staying.count > replication.copies {
@@ -267,7 +273,8 @@ extension Planner {
             !staying.contains { $0.directory == id }
         }
         var steps: [Step] = drop.isEmpty ? [] : [.verify(without: drop)]
-        steps.append(.reconfigure(MemberChange(drop: drop, replication: replication)))
+        steps.append(
+            .reconfigure(MemberChange(drop: drop, replication: replication, domain: domain)))
         steps += drop.map { .remove($0, .proof) }
         if !set.supports(.directives) { steps.append(.configure(replication)) }
         return Job(.replication, set, steps, load: drop.isEmpty ? .light : .scan)
