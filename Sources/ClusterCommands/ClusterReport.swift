@@ -114,7 +114,8 @@ struct ClusterReport: Decodable {
             lines.append("Configured:      \(CopyCount.configured(copies))")
         }
         if let encodedSurvive {
-            lines.append("Encoded volumes: survive the loss of \(encodedSurvive)")
+            let limit = encodedSurvive.limitOfChanges.map { "; \($0)" } ?? ""
+            lines.append("Encoded volumes: survive the loss of \(encodedSurvive)\(limit)")
         }
         if let freeBytes, let usable {
             let choices = usable.map { space -> String in

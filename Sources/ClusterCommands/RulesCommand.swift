@@ -43,7 +43,7 @@ struct RulesCommand: Runnable {
             }
             return [
                 "\(rule.name.text.shellWord): \(rule.isEmpty ? "no rule of its own" : rule.flags)",
-                replaced,
+                replaced, report.warning.map { "  warning: \($0)" },
             ].compactMap(\.self)
                 + (report.collections ?? []).flatMap { self.lines(of: $0, rule) }
         }

@@ -1,4 +1,5 @@
 internal import AdminClient
+internal import Cluster
 internal import CommandSupport
 internal import ReplicaControl
 internal import ClusterClient
@@ -180,9 +181,28 @@ extension VolumeAdmin {
             return Coding.adding(plan.remark, to: text)
         }
 
+        /// Prints what the encodes give up before the first one begins.
+        private func warn(about ids: [VolumeID], _ cluster: AdminSession) async {
+            var warned: [String: [VolumeID]] = [:]
+            await OrderedWork.run(ids, parallel: AdminSession.parallelJobs) {
+                id -> (VolumeID, JobPlan?) in
+                // A refusal is reported when the job itself is asked for.
+                let plan = try? await cluster.plan(kind.rawValue, id, parameters)
+                return (id, plan)
+            } deliver: { id, plan in
+                guard let plan, !plan.steps.isEmpty, let remark = plan.remark, !remark.isEmpty
+                else { return }
+                warned[remark, default: []].append(id)
+            }
+            for (text, ids) in warned.sorted(by: { $0.key < $1.key }) {
+                Terminal.error(Terminal.line("weed: warning: volume \(ids.ranges): \(text)"))
+            }
+        }
+
         func run() throws {
             let (ids, outcomes) = (try ids(), Outcomes(admin.format))
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+                if kind == .encode { await warn(about: ids, cluster) }
                 await outcomes.record(jobs: kind.rawValue, of: ids, cluster) {
                     id async throws(CommandFailure) in
                     let job: ListedJob?
@@ -224,6 +244,9 @@ extension VolumeAdmin {
             var text = "\(ratio) shards on \(servers), \(Quantity.size(volume.diskSize)) on disk"
             if let size = volume.members.compactMap(\.size).max() {
                 text += " for \(Quantity.size(size))"
+            }
+            if let survives = volume.survives, !survives.readOnlyLosses.isEmpty {
+                text += "; survives the loss of \(survives)"
             }
             return adding(volume.shardProblem, to: adding(volume.absence, to: text))
         }

@@ -63,6 +63,11 @@ struct DiskSurvey {
         return fewest - 1
     }
 
+    /// Returns whether two replicas are left after the loss of any one group.
+    func keepsTwoReplicas(without group: Group) -> Bool {
+        holders.allSatisfy { lost in holders.count { group($0) != group(lost) } >= 2 }
+    }
+
     /// The machines that have a replica or a shard.
     var involved: [Machine] {
         machines.filter { machine in machine.has(id) || shards.contains { $0.machine === machine } }

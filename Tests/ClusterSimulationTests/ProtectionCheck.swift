@@ -29,6 +29,12 @@ struct ProtectionCheck {
         checkGoal(survey)
         if isBalanced || survey.base != nil { checkHosts(of: survey) }
         guard let ratio = survey.base?.ratio else { return }
+        let readsOnly = groups.indices.filter {
+            survived[$0] > 0 && !survey.keepsTwoReplicas(without: groups[$0])
+        }
+        require(
+            shown.readOnlyLosses == readsOnly.map { FailureUnit.allCases[$0] },
+            "status shows \(shown), but other losses leave reads only")
         let ofShards = survey.survivedLosses(of: byServer, onlyShards: true)
         // A replication setting can ask for several replicas in only one rack.
         let expressible = ReplicaPlacement(providedBy: survey.involved.map(\.location)).copies - 1

@@ -99,6 +99,47 @@ import Testing
         }
     }
 
+    @Test(arguments: [("10+4", true), ("4+2", false)])
+    func anEncodeSaysThatItGivesUpAHost(shards: String, givesUp: Bool) throws {
+        let ratio = try #require(ShardRatio(parsing: shards))
+        World.play(racks: [6], seeds: 1...1, hasErasure: true) { world in
+            for (number, machine) in world.machines.enumerated() {
+                machine.stop()
+                machine.hostID = "h\(number % 3)"
+                machine.start()
+            }
+            try world.run(for: 10 * second)
+            let id = try world.makeVolume(1, on: [0, 1])
+            let ofRule = EncodingForecast.warning(
+                encoding: ReplicaPlacement(stored: 1), as: ratio,
+                on: world.leader?.connectedServers ?? [])
+            let job = try world.perform(.encode(ratio, force: false), for: id)
+            let text =
+                "10+4 shards give up surviving the loss of a host: use -shards=4+2, or add hosts with room"
+            try world.expect(job.remark == (givesUp ? text : ""), "another remark: \(job.remark)")
+            try world.expect(ofRule ?? "" == job.remark, "the same warning for a rule")
+            try world.expect(world.health(of: id)?.set.hasGivenUpHost == givesUp, "status to agree")
+        }
+    }
+
+    @Test(arguments: [("", true), ("cc", false)])
+    func twoRacksSurviveForReadsOnly(otherRacks: String, isLimited: Bool) {
+        World.play(racks: [2, 2], seeds: 1...1, hasErasure: true) { world in
+            try world.addServers(inRacks: otherRacks)
+            let id = try world.makeVolume(10, on: [0, 2])
+            let job = try world.perform(
+                .encode(ShardRatio(data: 3, parity: 3), force: false), for: id)
+            let shown = world.health(of: id)?.set.protection.description ?? ""
+            try world.expect(job.state == .done, "an encode")
+            try world.expect(
+                job.remark.contains("rack will leave reads only") == isLimited,
+                "another remark: \(job.remark)")
+            try world.expect(
+                shown.hasSuffix(isLimited ? "1 rack (reads only)" : "1 rack"),
+                "another status: \(shown)")
+        }
+    }
+
     @Test func jobsThatFitOnlyOneAfterTheOtherWait() {
         World.play(racks: [3], seeds: 1...1, hasErasure: true) { world in
             world.oracle.padding = 14_000

@@ -94,6 +94,27 @@ extension BlackBox {
             try cluster.waitUntil("forgotten", "status") { !$0.output.contains("gone_1") }
         }
 
+        @Test("a rule, an encode and status say what the shards do not survive")
+        func weakerShards() throws {
+            let cluster = try AdminCluster(servers: 0)
+            for host in "aab" { try cluster.start(nil, "-hostId=\(host)") }
+            try cluster.succeed("volume grow -count=1 -collection=c -replication=001")
+            _ = try cluster.upload("file", "-collection=c -replication=001")
+            let warning = "2+1 shards give up surviving the loss of a host: use -shards=3+3"
+            #expect(
+                try cluster.succeed("collection set c -encodeAfter=9d -shards=2+1").contains(
+                    warning))
+            let encode = try cluster.run("volume encode 1")
+            #expect(encode.code == 0 && encode.errors.contains("warning: volume 1: \(warning)"))
+            try cluster.waitUntil("noted", "status") {
+                $0.code == 0 && $0.output.contains("`weed volume encode -shards=3+3 1 ")
+            }
+            #expect(try cluster.succeed("volume encode -shards=3+3 1").contains("reads only"))
+            try cluster.waitUntil("shown", "status") {
+                $0.output.contains("(1 host, reads only)") && !$0.output.contains("not survive")
+            }
+        }
+
         @Test("listed, marked, grown, vacuumed, deleted")
         func volumes() throws {
             let cluster = try AdminCluster(servers: 2)

@@ -2633,6 +2633,17 @@ components:
         hosts: {type: integer}
         racks: {type: integer}
         dataCenters: {type: integer}
+        withChanges: {$ref: "#/components/schemas/ChangeProtection"}
+
+    ChangeProtection:
+      type: object
+      description: How many of each can be lost while overwrites and deletes go on. Further losses leave reads only.
+      required: [servers, hosts, racks, dataCenters]
+      properties:
+        servers: {type: integer}
+        hosts: {type: integer}
+        racks: {type: integer}
+        dataCenters: {type: integer}
 
     SeaweedFSShards:
       type: object
@@ -2760,6 +2771,7 @@ components:
         encodeAfterSeconds: {type: integer, format: int64}
         neverEncode: {type: boolean, description: Present if the collection is exempt from automatic encoding.}
         replacedPattern: {$ref: "#/components/schemas/ReplacedPattern"}
+        warning: {type: string, description: "In the response to a change, the protection that the rule's encodes will give up."}
         shards: {type: string}
         collections:
           type: array

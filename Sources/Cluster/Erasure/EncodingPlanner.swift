@@ -30,17 +30,23 @@ struct EncodingPlanner<Map: ClusterMap> {
         }
         let present = base.encoding.ratio
         var steps: [Step] = []
+        var warning: String?
         if let domain, domain != row.encodings.domain || !set.protection.survivesLoss(of: domain) {
             try planner.requireRebasable(set)
             try shardPlanner.requireSpreadable(base, over: domain)
             steps = [.reconfigure(MemberChange(domain: domain)), .plan(.protection)]
+            let placement = shardPlanner.ideal(for: base, domain)
+            let setting = ThinReplicaPlanner(planner: planner, set: set).setting(for: placement)
+            warning =
+                EncodingForecast(before: set.protection, placement: placement, setting: setting)
+                .warning
         } else if row.isResizing || driver.nextJob() != nil {
             // An election has interrupted the encode.
             steps = [.plan(.completion)]
         }
         var job = Job(.encode, set, steps, load: steps.isEmpty ? .light : .compaction)
         (job.ratio, job.remark) = (
-            present, steps.isEmpty ? "it is already encoded as \(present)" : ""
+            present, steps.isEmpty ? "it is already encoded as \(present)" : warning ?? ""
         )
         return job
     }
@@ -66,10 +72,12 @@ struct EncodingPlanner<Map: ClusterMap> {
         let (site, layout) = try findRoom(for: ratio, domain, from: members, rewrites)
         let setting = ThinReplicaPlanner(planner: planner, set: set).setting(for: layout.placement)
         let diskBytes = (set.diskSize, Footprint(set).encoded(ratio, copies: setting.copies))
+        let forecast = EncodingForecast(
+            before: set.protection, placement: layout.placement, setting: setting)
         guard site.isInPlace, let source = site.member else {
             var job = rewrites.move(
                 to: site, spare: members, .encode, then: .encoding(ratio, domain))
-            (job.ratio, job.diskBytes) = (ratio, diskBytes)
+            (job.ratio, job.diskBytes, job.remark) = (ratio, diskBytes, forecast.warning ?? "")
             return job
         }
         let others = members.filter { $0.directory != source.directory }
@@ -85,7 +93,7 @@ struct EncodingPlanner<Map: ClusterMap> {
             source.liveSize, ratio, layout.targets.map(\.location)
         )
         job.claims = [site.claim] + shardPlanner.claims(layout.targets, ratio, bytes: job.bytes)
-        (job.replication, job.diskBytes) = (setting, diskBytes)
+        (job.replication, job.diskBytes, job.remark) = (setting, diskBytes, forecast.warning ?? "")
         return job
     }
 

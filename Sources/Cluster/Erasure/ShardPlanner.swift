@@ -272,7 +272,7 @@ struct ShardPlanner<Map: ClusterMap> {
     }
 
     /// Returns the strongest placement that the servers allow for existing shards.
-    private func ideal(for shards: ShardSet, _ domain: FailureDomain) -> ShardPlacement {
+    func ideal(for shards: ShardSet, _ domain: FailureDomain) -> ShardPlacement {
         let (present, encoding) = (placement(of: shards), shards.encoding)
         func place(on pool: [ShardPlacement.Candidate]) -> ShardPlacement {
             var ideal = ShardPlacement(encoding.ratio, domain)

@@ -87,3 +87,8 @@ extension ShardStatus {
 
     func isIntact(in encoding: Encoding) -> Bool { !isDamaged && belongs(to: encoding) }
 }
+
+extension [ObservedShard] {
+    /// The number of different machines that hold these shards.
+    package var hostCount: Int { Set(map(\.server.groups.host)).count }
+}

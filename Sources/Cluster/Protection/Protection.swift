@@ -1,29 +1,99 @@
+internal import Allocation
 internal import Model
 package import ReplicaControl
+
+/// A group of servers that fail together, from the smallest to the largest.
+package enum FailureUnit: String, Sendable, CaseIterable {
+    case server, host, rack
+    case dataCenter = "data center"
+}
 
 /// How many servers, hosts, racks or data centers data can lose at once, whichever they are.
 ///
 /// Health, repair, balancing, drains and listings all take their numbers from this type.
-package struct Protection: Sendable, Hashable, Decodable, CustomStringConvertible {
-    package let servers, hosts, racks, dataCenters: Int
+package struct Protection: Sendable, Hashable, CustomStringConvertible {
+    /// A number of losses for each ``FailureUnit``.
+    struct Losses: Sendable, Hashable, Decodable {
+        let servers, hosts, racks, dataCenters: Int
+
+        init(_ count: (FailureUnit) -> Int) {
+            (servers, hosts) = (count(.server), count(.host))
+            (racks, dataCenters) = (count(.rack), count(.dataCenter))
+        }
+
+        subscript(unit: FailureUnit) -> Int {
+            switch unit {
+            case .server: servers
+            case .host: hosts
+            case .rack: racks
+            case .dataCenter: dataCenters
+            }
+        }
+
+        func write(to json: inout JSONWriter) {
+            json.field("servers", servers)
+            json.field("hosts", hosts)
+            json.field("racks", racks)
+            json.field("dataCenters", dataCenters)
+        }
+    }
+
+    /// The losses after which every file can be read.
+    let reads: Losses
+    /// The losses after which files can also be overwritten and deleted.
+    let changes: Losses
+
+    package var servers: Int { reads.servers }
+    package var hosts: Int { reads.hosts }
+    package var racks: Int { reads.racks }
+    package var dataCenters: Int { reads.dataCenters }
 
     /// Computes the protection of pieces on these servers, any `needed` of which have all data.
-    init(of holders: [ConnectedServer], needed: Int) {
-        func losses(_ group: (FailureGroups) -> UInt64) -> Int {
+    ///
+    /// `quorum` is the number that a change needs, if that is another.
+    init(of holders: [ConnectedServer], needed: Int, quorum: Int? = nil) {
+        self.init(needed: needed, quorum: quorum) { unit in
             var sizes: [UInt64: Int] = [:]
-            for holder in holders { sizes[group(holder.groups), default: 0] += 1 }
-            return Protection.losses(among: Array(sizes.values), spare: holders.count - needed)
+            for holder in holders { sizes[holder.groups[unit], default: 0] += 1 }
+            return Array(sizes.values)
         }
-        (servers, hosts) = (losses(\.server), losses(\.host))
-        (racks, dataCenters) = (losses(\.rack), losses(\.dataCenter))
+    }
+
+    /// Predicts the protection of replicas that are spread evenly over a number of hosts.
+    init(of setting: ReplicaPlacement, hosts: Int) {
+        let copies = setting.copies
+        self.init(needed: 1, quorum: min(2, copies)) { unit in
+            let largest: Int
+            switch unit {
+            case .host: return Protection.shares(of: copies, over: hosts)
+            case .server: largest = 1
+            case .rack: largest = Int(setting.sameRack) + 1
+            case .dataCenter: largest = copies - Int(setting.otherDataCenters)
+            }
+            return [largest] + repeatElement(1, count: copies - largest)
+        }
+    }
+
+    /// Computes the protection from the number of pieces in each group of a unit.
+    private init(needed: Int, quorum: Int?, _ sizes: (FailureUnit) -> [Int]) {
+        func losses(keeping count: Int) -> Losses {
+            Losses { unit in
+                let sizes = sizes(unit)
+                return Protection.losses(among: sizes, spare: sizes.reduce(0, +) - count)
+            }
+        }
+        let reads = losses(keeping: needed)
+        (self.reads, changes) = (reads, quorum.map(losses) ?? reads)
     }
 
     /// Creates the protection of data that needs both parts.
     package init(weakerOf one: Protection, _ other: Protection) {
-        (servers, hosts) = (min(one.servers, other.servers), min(one.hosts, other.hosts))
-        (racks, dataCenters) = (
-            min(one.racks, other.racks), min(one.dataCenters, other.dataCenters)
-        )
+        reads = Losses { min(one.reads[$0], other.reads[$0]) }
+        changes = Losses { min(one.changes[$0], other.changes[$0]) }
+    }
+
+    private static func shares(of total: Int, over count: Int) -> [Int] {
+        (0..<min(count, total)).map { (total + count - 1 - $0) / count }
     }
 
     /// Returns how many of the largest groups together have no more than the `spare` pieces.
@@ -37,8 +107,7 @@ package struct Protection: Sendable, Hashable, Decodable, CustomStringConvertibl
 
     /// Returns the losses that shards survive if they are spread evenly over `count` groups.
     static func limit(of ratio: ShardRatio, over count: Int) -> Int {
-        let sizes = (0..<min(count, ratio.total)).map { (ratio.total + count - 1 - $0) / count }
-        return losses(among: sizes, spare: ratio.parity)
+        losses(among: shares(of: ratio.total, over: count), spare: ratio.parity)
     }
 
     package func survivesLoss(of domain: FailureDomain) -> Bool {
@@ -49,23 +118,55 @@ package struct Protection: Sendable, Hashable, Decodable, CustomStringConvertibl
         }
     }
 
-    package func write(to json: inout JSONWriter) {
-        json.field("servers", servers)
-        json.field("hosts", hosts)
-        json.field("racks", racks)
-        json.field("dataCenters", dataCenters)
+    /// The units of which a single loss stops changes, but not reads.
+    package var readOnlyLosses: [FailureUnit] {
+        FailureUnit.allCases.filter { reads[$0] > 0 && changes[$0] == 0 }
     }
 
-    /// The losses that are survived, as in `2 servers or 1 rack`.
+    package func write(to json: inout JSONWriter) {
+        reads.write(to: &json)
+        json.object("withChanges", changes.write)
+    }
+
+    /// The losses that are survived, as in `2 servers or 1 rack (reads only)`.
     package var description: String {
         guard servers > 0 else { return "no server" }
-        var text = Quantity.count(servers, "server")
-        if hosts < servers {
-            text += " (\(hosts == 0 ? "no host" : Quantity.count(hosts, "host")))"
+        let limited = readOnlyLosses
+        var remarks: [String] = []
+        if hosts < servers || limited.first == .host {
+            remarks.append(hosts == 0 ? "no host" : Quantity.count(hosts, "host"))
         }
-        if racks > 0 { text += " or \(Quantity.count(racks, "rack"))" }
-        if dataCenters > 0 { text += " or \(Quantity.count(dataCenters, "data center"))" }
+        if limited.contains(.server) || limited.contains(.host) { remarks.append("reads only") }
+        var text = Quantity.count(servers, "server")
+        if !remarks.isEmpty { text += " (\(remarks.joined(separator: ", ")))" }
+        for unit in [FailureUnit.rack, .dataCenter] where reads[unit] > 0 {
+            text += " or \(Quantity.count(reads[unit], unit.rawValue))"
+            if limited.contains(unit) { text += " (reads only)" }
+        }
         return text
+    }
+
+    /// Says which of several losses changes survive, where ``description`` would promise too much.
+    package var limitOfChanges: String? {
+        let units = FailureUnit.allCases.filter {
+            changes[$0] > 0 && changes[$0] < reads[$0]
+                && ($0 != .host || changes.hosts < changes.servers)
+        }
+        guard !units.isEmpty else { return nil }
+        return "changes stop beyond "
+            + units.map { Quantity.count(changes[$0], $0.rawValue) }.joined(separator: " or ")
+    }
+}
+
+extension Protection: Decodable {
+    private enum Key: CodingKey { case withChanges }
+
+    package init(from decoder: any Decoder) throws {
+        let reads = try Losses(from: decoder)
+        // Earlier releases report only one set of numbers.
+        let changes = try decoder.container(keyedBy: Key.self).decodeIfPresent(
+            Losses.self, forKey: .withChanges)
+        (self.reads, self.changes) = (reads, changes ?? reads)
     }
 }
 
@@ -78,13 +179,32 @@ struct FailureGroups: Sendable {
         rack = "\(location.dataCenter)\0\(location.rack)".stableHash
         dataCenter = location.dataCenter.stableHash
     }
+
+    subscript(unit: FailureUnit) -> UInt64 {
+        switch unit {
+        case .server: server
+        case .host: host
+        case .rack: rack
+        case .dataCenter: dataCenter
+        }
+    }
 }
 
 extension ReplicaSet {
     /// What the volume survives now: it needs one member, and enough shards of every base.
     package var protection: Protection {
-        bases.reduce(Protection(of: responsive.map(\.server), needed: 1)) {
+        let writers = row.mode == .compatibility ? wanted : quorum
+        return bases.reduce(Protection(of: responsive.map(\.server), needed: 1, quorum: writers)) {
             Protection(weakerOf: $0, $1.protection)
         }
+    }
+
+    /// Whether the complete shards depend on one host, which full replicas in their place would not.
+    package var hasGivenUpHost: Bool {
+        guard row.encodings.plainReplication?.copies ?? 1 > 1, let base, base.isComplete,
+            Set((members.map(\.server) + base.intact.map(\.server)).map(\.groups.host)).count > 1
+        else { return false }
+        let protection = base.protection
+        return protection.servers > 0 && protection.hosts == 0
     }
 }

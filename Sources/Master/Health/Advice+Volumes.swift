@@ -8,6 +8,7 @@ import ReplicaControl
 extension Advice {
     var volumes: [HealthIssue] {
         let shards = ShardAdvice(advice: self)
+        let protection = ProtectionAdvice(advice: self)
         let unreadable = [
             lost, onlyStale, shards.lost, shards.unconverted(.shardsLost), shards.absentUnconverted,
             LostFilesAdvice(advice: self).issue,
@@ -21,6 +22,7 @@ extension Advice {
             uniqueFiles, uncompared,
             orphans, shards.unlisted, shards.converting, shards.encoding, stale, marked,
             scrubOverdue, compatibility, shards.unconverted(nil), savedRecords,
+            protection.givenUpHosts, protection.readsOnly,
         ]
         return (unreadable + atRisk + others).compactMap(\.self)
     }

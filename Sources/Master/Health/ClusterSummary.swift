@@ -39,9 +39,9 @@ struct ClusterSummary {
         if bySetting.isEmpty { bySetting[LayoutKey(replication: defaultReplication)] = 0 }
         var byRatio: [ShardRatio: (members: Int, volumes: Int)] = [:]
         for id in topology.encodedVolumes.keys {
-            guard let (ratio, members, own) = topology.encodedVolumes[id],
-                let entry = topology.volumes[id]
+            guard let volume = topology.encodedVolumes[id], let entry = topology.volumes[id]
             else { continue }
+            let (ratio, members, own) = (volume.ratio, volume.members, volume.protection)
             byCopies[topology.layouts[entry.layout].key.replication.copies]? -= 1
             protection = Protection(weakerOf: protection ?? own, own)
             let sum = byRatio[ratio] ?? (members, 0)

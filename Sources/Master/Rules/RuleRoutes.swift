@@ -40,7 +40,10 @@ struct RuleRoutes {
                 throw Refusal(406, "\(RuleTable.limits): remove one first", cause: .refused)
             }
             if old != new, !isDryRun, try await !commit(new, replacing: old) { continue }
-            var report = RuleSurvey(view, rules, where: new.matches).reports(of: [new])[0]
+            let survey = RuleSurvey(view, rules, where: new.matches)
+            var report = survey.reports(of: [new])[0]
+            report.warning = survey.warning(
+                about: new, defaultReplication: core.configuration.defaultReplication)
             report.replacedPattern = lost.map { .init(pattern: $0.name.text, lostFields: $0.flags) }
             return report
         }

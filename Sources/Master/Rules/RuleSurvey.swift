@@ -46,6 +46,29 @@ struct RuleSurvey {
         return report
     }
 
+    /// Returns what a rule's encodes will give up, for future volumes or for those that exist.
+    func warning(about rule: CollectionRule, defaultReplication: ReplicaPlacement) -> String? {
+        guard rule.encodeAfterSeconds != nil || rule.shards != nil else { return nil }
+        let topology = view.topology
+        let existing = collections.filter { $0.state.rule?.name == rule.name }
+            .flatMap { layouts[ExactName($0.name)] ?? [] }.map { topology.layouts[$0] }
+            .filter { $0.volumes.contains { topology.encodedVolumes[$0] == nil } }.map(\.key)
+        let future = LayoutKey(
+            replication: rule.replication ?? defaultReplication, diskType: rule.diskType ?? "")
+        let settings = Set(
+            (existing + [future]).map {
+                LayoutKey(replication: $0.replication, diskType: rule.moveTo ?? $0.diskType)
+            })
+        let warnings = settings.compactMap { key in
+            EncodingForecast.warning(
+                encoding: key.replication, as: rule.shards ?? view.scheduler.settings.encodeRatio,
+                on: topology.connectedServers.filter {
+                    $0.diskTypes.contains(key.diskType) && !topology.isDrained($0)
+                })
+        }
+        return warnings.isEmpty ? nil : Set(warnings).sorted().joined(separator: "; ")
+    }
+
     private var quotas: [(name: String, state: CollectionState, quota: UInt64)] {
         collections.compactMap { name, state in state.rule?.quotaBytes.map { (name, state, $0) } }
     }

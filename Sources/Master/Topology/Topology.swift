@@ -48,7 +48,7 @@ struct Topology {
     /// ``refresh(_:)`` recomputes a volume's entry from the heartbeats and the catalog.
     var volumes = VolumeTable<VolumeEntry>()
     /// The erasure-coded ones among ``volumes``, with the number of members that each wants.
-    var encodedVolumes = VolumeTable<(ratio: ShardRatio, members: Int, protection: Protection)>()
+    var encodedVolumes = VolumeTable<EncodedVolume>()
     var layouts = Layouts()
     var collections = Collections()
     /// The Unix second by which volumes age; see ``advance(to:)``.

@@ -63,7 +63,11 @@ extension Topology {
         }
         var key = LayoutKey(first.info)
         key.replication = set.row.layoutReplication
-        encodedVolumes[id] = set.base.map { ($0.encoding.ratio, set.wanted, set.protection) }
+        encodedVolumes[id] = set.base.map {
+            EncodedVolume(
+                ratio: $0.encoding.ratio, members: set.wanted, protection: set.protection,
+                hasGivenUpHost: set.hasGivenUpHost)
+        }
         var entry = old ?? VolumeEntry(id: id, layout: layouts.add(id, to: key))
         if layouts[entry.layout].key != key {
             layouts.remove(id, from: entry.layout)

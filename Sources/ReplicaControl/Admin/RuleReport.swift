@@ -33,6 +33,8 @@ package struct RuleReport: Sendable {
     package var rule: CollectionRule
     /// Set only in the response to a change.
     package var replacedPattern: ReplacedPattern?
+    /// What the rule's encodes will give up; set only in the response to a change.
+    package var warning: String?
     /// The collections that have volumes; `nil` in a file.
     package var collections: [Collection]?
     /// The keys of the decoded object that this release does not know.
@@ -60,6 +62,7 @@ package struct RuleReport: Sendable {
                 $0.field("lostFields", replacedPattern.lostFields)
             }
         }
+        if let warning { json.field("warning", warning) }
         guard let collections else { return }
         json.array("collections") { json in
             for one in collections {
@@ -128,9 +131,10 @@ extension RuleReport: Decodable {
             rule.encodeAfter = .never
         }
         replacedPattern = try value("replacedPattern", "an object")
+        warning = try value("warning", "a string")
         let known =
             RuleReport.keys.map(\.name) + [
-                "collection", "collections", "neverEncode", "replacedPattern",
+                "collection", "collections", "neverEncode", "replacedPattern", "warning",
             ]
         unknownKeys = object.allKeys.map(\.stringValue).filter { !known.contains($0) }.sorted()
     }
