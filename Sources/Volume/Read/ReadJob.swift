@@ -21,6 +21,8 @@ struct ReadJob: Sendable {
     /// Whether the local replica is known to be up to date, so that a miss can be reported as 404.
     var isConfirmed = true
     var isInUnconvertedShards = false
+    /// Whether the read tries a failed directory, because no other replica is left.
+    var isLastResort = false
 
     /// Whether the read may be passed to another replica.
     var mayForward: Bool { context.locationCache != nil && !request.isFromServer }
@@ -129,7 +131,11 @@ struct ReadJob: Sendable {
 
     /// Goes on after the file could not be read here, and sends `failure` if no replica has it.
     private func recover(from failure: ReadResponse) {
-        guard let volume = context.store.volume(fileID.volume) else { return send(failure) }
+        guard let volume = context.store.volume(fileID.volume) else {
+            guard !isLastResort, !isInUnconvertedShards else { return send(failure) }
+            // The volume has moved away, or its directory has failed, since the read began.
+            return RemoteRead.serve(request, exchange, fileID: fileID, context: context)
+        }
         let step = context.replicas.readStep(afterErrorIn: volume, mayForward: mayForward)
         perform(step, in: volume, localFailure: failure)
     }

@@ -55,7 +55,11 @@ enum RemoteRead {
             request: request, ask: ask, exchange: exchange, fileID: fileID, context: context)
         guard let volume = context.store.withdrawnVolume(fileID.volume) else { return forward(job) }
         // A failed directory may still yield the file, but only a last member is known to be current.
-        let tryHere = { job.perform(.readLocally(isConfirmed: false), in: volume) }
+        let tryHere = {
+            var local = job
+            local.isLastResort = true
+            local.perform(.readLocally(isConfirmed: false), in: volume)
+        }
         guard let locationCache = context.locationCache else { return tryHere() }
         locationCache.find(volume.id, copies: 1, on: exchange.loop) { result in
             let isLast =
