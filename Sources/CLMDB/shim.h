@@ -15,6 +15,7 @@ struct weed_search {
     MDB_dbi table;
     MDB_val *key, *value;
     MDB_cursor_op operation;
+    void *result;
 };
 
 static inline int weed_run_search(void *context) {
@@ -31,4 +32,22 @@ static inline int weed_mdb_get(MDB_txn *transaction, MDB_dbi table, MDB_val *key
 static inline int weed_mdb_cursor_get(MDB_cursor *cursor, MDB_val *key, MDB_val *value, MDB_cursor_op operation) {
     struct weed_search search = {.cursor = cursor, .key = key, .value = value, .operation = operation};
     return weed_read_mapped(weed_run_search, &search);
+}
+
+// The next two search for their table, if the transaction has not used it yet.
+static inline int weed_run_stat(void *context) {
+    struct weed_search *search = context;
+    return mdb_stat(search->transaction, search->table, search->result);
+}
+
+static inline int weed_mdb_stat(MDB_txn *transaction, MDB_dbi table, MDB_stat *result) {
+    struct weed_search search = {.transaction = transaction, .table = table, .result = result};
+    return weed_read_mapped(weed_run_stat, &search);
+}
+
+static inline int weed_mdb_cursor_open(MDB_txn *transaction, MDB_dbi table, MDB_cursor **cursor) {
+    // The search comes first, because a fault within mdb_cursor_open would leak the cursor.
+    MDB_stat unused;
+    int code = weed_mdb_stat(transaction, table, &unused);
+    return code ? code : mdb_cursor_open(transaction, table, cursor);
 }

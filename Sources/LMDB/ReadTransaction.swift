@@ -65,7 +65,7 @@ import Synchronization
     public borrowing func statistics(of table: Table) throws(LMDBError) -> TableStatistics {
         try environment.checkOwner(of: table)
         var found = MDB_stat()
-        try environment.check(unsafe mdb_stat(raw, table.dbi, &found), "mdb_stat")
+        try environment.check(unsafe weed_mdb_stat(raw, table.dbi, &found), "mdb_stat")
         return TableStatistics(
             entries: found.ms_entries, depth: Int(found.ms_depth),
             branchPages: found.ms_branch_pages, leafPages: found.ms_leaf_pages,
@@ -78,7 +78,7 @@ import Synchronization
     ) throws(LMDBError) -> R {
         try environment.checkOwner(of: table)
         var opened: OpaquePointer?
-        let code = unsafe mdb_cursor_open(raw, table.dbi, &opened)
+        let code = unsafe weed_mdb_cursor_open(raw, table.dbi, &opened)
         guard code == 0, let cursor = unsafe opened else {
             throw LMDBError(code: code, call: "mdb_cursor_open", path: environment.path)
         }
