@@ -48,6 +48,11 @@ import Testing
         play(copies: 3, catching: [.appendTime]) { world, id in
             try world.begin(Self.encode, for: id, holding: \.isVerification)
             try world.delete(0, in: id, on: 0)
+            // Only a snapshot from release 0.4 takes part in a merge despite its older epoch.
+            try world.volume(id, on: 2).updateReplicaFile { file in
+                file?.hasUsedEpochs = false
+                return true
+            }
             world.machines[2].takeBackup()
             try world.run(for: millisecond)
             let file = Restoration(number: 0, content: world.oracle.operations[0].content)
