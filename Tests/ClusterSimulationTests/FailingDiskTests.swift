@@ -53,16 +53,37 @@ import Testing
         }
     }
 
+    /// Makes the sector unreadable in which the first server has the end of key 1 and the start of key 2.
+    private static func spoilSector(of id: VolumeID, in world: World) throws {
+        let machine = world.machines[0]
+        let start = try #require(try world.volume(id, on: 0).locate(3)).1.offset / 4096 * 4096
+        machine.disk.state.withLock { $0.names }[machine.paths(id).data]?.badRange.withLock {
+            $0 = start..<start + 4096
+        }
+        for key in [1, 2] { world.oracle.volumes[id]?.keys[key].damagedAt = world.now }
+        machine.server?.readings[id] = nil
+        world.losses.noteFault(of: id, on: machine)
+    }
+
+    @Test func aSingleReplicaWithABadSectorCanMove() {
+        World.play(racks: [2], seeds: 1...1) { world in
+            world.oracle.padding = 10_000
+            let id = try world.makeVolume(0, on: [0])
+            try world.delete(4, in: id, on: 0)
+            try Self.spoilSector(of: id, in: world)
+            let job = try world.perform(.move(from: nil, to: nil), for: id)
+            try world.expect(job.state == .done, "a move, not \(job.error)")
+            let wanted: [Content] = [.file(0), .damaged, .damaged, .file(3), .absent]
+            try world.expect(world.contents(id, on: 1) == wanted, "the readable files")
+        }
+    }
+
     @Test func aFileInABadSectorIsRepairedAndItsReplicaCanBeCopied() {
         World.play(racks: [3], seeds: 1...1, repairDelay: .seconds(5)) { world in
             world.oracle.padding = 10_000
             let id = try world.makeVolume(1, on: [0, 1])
-            let (wanted, machine) = (world.contents(id, on: 0), world.machines[0])
-            let start = try #require(try world.volume(id, on: 0).locate(3)).1.offset / 4096 * 4096
-            machine.disk.state.withLock { $0.names }[machine.paths(id).data]?.badRange.withLock {
-                $0 = start..<start + 4096
-            }
-            for key in [1, 2] { world.oracle.volumes[id]?.keys[key].damagedAt = world.now }
+            let wanted = world.contents(id, on: 0)
+            try Self.spoilSector(of: id, in: world)
             for key in [1, 2] {
                 let reply = try world.get(key, in: id, on: 0)
                 try world.expect(

@@ -60,15 +60,21 @@ private struct FingerprintPass {
                 first...NeedleKey.max, limit: Self.pageSize)
             let missing = entries.filter { $0.entry.summary == nil }
             if searched !== generation, missing.contains(where: { $0.entry.isDeleted }) {
-                try stampTombstones(in: generation)
+                try Self.skippingBadSectors(of: generation.data, in: volume) {
+                    data throws(NeedleError) in
+                    try stampTombstones(in: generation, reading: data)
+                }
                 searched = generation
                 continue
             }
             var summarized: [KeyedEntry] = []
             try RecordRuns.forEach(missing[...], in: generation.data) {
                 file, bytes throws(NeedleError) in
-                summarized.append(
-                    (file.key, try summarize(file.key, file.entry, bytes, in: generation)))
+                let entry = try Self.skippingBadSectors(of: generation.data, in: volume) {
+                    data throws(NeedleError) in
+                    try summarize(file.key, file.entry, bytes, in: generation, reading: data)
+                }
+                summarized.append((file.key, entry))
             }
             try store(summarized, in: generation)
             try volume.exclusively { [volume] () throws(NeedleError) in
@@ -79,6 +85,25 @@ private struct FingerprintPass {
             guard stalls < Self.maximumStalls else {
                 throw .index(volume.id, "the fingerprints from key \(hex(first)) on are not kept")
             }
+        }
+    }
+
+    /// Runs `read`, and after a bad sector once more on a view in which that is ordinary damage.
+    ///
+    /// A replica without fingerprints can be neither repaired nor moved off its disk.
+    private static func skippingBadSectors<R>(
+        of data: DataFile, in volume: Volume, _ read: (DataFile) throws(NeedleError) -> R
+    ) throws(NeedleError) -> R {
+        do {
+            return try read(data)
+        } catch {
+            guard case .io = error, ReadProbe.isReadable(data.localFile),
+                let end = volume.state.withLock({ $0.generation.data === data ? $0.end : nil })
+            else { throw error }
+            let result = try read(
+                DiskVerifier(volume, data, end: end, pacer: Pacer(nil)) { false }.view)
+            guard ReadProbe.isReadable(data.localFile) else { throw error }
+            return result
         }
     }
 
@@ -98,10 +123,9 @@ private struct FingerprintPass {
 
     private mutating func summarize(
         _ key: NeedleKey, _ entry: IndexEntry, _ bytes: ByteBuffer?,
-        in generation: Volume.Generation
+        in generation: Volume.Generation, reading data: DataFile
     ) throws(NeedleError) -> IndexEntry {
         var entry = entry
-        let data = generation.data
         guard !entry.isDeleted else {
             // The tombstone was not found, so date the delete just after the write.
             var written = data.baseRow(key, entry)?.summary.stamp ?? 0
@@ -111,7 +135,7 @@ private struct FingerprintPass {
             return entry
         }
         let reading = try data.summarize(key, entry, bytes: bytes)
-        if let damage = reading.damage { volume.noteDamage(key, damage, in: data) }
+        if let damage = reading.damage { volume.noteDamage(key, damage, in: generation.data) }
         try volume.pace(&pacer, reading.bytes)
         entry.summary = reading.summary
         return entry
@@ -121,8 +145,9 @@ private struct FingerprintPass {
     ///
     /// The index does not point to tombstones, so this scans the data file's record headers to find
     /// them.
-    private mutating func stampTombstones(in generation: Volume.Generation) throws(NeedleError) {
-        let data = generation.data
+    private mutating func stampTombstones(in generation: Volume.Generation, reading data: DataFile)
+        throws(NeedleError)
+    {
         guard data.version == 3,
             let end = volume.state.withLock({ $0.generation === generation ? $0.end : nil })
         else { return }

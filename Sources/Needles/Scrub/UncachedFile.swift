@@ -133,7 +133,12 @@ package final class UncachedFile: DiskFile {
                 unsafe pread(self.descriptor, buffer.baseAddress, buffer.count, off_t(offset))
             }
             let count = (source as? MonitoredFile)?.monitor.measure(read) ?? read()
-            if count >= 0 { return count }
+            if count == buffer.count { return count }
+            if count >= 0 {
+                // A read also stops short before a bad sector, which only the next one reports.
+                let rest = unsafe UnsafeMutableRawBufferPointer(rebasing: buffer[count...])
+                return try unsafe count + source.read(into: rest, at: offset + UInt64(count))
+            }
             if errno == EINTR { continue }
             guard errno == EINVAL else { throw DiskError(call: "pread", path: path, code: errno) }
             // The device needs a larger alignment, so fall back to a buffered read.
