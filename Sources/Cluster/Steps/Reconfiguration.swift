@@ -361,8 +361,10 @@ struct Reconfiguration: Sendable {
         if !hasFailed, equals.contains(where: \.replica.info.isReadOnly) {
             equals.removeAll { !$0.replica.info.isReadOnly }
         }
-        // Rotate by epoch, so that an unreachable witness is not chosen on every retry.
-        return (equals[Int(fence.epoch % UInt64(equals.count))], false)
+        // A merge writes to the first witness. Undoing an interrupted one would give the old
+        // versions new append times, with which they would win the next merge. Retries rotate, so
+        // that an unreachable witness is not chosen every time.
+        return (equals[hasFailed ? Int(fence.epoch % UInt64(equals.count)) : 0], false)
     }
 
     /// Merges the other replicas into the best member, and returns that member.
