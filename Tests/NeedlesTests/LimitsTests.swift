@@ -76,6 +76,8 @@ import Testing
                 for key in NeedleKey(1)...3000 where try volume.get(key) != pattern(key, 50) {
                     exit(4)
                 }
+                // A return would remove the directory, which the parent still reads.
+                withExtendedLifetime(bench) { exit(0) }
             }
         }
         #expect(!scratch.names.contains(index))
