@@ -139,7 +139,7 @@ extension World {
         machine.has(id) && (isDrained(machine) || isDrained(machine.directory(of: id)))
     }
 
-    private var drains: [DirectoryID] {
+    var drains: [DirectoryID] {
         register.legacyMembership.members[LegacyMembership.drained] ?? []
     }
 

@@ -36,7 +36,12 @@ extension World {
         let began = now
         while true {
             try run(for: min(2 * second + (now - began) / 8, 30 * second))
-            if rules != nil || !isDrainPossible { drain([]) }
+            if rules != nil, !drains.isEmpty {
+                // A blocked drain stays listed as a rule's obstacle until the leader plans again.
+                drain([])
+                continue
+            }
+            if !isDrainPossible { drain([]) }
             let problems = oracle.ids.compactMap { id in problem(of: id).map { (id, $0) } }
             guard let (id, text) = problems.first else { break }
             if now - began > World.settlingLimit {
