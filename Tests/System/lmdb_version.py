@@ -29,7 +29,9 @@ class Refusal(unittest.TestCase):
 
     def test_the_header_is_refused(self):
         for major, minor in (0, 9), (1, 0):
-            (self.scratch / "lmdb.h").write_text(f"#define MDB_VERSION_MAJOR {major}\n#define MDB_VERSION_MINOR {minor}\n")
+            (self.scratch / "lmdb.h").write_text(
+                "#include_next <lmdb.h>\n#undef MDB_VERSION_MAJOR\n#undef MDB_VERSION_MINOR\n"
+                f"#define MDB_VERSION_MAJOR {major}\n#define MDB_VERSION_MINOR {minor}\n")
             done = self.call("cc", "-fsyntax-only", "-I.", ROOT / "Sources/CLMDB/shim.h")
             self.assertEqual((done.returncode, "LMDB 1.0" in done.stderr), (major, bool(major)), done.stderr)
 
