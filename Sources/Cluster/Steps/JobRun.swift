@@ -264,6 +264,19 @@ struct JobRun: Sendable {
         }
     }
 
+    /// Has a fenced replica reconcile itself with others, and logs what that has changed.
+    func reconcile(_ replica: ObservedReplica, by plan: Reconciliation, in epoch: Epoch)
+        async throws(StepError)
+    {
+        let reply = try await direct(replica, .reconcile(plan), epoch: epoch)
+        guard reply.files > 0 else { return }
+        let saved =
+            reply.displaced == 0 ? "" : "; \(reply.displaced) replaced records were saved beside it"
+        environment.log(
+            reply.displaced == 0 ? .info : .warning,
+            "volume \(id): reconciled \(reply.files) files on \(replica.server.url)\(saved)")
+    }
+
     func updateNote(_ body: (inout VolumeSchedulingState) -> Void) {
         try? environment.withState { scheduler, _, _ in
             body(&scheduler.notes[id, default: VolumeSchedulingState()])

@@ -36,15 +36,12 @@ struct Reconfiguration: Sendable {
     }
 
     /// A new epoch, and the replicas that have stopped their writes for it.
-    private struct Fence {
+    struct Fence {
         let epoch: Epoch
         let members: [Fenced]
         /// The members, and the replicas that are to be added or merged.
         let replicas: [Fenced]
     }
-
-    /// The replica that has the content of the new epoch, and whether a merge has changed it.
-    private typealias Content = (source: Fenced, isMerged: Bool)
 
     let job: JobRun
     let change: MemberChange
@@ -56,6 +53,7 @@ struct Reconfiguration: Sendable {
 
     var id: VolumeID { self.set.id }
     var replication: ReplicaPlacement { change.replication ?? self.set.row.replication }
+    private var choice: ContentChoice { ContentChoice(job: job, set: self.set, change: change) }
     /// The number of members that the new epoch needs to accept writes.
     var quorum: Int {
         self.set.row.mode == .single && added == nil ? 1 : min(2, replication.copies)
@@ -105,7 +103,7 @@ struct Reconfiguration: Sendable {
     private func adopt() async throws(StepError) {
         let fence = try await fenceReplicas()
         guard try await areAdoptable(fence.members, in: fence.epoch) else { return }
-        let content = try await chooseContent(fence)
+        let content = try await choice.choose(fence)
         try await install(reconcile(fence, to: content), after: fence)
     }
 
@@ -119,7 +117,7 @@ struct Reconfiguration: Sendable {
             throw StepError(
                 .refused, "the replicas of volume \(id) may differ: see weed cluster status")
         }
-        let content = try await chooseContent(fence)
+        let content = try await choice.choose(fence)
         if case .unknown(let reason) = verdict {
             warnOfOverwrite(of: fence.members, by: content.source, reason)
         }
@@ -128,7 +126,7 @@ struct Reconfiguration: Sendable {
 
     private func merge() async throws(StepError) {
         let fence = try await fenceReplicas()
-        let content = try await mergeContent(fence)
+        let content = try await choice.merge(fence)
         let reconciled = try await reconcile(fence, to: content)
         let absorbed = await absorb(fence.replicas, into: content.source, in: fence.epoch)
         try await install(reconciled, excluding: absorbed, after: fence)
@@ -152,12 +150,6 @@ struct Reconfiguration: Sendable {
         set.row.mode == .epochs && members.contains(where: \.isWitness)
             && members.count { !change.drop.contains($0.directory) } + (added == nil ? 0 : 1)
                 >= quorum
-    }
-
-    /// Returns whether a fenced member is a witness whose content is authoritative.
-    private func hasWitness(_ fenced: [Fenced]) -> Bool {
-        set.row.mode == .epochs && !change.merges
-            && fenced.contains { set.row[$0.directory] == .member && $0.replica.isWitness }
     }
 
     /// Returns whether the volume's other job is moving a replica between its server's directories.
@@ -344,96 +336,15 @@ struct Reconfiguration: Sendable {
         return false
     }
 
-    /// Returns the best witness, or merges the members if there is none.
-    private func chooseContent(_ fence: Fence) async throws(StepError) -> Content {
-        let ahead = fence.members.filter(isAheadOfCatalog)
-        let witnesses = (ahead.isEmpty ? fence.members : ahead).filter(\.replica.isWitness)
-        guard set.row.mode == .epochs,
-            let best = witnesses.map(\.replica.sourceRank.damagedFiles).min()
-        else {
-            return try await mergeContent(fence)
-        }
-        var equals = witnesses.filter { $0.replica.sourceRank.damagedFiles == best }
-        let hasFailed = try job.environment.withState { scheduler, _, _ in
-            scheduler.notes[id]?.errors[.reconfigure] != nil
-        }
-        // Prefer a read-only witness, so that a write it refused is undone on the others.
-        if !hasFailed, equals.contains(where: \.replica.info.isReadOnly) {
-            equals.removeAll { !$0.replica.info.isReadOnly }
-        }
-        // A merge writes to the first witness. Undoing an interrupted one would give the old
-        // versions new append times, with which they would win the next merge. Retries rotate, so
-        // that an unreachable witness is not chosen every time.
-        return (equals[hasFailed ? Int(fence.epoch % UInt64(equals.count)) : 0], false)
-    }
-
-    /// Merges the other replicas into the best member, and returns that member.
-    private func mergeContent(_ fence: Fence) async throws(StepError) -> Content {
-        // Beside a witness, only a member that is ahead of the catalog can have anything to add.
-        var members = fence.members
-        if hasWitness(members) {
-            members = members.filter(\.replica.isWitness) + members.filter(isAheadOfCatalog)
-        }
-        // An outdated member would bring back the files whose deletes the others have compacted.
-        let (evidence, all) = (ReplicaEvidence(set), members.map(\.replica))
-        members.removeAll { evidence.isOutdated($0.replica, beside: all) }
-        // Incomplete members count fully only if there are no others.
-        let areAllIncomplete = members.allSatisfy(\.isIncomplete)
-        let trusted = members.filter { areAllIncomplete || !$0.isIncomplete }
-        guard let best = trusted.min(by: { $0.replica.sourceRank < $1.replica.sourceRank }) else {
-            throw StepError(.unreachable, "no member of volume \(id) has answered")
-        }
-        let outsider = fence.replicas.filter { $0.replica.server.key == change.mergeSource }
-        let content = try await merge(trusted + outsider, into: (best, false), .merge, fence.epoch)
-        guard !areAllIncomplete, best.replica.supports(.directories) else { return content }
-        // The complete members may have been restored from snapshots, and lack the latest changes.
-        return try await merge(
-            members.filter(\.isIncomplete), into: content, .mergeLater, fence.epoch)
-    }
-
-    /// Returns the content after a merge with `others`, which is skipped if they all equal it.
-    private func merge(
-        _ others: [Fenced], into content: Content, _ rule: Reconciliation.Rule, _ epoch: Epoch
-    ) async throws(StepError) -> Content {
-        var base = content.source
-        let sources = others.filter { $0.directory != base.directory }
-        guard sources.contains(where: { $0.digest != base.digest }) else { return content }
-        let plan = Reconciliation(
-            rule, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
-            savesDisplaced: true)
-        report(try await job.direct(base.replica, .reconcile(plan), epoch: epoch), of: base)
-        base.digest = try await job.direct(base.replica, .fence(resetsChanges: false), epoch: epoch)
-            .digest
-        return (base, true)
-    }
-
-    /// Returns whether a member has stored an epoch whose commit is not in the catalog.
-    ///
-    /// Usually that commit failed. But the catalog may be a backup from just before it, and a
-    /// witness that has not stored the epoch may then have been excluded, and have missed writes.
-    private func isAheadOfCatalog(_ member: Fenced) -> Bool {
-        guard let status = member.replica.status, !status.isIncomplete else { return false }
-        return ReplicaEvidence.storedEpoch(status, authority: set.authority) ?? 0
-            > set.row.memberEpoch
-    }
-
-    private func report(_ reply: DirectiveReply, of fenced: Fenced) {
-        guard reply.files > 0 else { return }
-        let saved =
-            reply.displaced == 0 ? "" : "; \(reply.displaced) replaced records were saved beside it"
-        job.environment.log(
-            reply.displaced == 0 ? .info : .warning,
-            "volume \(id): reconciled \(reply.files) files on \(fenced.replica.server.url)\(saved)")
-    }
-
     // MARK: 3. Reconcile
 
     /// Reconciles the replicas with `content`, and returns those that now match it.
-    private func reconcile(_ fence: Fence, to content: Content) async throws(StepError) -> [Fenced]
+    private func reconcile(_ fence: Fence, to content: ContentChoice.Content)
+        async throws(StepError) -> [Fenced]
     {
         let (fenced, epoch) = (fence.replicas, fence.epoch)
         let (source, isMerged) = content
-        let hasWitness = hasWitness(fenced)
+        let hasWitness = choice.hasWitness(fenced)
         // Without a witness, even a member that is dropped is reconciled. That saves its versions
         // of the files which the merge has decided against.
         let targets = fenced.filter {
@@ -508,7 +419,7 @@ struct Reconfiguration: Sendable {
             .mirror, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
             savesDisplaced: target.isIncomplete
                 || isMember && (isMerged || !source.isWitness || mayBeForeign))
-        report(try await job.direct(replica, .reconcile(mirror), epoch: epoch), of: target)
+        try await job.reconcile(replica, by: mirror, in: epoch)
     }
 
     /// Copies the result of a merge back to the non-member that took part in it.
@@ -523,9 +434,8 @@ struct Reconfiguration: Sendable {
         let mirror = Reconciliation(
             .mirror, sources: [source.replica.peer(fence: epoch)].compactMap(\.self),
             savesDisplaced: true)
-        guard let reply = try? await job.direct(outsider.replica, .reconcile(mirror), epoch: epoch)
+        guard (try? await job.reconcile(outsider.replica, by: mirror, in: epoch)) != nil
         else { return [] }
-        report(reply, of: outsider)
         return [outsider]
     }
 
@@ -542,7 +452,7 @@ struct Reconfiguration: Sendable {
         // hold the only copy of a file version that the merge rejected. Make that member an
         // unlisted replica, so that it is kept.
         let behind = set.row.members.filter { !reconciled.map(\.directory).contains($0) }
-        let unlisted = hasWitness(fence.members) ? [] : behind
+        let unlisted = choice.hasWitness(fence.members) ? [] : behind
         try requireRetirable(members)
         try await storeEpoch(on: members, excludes: !absorbed.isEmpty, in: epoch)
         let row = try await commit(members, excluding: absorbed, unlisting: unlisted, in: epoch)

@@ -1,0 +1,94 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Decides which content a volume has in its next epoch: a witness's, or a merge of its replicas.
+struct ContentChoice {
+    typealias Fence = Reconfiguration.Fence
+    typealias Fenced = Reconfiguration.Fenced
+    /// The replica that has the content of the new epoch, and whether a merge has changed it.
+    typealias Content = (source: Fenced, isMerged: Bool)
+
+    let job: JobRun
+    let set: ReplicaSet
+    let change: MemberChange
+
+    /// Returns whether a fenced member is a witness whose content is authoritative.
+    func hasWitness(_ fenced: [Fenced]) -> Bool {
+        set.row.mode == .epochs && !change.merges
+            && fenced.contains { set.row[$0.directory] == .member && $0.replica.isWitness }
+    }
+
+    /// Returns the best witness, or merges the members if there is none.
+    func choose(_ fence: Fence) async throws(StepError) -> Content {
+        let ahead = fence.members.filter(isAheadOfCatalog)
+        let witnesses = (ahead.isEmpty ? fence.members : ahead).filter(\.replica.isWitness)
+        guard set.row.mode == .epochs,
+            let best = witnesses.map(\.replica.sourceRank.damagedFiles).min()
+        else {
+            return try await merge(fence)
+        }
+        var equals = witnesses.filter { $0.replica.sourceRank.damagedFiles == best }
+        let hasFailed = try job.environment.withState { scheduler, _, _ in
+            scheduler.notes[set.id]?.errors[.reconfigure] != nil
+        }
+        // Prefer a read-only witness, so that a write it refused is undone on the others.
+        if !hasFailed, equals.contains(where: \.replica.info.isReadOnly) {
+            equals.removeAll { !$0.replica.info.isReadOnly }
+        }
+        // A merge writes to the first witness. Undoing an interrupted one would give the old
+        // versions new append times, with which they would win the next merge. Retries rotate, so
+        // that an unreachable witness is not chosen every time.
+        return (equals[hasFailed ? Int(fence.epoch % UInt64(equals.count)) : 0], false)
+    }
+
+    /// Merges the other replicas into the best member, and returns that member.
+    func merge(_ fence: Fence) async throws(StepError) -> Content {
+        // Beside a witness, only a member that is ahead of the catalog can have anything to add.
+        var members = fence.members
+        if hasWitness(members) {
+            members = members.filter(\.replica.isWitness) + members.filter(isAheadOfCatalog)
+        }
+        // An outdated member would bring back the files whose deletes the others have compacted.
+        let (evidence, all) = (ReplicaEvidence(set), members.map(\.replica))
+        members.removeAll { evidence.isOutdated($0.replica, beside: all) }
+        // Incomplete members count fully only if there are no others.
+        let areAllIncomplete = members.allSatisfy(\.isIncomplete)
+        let trusted = members.filter { areAllIncomplete || !$0.isIncomplete }
+        guard let best = trusted.min(by: { $0.replica.sourceRank < $1.replica.sourceRank }) else {
+            throw StepError(.unreachable, "no member of volume \(set.id) has answered")
+        }
+        let outsider = fence.replicas.filter { $0.replica.server.key == change.mergeSource }
+        let content = try await merge(trusted + outsider, into: (best, false), .merge, fence.epoch)
+        guard !areAllIncomplete, best.replica.supports(.directories) else { return content }
+        // The complete members may have been restored from snapshots, and lack the latest changes.
+        return try await merge(
+            members.filter(\.isIncomplete), into: content, .mergeLater, fence.epoch)
+    }
+
+    /// Returns the content after a merge with `others`, which is skipped if they all equal it.
+    private func merge(
+        _ others: [Fenced], into content: Content, _ rule: Reconciliation.Rule, _ epoch: Epoch
+    ) async throws(StepError) -> Content {
+        var base = content.source
+        let sources = others.filter { $0.directory != base.directory }
+        guard sources.contains(where: { $0.digest != base.digest }) else { return content }
+        let plan = Reconciliation(
+            rule, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
+            savesDisplaced: true)
+        try await job.reconcile(base.replica, by: plan, in: epoch)
+        base.digest = try await job.direct(base.replica, .fence(resetsChanges: false), epoch: epoch)
+            .digest
+        return (base, true)
+    }
+
+    /// Returns whether a member has stored an epoch whose commit is not in the catalog.
+    ///
+    /// Usually that commit failed. But the catalog may be a backup from just before it, and a
+    /// witness that has not stored the epoch may then have been excluded, and have missed writes.
+    private func isAheadOfCatalog(_ member: Fenced) -> Bool {
+        guard let status = member.replica.status, !status.isIncomplete else { return false }
+        return ReplicaEvidence.storedEpoch(status, authority: set.authority) ?? 0
+            > set.row.memberEpoch
+    }
+}
