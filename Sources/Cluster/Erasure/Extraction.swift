@@ -87,8 +87,16 @@ struct Extraction {
             }
             throw error
         }
+        var hasExpired = false
         let status = try await job.environment.wait(within: JobRun.reportTimeout) { _, map, _ in
-            map.replicas(of: id).first { $0.server.key == target.key }?.status
+            if map.absence(of: id, on: target.key) == .expired { hasExpired = true }
+            return map.replicas(of: id).first { $0.server.key == target.key }?.status
+        }
+        if status == nil, hasExpired, set.hasOnlyShards {
+            job.updateNote { $0.hasExpiredShards = true }
+            throw StepError(
+                .refused,
+                "the files in the shards of volume \(id) have expired: see weed cluster status")
         }
         guard status?.isIncomplete == true else { return }
         let loss =

@@ -49,7 +49,7 @@ struct ShardRemedies<Map: ClusterMap> {
         case .unlistedShards where extraction.isUnconverted:
             return [.decode(force: extraction.lacksShards)]
         case .unlistedShards where set.hasOnlyShards && set.hasEnoughShardsToSalvage:
-            return [.decode(force: true)]
+            return [volume.note?.hasExpiredShards == true ? .discardShards : .decode(force: true)]
         case .unlistedShards: return !set.isLive || set.isActive ? [.discardShards] : []
         default: return []
         }

@@ -75,6 +75,8 @@ package struct VolumeSchedulingState: Sendable {
 
     /// Whether a server has refused the last rebuild or conversion, as it does if data is lost.
     var isBeyondRepair = false
+    /// Whether a replica that was built from the volume's shards alone had already expired.
+    var hasExpiredShards = false
     var comparisons: [DirectoryID: Comparison] = [:]
     /// For each replica, the epoch in which a fence directive cleared its `hasUnreplicatedChanges`
     /// flag.
