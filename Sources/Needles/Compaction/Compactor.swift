@@ -275,7 +275,7 @@ struct Compactor: ~Copyable, Sendable {
         throws(NeedleError) -> UInt64
     {
         try approach(progress, for: volume)
-        volume.syncReplicaFile()
+        try disk { () throws(DiskError) in try volume.syncReplicaFile() }
         return try volume.exclusively { () throws(NeedleError) in
             let began = ContinuousClock.now
             try volume.compactor.switchOver(progress, for: volume)

@@ -96,9 +96,11 @@ final class ReplicaFileStore: Sendable {
     ///
     /// This is a separate lock, so that readers of ``content`` never wait for the disk.
     let writing = Mutex(())
-    /// The number of epochs that were written without a sync, and how many of them a sync covers.
+    /// The number of epochs that were written, and how many of them a sync covers.
     let writtenEpochs = Atomic(0)
     let syncedEpochs = Atomic(0)
+    /// The device's error that has kept ``content`` from the disk, until a write succeeds.
+    let failure = Mutex<DiskError?>(nil)
 }
 
 extension Volume {
@@ -108,14 +110,24 @@ extension Volume {
     /// Makes the stored epoch durable; this precedes the first change or compaction in that epoch.
     ///
     /// An older epoch than another member's then proves that the replica is behind. The sync waits
-    /// until now, so that a restart needs none for idle volumes. A failure is left to the next call,
-    /// because a full disk must still take deletes. Blocks.
-    func syncReplicaFile() {
-        let written = replicaFileStore.writtenEpochs.load(ordering: .acquiring)
-        guard written > replicaFileStore.syncedEpochs.load(ordering: .acquiring),
-            (try? environment.disk.open(paths.replica, .readWrite).sync()) != nil
-        else { return }
-        replicaFileStore.syncedEpochs.max(written, ordering: .releasing)
+    /// until now, so that a restart needs none for idle volumes. Blocks.
+    ///
+    /// - Throws: If the device has lost the epoch. A lack of space or descriptors is left to the
+    ///   next call, because a full disk must still take deletes.
+    func syncReplicaFile() throws(DiskError) {
+        let store = replicaFileStore
+        let written = store.writtenEpochs.load(ordering: .acquiring)
+        guard written > store.syncedEpochs.load(ordering: .acquiring) else { return }
+        do throws(DiskError) {
+            // A sync cannot make up for a failed write, nor for a failed sync.
+            if let failure = store.failure.withLock({ $0 }) { throw failure }
+            try environment.disk.open(paths.replica, .readWrite).sync()
+            store.syncedEpochs.max(written, ordering: .releasing)
+        } catch {
+            guard error.isDeviceError else { return }
+            store.failure.withLock { $0 = error }
+            throw error
+        }
     }
 
     /// Changes the replica file; `edit` returns whether the change has to survive a power failure.
@@ -130,25 +142,35 @@ extension Volume {
             guard !state.withLock({ $0.isClosed }) else { throw .closed(id) }
             replicaFileStore.content.withLock { $0 = new }
             changeSignal.raise()
-            let (bytes, disk) = (new.bytes(lastAppend: lastAppend), environment.disk)
-            try Needles.disk { () throws(DiskError) in
-                let exists = disk.exists(paths.replica)
-                if isDurable, !exists {
-                    return try disk.replaceFile(paths.replica, in: paths.directory, with: bytes)
+            defer {
+                if new.hasUsedEpochs, new.epoch != old?.epoch {
+                    replicaFileStore.writtenEpochs.add(1, ordering: .releasing)
                 }
-                let file = try disk.open(paths.replica, exists ? .readWrite : .create)
-                try unsafe file.write(bytes.span.bytes, at: 0)
-                if old?.directory == 0 { try file.truncate(to: UInt64(bytes.count)) }
-                guard isDurable else {
-                    if new.hasUsedEpochs, new.epoch != old?.epoch {
-                        replicaFileStore.writtenEpochs.add(1, ordering: .releasing)
-                    }
-                    return
-                }
-                try file.sync()
-                // The file may have been created without a sync.
-                try disk.syncDirectory(paths.directory)
+            }
+            do throws(DiskError) {
+                try write(new, over: old, isDurable: isDurable)
+                replicaFileStore.failure.withLock { $0 = nil }
+            } catch {
+                if error.isDeviceError { replicaFileStore.failure.withLock { $0 = error } }
+                throw NeedleError(error)
             }
         }
+    }
+
+    private func write(_ new: ReplicaFile, over old: ReplicaFile?, isDurable: Bool)
+        throws(DiskError)
+    {
+        let (bytes, disk) = (new.bytes(lastAppend: lastAppend), environment.disk)
+        let exists = disk.exists(paths.replica)
+        if isDurable, !exists {
+            return try disk.replaceFile(paths.replica, in: paths.directory, with: bytes)
+        }
+        let file = try disk.open(paths.replica, exists ? .readWrite : .create)
+        try unsafe file.write(bytes.span.bytes, at: 0)
+        if old?.directory == 0 { try file.truncate(to: UInt64(bytes.count)) }
+        guard isDurable else { return }
+        try file.sync()
+        // The file may have been created without a sync.
+        try disk.syncDirectory(paths.directory)
     }
 }

@@ -123,8 +123,8 @@ extension Volume {
     }
 
     func sync(_ data: DataFile) throws(NeedleError) {
-        syncReplicaFile()
         do throws(DiskError) {
+            try syncReplicaFile()
             try data.file.sync()
         } catch {
             becomeReadOnly("fsync failed (\(error)); restart after checking the disk")

@@ -407,13 +407,13 @@ struct CommitBatch: ~Copyable {
         flush()
         let isChanged = position > start
         if failure == nil, isChanged && mustSync || mustSyncEarlierWrites {
-            volume.syncReplicaFile()
             // The last space of a full disk is for the deletes of all its volumes.
             if isChanged, !volume.isLowOnSpace {
                 data.preallocation.extend(
                     data.file, group: start..<position, volume.environment.preallocation)
             }
             do throws(DiskError) {
+                try volume.syncReplicaFile()
                 try volume.environment.syncTimes.measure { () throws(DiskError) in
                     try data.file.sync()
                 }
