@@ -166,6 +166,7 @@ public final class Volume: Sendable {
     /// The raw value of ``hold``, the current pause of writes.
     let held = Atomic(VolumeHold.none.rawValue)
     let replicaFileStore = ReplicaFileStore()
+    package let originalTimes = OriginalTimes()
     /// Whether ``damagedFiles`` may have entries; while false, reads skip locking that list.
     let mayListDamage: Atomic<Bool>
     /// The progress of background verification; see ``scrubStatus``.

@@ -65,11 +65,16 @@ extension Volume {
     {
         let copies = copies.map { (change: $0.change.withChecksum, ifState: $0.ifState) }
         let count = try exclusively { () throws(NeedleError) in
-            var changes: [ReconciledChange] = []
+            var (changes, replaced) = ([ReconciledChange](), [KeyState]())
             for copy in copies where try self.keyState(copy.change.key) == copy.ifState {
                 changes.append(copy.change)
+                replaced.append(copy.ifState)
             }
             if !changes.isEmpty { _ = try self.commitReconciled(changes[...], areRepairs: true) }
+            for old in replaced where old.stamp > 0 {
+                guard let new = try? self.keyState(old.key) else { continue }
+                self.originalTimes.note(new, from: self.originalTimes.time(of: old))
+            }
             return changes.count
         }
         // Without a checkpoint, recovery would scan the damaged records again.

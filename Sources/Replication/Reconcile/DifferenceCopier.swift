@@ -31,10 +31,12 @@ struct DifferenceCopier {
     mutating func copy(_ rows: [ReplicaDiff.Row], takesLatest: Bool) async throws(StepError) {
         var deleted: [NeedleKey] = []
         var wanted = [[Key]](repeating: [], count: sources.count)
+        var winners: [Key] = []
         for row in rows {
             guard let source = takesLatest ? DifferenceCopier.latest(row) : 0,
                 row.others[source]?.content != row.own?.content
             else { continue }
+            if let winner = row.others[source] { winners.append(winner) }
             if let version = row.others[source], !version.isDeleted {
                 wanted[source].append(version)
             } else {
@@ -43,6 +45,19 @@ struct DifferenceCopier {
         }
         try await delete(deleted)
         for (source, versions) in wanted.enumerated() { try await fetch(versions, from: source) }
+        try await rememberTimes(of: winners)
+    }
+
+    private func rememberTimes(of versions: [Key]) async throws(StepError) {
+        guard !versions.isEmpty else { return }
+        try await access.run { volume in
+            for version in versions {
+                guard let copy = try volume.keyState(version.key),
+                    copy.fingerprint == version.fingerprint
+                else { continue }
+                volume.originalTimes.note(copy, from: version.stamp)
+            }
+        }
     }
 
     /// Returns the index of the source with the latest version, or `nil` if the local version is

@@ -56,7 +56,8 @@ struct ReplicaSource {
             from: range.lowerBound, through: range.upperBound, limit: PeerRead.keyLimit
         ).map {
             PeerReadReply.Key(
-                key: $0.key, fingerprint: $0.fingerprint, stamp: $0.stamp, isDeleted: $0.isDeleted,
+                key: $0.key, fingerprint: $0.fingerprint, stamp: volume.originalTimes.time(of: $0),
+                isDeleted: $0.isDeleted,
                 isDamaged: damaged.contains($0.key),
                 followsGaps: isIncomplete && !volume.mayBeOutdated($0.key))
         }
