@@ -60,7 +60,7 @@ private struct FingerprintPass {
                 first...NeedleKey.max, limit: Self.pageSize)
             let missing = entries.filter { $0.entry.summary == nil }
             if searched !== generation, missing.contains(where: { $0.entry.isDeleted }) {
-                try Self.skippingBadSectors(of: generation.data, in: volume) {
+                try generation.data.skippingBadSectors {
                     data throws(NeedleError) in
                     try stampTombstones(in: generation, reading: data)
                 }
@@ -70,7 +70,7 @@ private struct FingerprintPass {
             var summarized: [KeyedEntry] = []
             try RecordRuns.forEach(missing[...], in: generation.data) {
                 file, bytes throws(NeedleError) in
-                let entry = try Self.skippingBadSectors(of: generation.data, in: volume) {
+                let entry = try generation.data.skippingBadSectors {
                     data throws(NeedleError) in
                     try summarize(file.key, file.entry, bytes, in: generation, reading: data)
                 }
@@ -85,25 +85,6 @@ private struct FingerprintPass {
             guard stalls < Self.maximumStalls else {
                 throw .index(volume.id, "the fingerprints from key \(hex(first)) on are not kept")
             }
-        }
-    }
-
-    /// Runs `read`, and after a bad sector once more on a view in which that is ordinary damage.
-    ///
-    /// A replica without fingerprints can be neither repaired nor moved off its disk.
-    private static func skippingBadSectors<R>(
-        of data: DataFile, in volume: Volume, _ read: (DataFile) throws(NeedleError) -> R
-    ) throws(NeedleError) -> R {
-        do {
-            return try read(data)
-        } catch {
-            guard case .io = error, ReadProbe.isReadable(data.localFile),
-                let end = volume.state.withLock({ $0.generation.data === data ? $0.end : nil })
-            else { throw error }
-            let result = try read(
-                DiskVerifier(volume, data, end: end, pacer: Pacer(nil)) { false }.view)
-            guard ReadProbe.isReadable(data.localFile) else { throw error }
-            return result
         }
     }
 

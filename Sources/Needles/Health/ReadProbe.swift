@@ -73,8 +73,3 @@ struct ReadProbe: Sendable {
         ReadProbe(samples: [.open(file)]).run() == .readable
     }
 }
-
-extension DataFile {
-    /// The replica's own file, which lacks the base if the replica is thin.
-    var localFile: any DiskFile { thin?.local ?? file }
-}

@@ -22,14 +22,9 @@ struct DiskVerifier {
     ) {
         (self.volume, self.data, self.pacer) = (volume, data, pacer)
         isOver = { isStopped() || volume.committer.isClosed }
-        if let thin = data.thin {
-            file = UncachedFile(
-                thin.local, end: thin.localOffset(end), pacer: pacer, isOver: isOver)
-            view = DataFile(thin.table.header, local: file, base: thin.base)
-            return
-        }
-        file = UncachedFile(data.file, end: end, pacer: pacer, isOver: isOver)
-        view = DataFile(volume: volume.id, file: file, superBlock: data.superBlock)
+        file = UncachedFile(
+            data.localFile, end: data.thin?.localOffset(end) ?? end, pacer: pacer, isOver: isOver)
+        view = data.view(through: file)
     }
 
     private var isWritable: Bool {

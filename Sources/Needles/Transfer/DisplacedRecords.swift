@@ -8,8 +8,10 @@ internal import Synchronization
 /// The backup is a valid data file next to the volume, so an operator can recover the content by
 /// serving it. It is never removed automatically, not even when the volume is deleted.
 package final class DisplacedRecords: Sendable {
+    private typealias Target = (file: (any DiskFile)?, end: UInt64)
+
     private let volume: Volume
-    private let saved = Mutex<(file: (any DiskFile)?, end: UInt64)>((nil, 0))
+    private let saved = Mutex<Target>((nil, 0))
 
     /// Prepares to save records of `volume`; the first save creates the file.
     package init(_ volume: Volume) { self.volume = volume }
@@ -23,27 +25,34 @@ package final class DisplacedRecords: Sendable {
         try saved.withLock { (saved) throws(NeedleError) -> Int in
             var count = 0
             for key in keys {
-                guard let (generation, entry) = try volume.locateRepairing(key), !entry.isDeleted,
-                    let header = try generation.data.header(at: entry.offset), header.id == key,
-                    header.size == entry.size
+                guard let (generation, entry) = try volume.locateRepairing(key), !entry.isDeleted
                 else { continue }
-                let (source, length) = (generation.data, generation.data.length(size: entry.size))
-                try disk { () throws(DiskError) in
-                    let file =
-                        if let file = saved.file { file } else { try create(source.superBlock) }
-                    let start = max(saved.end, UInt64(SuperBlock.length))
-                    saved.file = file
-                    // The last record of a data file may be truncated.
-                    let there = try min(length, source.file.length() - entry.offset)
-                    try file.copy(from: source, at: entry.offset, to: start, length: there)
-                    saved.end = start + length
+                try generation.data.skippingBadSectors { source throws(NeedleError) in
+                    guard let header = try source.header(at: entry.offset), header.id == key,
+                        header.size == entry.size
+                    else { return }
+                    try disk { () throws(DiskError) in try append(entry, of: source, to: &saved) }
+                    count += 1
                 }
-                count += 1
             }
             guard count > 0, let file = saved.file else { return 0 }
             try disk { () throws(DiskError) in try file.sync() }
             return count
         }
+    }
+
+    private func append(_ entry: IndexEntry, of source: DataFile, to saved: inout Target)
+        throws(DiskError)
+    {
+        let file = if let file = saved.file { file } else { try create(source.superBlock) }
+        let (start, length) = (
+            max(saved.end, UInt64(SuperBlock.length)), source.length(size: entry.size)
+        )
+        saved.file = file
+        // The last record of a data file may be truncated.
+        let there = try min(length, source.file.length() - entry.offset)
+        try file.copyInPieces(from: source.file, at: entry.offset, to: start, length: there)
+        saved.end = start + length
     }
 
     private func create(_ original: SuperBlock) throws(DiskError) -> any DiskFile {

@@ -67,13 +67,8 @@ extension Volume {
             return isDisposable(needle) ? .absent : .intact(record)
         case .damaged(let damage):
             noteDamage(key, damage, in: data)
-            do throws(NeedleError) {
-                return .damaged(try data.remains(of: entry))
-            } catch {
-                // Without the checksums, a peer would take its intact record for another version.
-                // The same goes for a disk that is failing as a whole.
-                if error.isBaseUnreachable || !ReadProbe.isReadable(data.localFile) { throw error }
-                return .damaged(RecordRemains(checksums: [], length: record.length))
+            return try data.skippingBadSectors { data throws(NeedleError) in
+                .damaged(try data.remains(of: entry))
             }
         }
     }

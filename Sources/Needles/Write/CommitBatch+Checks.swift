@@ -28,12 +28,9 @@ extension CommitBatch {
             entry.summary = (try? volume.summarizedEntry(key))?.summary
         }
         if data.isInBase(entry) { return (entry, data.baseRow(key, entry)?.knownCookie) }
-        do {
-            return (entry, try data.cookie(key, entry))
-        } catch {
-            // A file in a bad sector must be replaceable, like one whose header is corrupt.
-            guard ReadProbe.isReadable(data.localFile) else { throw error }
-            return (entry, try? data.cookie(key, entry))
+        // A file in a bad sector must be replaceable, like one whose header is corrupt.
+        return try data.skippingBadSectors { [entry] data throws(NeedleError) in
+            (entry, try data.cookie(key, entry))
         }
     }
 

@@ -1,0 +1,31 @@
+internal import Platform
+
+extension DataFile {
+    /// The replica's own file, which lacks the base if the replica is thin.
+    var localFile: any DiskFile { thin?.local ?? file }
+
+    /// Returns the same data file, read through another handle of ``localFile``.
+    func view(through local: any DiskFile) -> DataFile {
+        guard let thin else { return DataFile(volume: volume, file: local, superBlock: superBlock) }
+        return DataFile(thin.table.header, local: local, base: thin.base)
+    }
+
+    /// Runs `read`, and after a bad sector once more on a view in which that is ordinary damage.
+    ///
+    /// The error stands if the disk fails as a whole, because a peer would otherwise give up its
+    /// intact version for a file that only seems damaged.
+    func skippingBadSectors<R>(_ read: (DataFile) throws(NeedleError) -> R) throws(NeedleError) -> R
+    {
+        do {
+            return try read(self)
+        } catch {
+            guard case .io = error, !error.isBaseUnreachable, ReadProbe.isReadable(localFile),
+                let end = try? localFile.length()
+            else { throw error }
+            let filled = UncachedFile(localFile, end: end, pacer: Pacer(nil)) { false }
+            let result = try read(view(through: filled))
+            guard ReadProbe.isReadable(localFile) else { throw error }
+            return result
+        }
+    }
+}
