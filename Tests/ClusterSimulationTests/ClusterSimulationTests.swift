@@ -84,6 +84,7 @@ import Testing
             failureLimit: Int(number("CLUSTER_FAILURES") ?? 1), until: deadline)
         print("seeds \(first) to \(outcome.lastSeed): \(outcome.coverage)")
         print("trace \(String(outcome.trace, radix: 16))")
+        #expect(outcome.coverage.overusedExcuses == [])
         return (first, outcome)
     }
 

@@ -3,6 +3,19 @@ struct Coverage: Sendable, CustomStringConvertible {
     private(set) var counts: [String: Int] = [:]
     /// By disturbance, then by step.
     private(set) var meetings: [Disturbance: [String: Int]] = [:]
+    /// The seeds that needed each excuse.
+    private(set) var excusedSeeds: [Excuse: Set<UInt64>] = [:]
+
+    mutating func note(_ excuse: Excuse, in seed: UInt64) {
+        excusedSeeds[excuse, default: []].insert(seed)
+    }
+
+    /// The excuses that more seeds needed than their bounds allow.
+    var overusedExcuses: [Excuse] {
+        Excuse.allCases.filter {
+            excusedSeeds[$0]?.count ?? 0 > $0.bound(among: counts["seeds"] ?? 0)
+        }
+    }
 
     mutating func count(_ name: String, _ amount: Int = 1) { counts[name, default: 0] += amount }
 
@@ -12,6 +25,7 @@ struct Coverage: Sendable, CustomStringConvertible {
 
     mutating func add(_ other: Coverage) {
         counts.merge(other.counts, uniquingKeysWith: +)
+        excusedSeeds.merge(other.excusedSeeds) { $0.union($1) }
         meetings.merge(other.meetings) { $0.merging($1, uniquingKeysWith: +) }
     }
 
@@ -43,6 +57,12 @@ struct Coverage: Sendable, CustomStringConvertible {
         }
         let totals = counts.sorted { $0.key < $1.key }.map { "\($0) \($1)" }.joined(separator: ", ")
         let head = padded("", 20) + steps.joined(separator: "  ")
-        return ([totals, head] + rows).joined(separator: "\n")
+        let excuses = Excuse.allCases.compactMap { excuse in
+            excusedSeeds[excuse].map {
+                "excused: \(excuse.rawValue) in \($0.count) seeds of at most "
+                    + "\(excuse.bound(among: counts["seeds"] ?? 0)), first \($0.sorted().prefix(3))"
+            }
+        }
+        return ([totals] + excuses + [head] + rows).joined(separator: "\n")
     }
 }

@@ -33,6 +33,33 @@ final class DiskOutage {
     }
     func end() { disk.state.withLock { $0.outage = nil } }
 
+    /// Makes the sector unreadable in which a file begins; returns whether that was possible.
+    ///
+    /// The superblock's sector is spared, and so is the last one, which the next write would replace.
+    func spoilSector(of key: Int, in id: VolumeID) -> Bool {
+        guard let volume = server.volumes[id], (try? volume.checkpoint()) != nil,
+            let before = server.contents(id), server.readings[id]?.places[key] == nil,
+            let offset = server.readings[id]?.offsets[key],
+            case let (data, end) = volume.state.withLock({ ($0.generation.data, $0.end) }),
+            let inode = (data.localFile as? SimulatedFile)?.inode,
+            inode.badRange.withLock({ $0.isEmpty })
+        else { return false }
+        let start = (data.thin?.localOffset(offset) ?? offset) / ReadProbe.sector * ReadProbe.sector
+        guard start > 0, start + ReadProbe.sector <= data.thin?.localOffset(end) ?? end else {
+            return false
+        }
+        inode.badRange.withLock { $0 = start..<start + ReadProbe.sector }
+        server.readings[id] = nil
+        let world = server.world
+        for key in before.indices where server.contents(id)?[key] != before[key] {
+            world.tell("key \(key), \(before[key]), is in a bad sector")
+            world.oracle.volumes[id]?.keys[key].damagedAt = world.now
+        }
+        world.losses.noteFault(of: id, on: server.machine)
+        world.coverage.count("bad sectors")
+        return true
+    }
+
     /// Runs `body` as if the disk worked, so that the oracle can see what it holds.
     func bypassed<R>(_ body: () -> R) -> R {
         let kind = disk.state.withLock { $0.outage.take() }

@@ -1,3 +1,4 @@
+import Allocation
 import Model
 import ReplicaControl
 import Synchronization
@@ -53,16 +54,25 @@ import Testing
         }
     }
 
+    @Test func theAdviceRemovesExpiredShardsWhoseReplicasAndMastersAreLost() {
+        World.play(racks: [3], seeds: 1...1, hasErasure: true) { world in
+            let id = try world.makeVolume(1, ttl: TimeToLive(minutes: 1), on: [0, 1])
+            try world.perform(.encode(ShardRatio(data: 2, parity: 1), force: true), for: id)
+            try world.waitForOrder(id)
+            world.elect(after: 100 * second)
+            try world.run(for: 90 * second)
+            for machine in world.machines { machine.crash() }
+            world.recoverMasters(from: MasterState())
+            for machine in world.machines { machine.start() }
+            try world.expect(!world.shards[id].files.isEmpty, "shards")
+            try world.followAdvice(for: id)
+        }
+    }
+
     /// Makes the sector unreadable in which the first server has the end of key 1 and the start of key 2.
     private static func spoilSector(of id: VolumeID, in world: World) throws {
-        let machine = world.machines[0]
-        let start = try #require(try world.volume(id, on: 0).locate(3)).1.offset / 4096 * 4096
-        machine.disk.state.withLock { $0.names }[machine.paths(id).data]?.badRange.withLock {
-            $0 = start..<start + 4096
-        }
-        for key in [1, 2] { world.oracle.volumes[id]?.keys[key].damagedAt = world.now }
-        machine.server?.readings[id] = nil
-        world.losses.noteFault(of: id, on: machine)
+        let isSpoiled = world.machines[0].server?.outage.spoilSector(of: 2, in: id)
+        try world.expect(isSpoiled == true, "a bad sector")
     }
 
     @Test func aSingleReplicaWithABadSectorCanMove() {
@@ -75,6 +85,20 @@ import Testing
             try world.expect(job.state == .done, "a move, not \(job.error)")
             let wanted: [Content] = [.file(0), .damaged, .damaged, .file(3), .absent]
             try world.expect(world.contents(id, on: 1) == wanted, "the readable files")
+        }
+    }
+
+    @Test func aMergeReplacesFilesInABadSector() {
+        World.play(racks: [2], seeds: 1...1) { world in
+            world.oracle.padding = 10_000
+            let id = try world.makeVolume(0, on: [1])
+            world.machines[0].receiveFiles(of: id, from: world.machines[1])
+            world.machines[0].start()
+            for key in [1, 2] { try world.put(key, in: id, on: 1) }
+            try world.run(for: 5 * second)
+            try Self.spoilSector(of: id, in: world)
+            try world.perform(.merge(including: world.key(0)), for: id)
+            try world.waitForOrder(id, on: [1])
         }
     }
 

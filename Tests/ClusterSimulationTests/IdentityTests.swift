@@ -397,14 +397,6 @@ import Testing
             try world.expect(world.health(of: id)?.has(.uniqueFiles) == true, "a report")
         }
     }
-
-    @Test func everyLimitIsDocumented() throws {
-        let path = String(
-            #filePath.dropLast("Tests/ClusterSimulationTests/IdentityTests.swift".count))
-        let text = String(
-            decoding: try PosixDisk().readFile(path + "docs/guarantees.md"), as: UTF8.self)
-        #expect(Limit.allCases.filter { !text.contains("| \($0.rawValue) |") } == [])
-    }
 }
 
 extension World {

@@ -1,18 +1,5 @@
 import Model
 
-/// A limit of the guarantees, by its name in `docs/guarantees.md`.
-///
-/// These are the only exceptions that the ``Ledger`` allows.
-enum Limit: String, CaseIterable {
-    case mergeByClocks = "Merge by clocks"
-    case faultAfterVerification = "Fault after verification"
-    case damageBesideFailedWrite = "Damage beside a failed write"
-    case compactedDelete = "Compacted delete"
-    case unfinishedCopy = "Unfinished copy"
-    case restoredCatalog = "Restored catalog"
-    case changeWithoutEpoch = "Change without an epoch"
-}
-
 /// The newest acknowledged change of each key, and the disks that have it.
 ///
 /// The ledger learns only from client replies and from the content of disks. It never sees a role, a mode or an
@@ -45,6 +32,8 @@ final class Ledger {
         var holders: Set<DiskNumber>
         /// When a fault last took the change from a disk.
         var lastFault: Ticks?
+        /// The disks that were restored since, which may lack a deleted file only by their age.
+        var restored: Set<DiskNumber> = []
     }
 
     /// The loss of the last copy of a change.
@@ -102,6 +91,8 @@ final class Ledger {
     /// Notes that clients are sent to a disk.
     func noteServing(_ disk: DiskNumber, of id: VolumeID) {
         for key in 0..<History.keyCount where disks(having: key, of: id).contains(disk) {
+            let isBlank = record(key, on: disk, of: id) == Record(content: .absent)
+            if isBlank, promise(key, of: id)?.restored.contains(disk) == true { continue }
             volumes[id]?.keys[key].promise?.holders.insert(disk)
         }
     }
@@ -121,6 +112,9 @@ final class Ledger {
         for id in volumes.keys {
             observe(nil, on: disk, of: id, .outside)
             observe(records[id], on: disk, of: id, .outside)
+            for key in 0..<History.keyCount {
+                volumes[id]?.keys[key].promise?.restored.insert(disk)
+            }
         }
     }
 
@@ -175,7 +169,7 @@ final class Ledger {
         key(number, of: id)?.promise.flatMap { mayHaveExpired($0.change) ? nil : $0 }
     }
 
-    /// Gives up a promise to which a limit has applied, or that a fault has broken.
+    /// Gives up a promise to which an excuse has applied, or that a fault has broken.
     func release(_ key: Int, of id: VolumeID) { volumes[id]?.keys[key].promise = nil }
 
     /// Whether a content is that of the promised change, or of one that may have come after it.

@@ -53,11 +53,6 @@ final class LossChecker {
         absentAfterRestore[id, default: []].formUnion(Set(all).subtracting(reported))
     }
 
-    /// Notes that a change which no epoch orders has reached a disk, however late.
-    func noteUnordered(_ change: Operation) {
-        if ledger.admit(change) { count(.changeWithoutEpoch) }
-    }
-
     /// Notes that a disk was wiped or restored.
     func noteNewContent(_ records: [VolumeID: [Ledger.Record]], on machine: Machine) {
         for id in foreignFiles.keys { foreignFiles[id]?[machine.diskNumber] = nil }
@@ -102,18 +97,13 @@ final class LossChecker {
             }
             let cause: Ledger.Cause = verifiedAt == nil ? .outside : .product(isMerge: false)
             for loss in ledger.observe(records, on: disk, of: id, cause) {
-                var limit = limit(for: loss.record, of: id, on: disk)
-                if loss.promise.lastFault ?? -1 >= verifiedAt ?? 0 {
-                    limit = .faultAfterVerification
-                }
-                guard let limit = loss.wasHolder ? limit : .unfinishedCopy else {
+                guard let excuse = excuse(forBase: loss, of: id, on: disk, verifiedAt ?? 0) else {
                     return world.fail(
                         7,
                         "the shards with the last copy of \(loss.promise.change.text) are deleted: "
                             + world.describe(id))
                 }
-                count(limit)
-                ledger.release(loss.key, of: id)
+                release(loss.key, of: id, by: excuse)
             }
             if let file = foreignFiles[id]?[disk], verifiedAt == nil,
                 records[file.key].content == .damaged
@@ -133,16 +123,13 @@ final class LossChecker {
             guard loss.record.content != .absent || hasUnexpiredFile(loss.key, of: id) else {
                 continue
             }
-            guard
-                let limit = limit(for: loss, of: id, on: server.machine)
-            else {
+            guard let excuse = excuse(for: loss, of: id, on: server.machine) else {
                 return world.fail(
                     7,
                     "\(server.name) \(records == nil ? "deletes" : "overwrites") the last copy of "
                         + "\(loss.promise.change.text): \(world.describe(id))")
             }
-            count(limit)
-            ledger.release(loss.key, of: id)
+            release(loss.key, of: id, by: excuse)
         }
     }
 
@@ -174,10 +161,10 @@ final class LossChecker {
         world.fail(7, "\(server.name) destroys a file of another cluster: \(world.describe(id))")
     }
 
-    private func limit(for loss: Ledger.Loss, of id: VolumeID, on machine: Machine)
-        -> Limit?
-    {
-        if !loss.wasHolder { return .unfinishedCopy }
+    // MARK: Excuses
+
+    private func excuse(for loss: Ledger.Loss, of id: VolumeID, on machine: Machine) -> Excuse? {
+        if !loss.wasHolder, loss.promise.lastFault != nil { return .unfinishedCopy }
         if let verified = machine.server?.permits[id]?.verifiedAt, loss.replacement == nil,
             loss.promise.lastFault ?? -1 >= verified
         {
@@ -188,18 +175,47 @@ final class LossChecker {
         if case .file(let number) = loss.record.content {
             isSaved = machine.hasSaved(number, of: id)
         }
-        if isSaved, loss.replacement == .damaged { return .damageBesideFailedWrite }
-        if isSaved, loss.isMerge { return .mergeByClocks }
-        return limit(for: loss.record, of: id, on: machine.diskNumber)
+        if isSaved, loss.replacement == .damaged,
+            world.oracle.volumes[id]?.keys[loss.key].damagedAt != nil
+        {
+            return .damageBesideFailedWrite
+        }
+        if isSaved, loss.isMerge, let winner = loss.replacement,
+            let excuse = world.merges.excuse(
+                for: winner, key: loss.key, of: id, over: loss.promise.change.began,
+                isRight: { ledger.isCurrent($0, loss.key, of: id) })
+        {
+            return excuse
+        }
+        return excuse(for: loss.record, of: id, on: machine.diskNumber)
     }
 
-    /// Why the product cannot know that a disk has a change which the others lack.
-    private func limit(
-        for record: Ledger.Record, of id: VolumeID,
-        on disk: Ledger.DiskNumber
-    ) -> Limit? {
-        if record.content == .absent, !record.isTombstone { return .compactedDelete }
-        return absentAfterRestore[id]?.contains(disk) == true ? .restoredCatalog : nil
+    /// Returns why the shards with the last copy of a file could be deleted.
+    private func excuse(
+        forBase loss: Ledger.Loss, of id: VolumeID, on disk: Ledger.DiskNumber, _ verifiedAt: Ticks
+    ) -> Excuse? {
+        if !loss.wasHolder, loss.promise.lastFault != nil { return .shardsDeletedMeanwhile }
+        if loss.promise.lastFault ?? -1 >= verifiedAt { return .faultAfterVerification }
+        return excuse(for: loss.record, of: id, on: disk)
+    }
+
+    /// Returns why the product cannot know that a disk has a change which the others lack.
+    private func excuse(
+        for record: Ledger.Record, of id: VolumeID, on disk: Ledger.DiskNumber
+    ) -> Excuse? {
+        if absentAfterRestore[id]?.contains(disk) == true { return .restoredCatalog }
+        // Among the members of an epoch, the stored epochs show which one has missed a delete.
+        guard record.content == .absent, !record.isTombstone,
+            let row = world.oracle.volumes[id]?.row,
+            let machine = world.machines.first(where: { $0.diskNumber == disk }),
+            row.mode != .epochs || row[machine.directory] != .member
+        else { return nil }
+        return .compactedDelete
+    }
+
+    private func release(_ key: Int, of id: VolumeID, by excuse: Excuse) {
+        world.apply(excuse, toKey: key, of: id)
+        ledger.release(key, of: id)
     }
 
     // MARK: 5: what a healthy volume serves
@@ -224,23 +240,17 @@ final class LossChecker {
                     let history = world.oracle.volumes[id],
                     !ledger.isCurrent(world.oracle.visible(content, in: history), key, of: id)
                 else { continue }
-                guard let limit = limit(for: record, of: id, on: holder.diskNumber) else {
+                guard let excuse = excuse(for: record, of: id, on: holder.diskNumber) else {
                     return world.fail(
                         5,
                         "status is healthy while \(machine.address.host) serves \(content) and "
                             + "\(holder.address.host) has \(promise.change.text): \(world.describe(id))"
                     )
                 }
-                count(limit)
-                ledger.release(key, of: id)
+                release(key, of: id, by: excuse)
                 break
             }
         }
-    }
-
-    private func count(_ limit: Limit) {
-        world.tell("the limit \"\(limit.rawValue)\" applies")
-        world.coverage.count("limit: \(limit.rawValue)")
     }
 }
 
@@ -260,7 +270,7 @@ extension Server {
 extension Machine {
     /// Whether a file lies among the records that reconciliations have saved aside.
     func hasSaved(_ number: Int, of id: VolumeID) -> Bool {
-        let body = Operation.body(of: number)
+        let body = world.oracle.operations[number].body
         // A record has the length of its data before it, so `7:` is not found in `17:`.
         let wanted = [UInt8(body.utf8.count >> 8), UInt8(body.utf8.count & 0xff)] + body.utf8
         return disk.state.withLock { $0.names }.contains { name, inode in

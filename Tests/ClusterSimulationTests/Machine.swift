@@ -249,7 +249,6 @@ final class Machine: @unchecked Sendable {
         crash()
         world.noteRollback(of: self)
         world.losses.noteNewContent(backup.records, on: self)
-        for takeover in world.takeovers.values { takeover.isExcused = true }
         load(backup)
     }
 

@@ -43,6 +43,8 @@ struct OperatorFaults {
         case .diskOutage:
             server.outage.begin(world.pick(from: SimulatedDisk.Outage.allCases) ?? .reads)
             server.after(3 * duration) { server.outage.end() }
+        case .badSector:
+            return server.outage.spoilSector(of: world.pick(0...History.keyCount - 1), in: id)
         case .wrongKey: machine.wrongKey = (since: world.now, until: world.now + 4 * duration)
         default: return false
         }

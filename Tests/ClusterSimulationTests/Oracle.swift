@@ -21,6 +21,8 @@ struct Reading {
     var tombstones: Set<Int> = []
     /// The keys whose file is in a base.
     var places: [Int: BasePlace] = [:]
+    /// Where the record of each file begins.
+    var offsets: [Int: UInt64] = [:]
     var generation: UInt64
     var end: UInt64
 
@@ -40,6 +42,7 @@ struct Reading {
             tombstones.insert(key)
             return .absent
         }
+        offsets[key] = entry.offset
         if generation.data.isInBase(entry), let base = volume.base {
             let place = BasePlace(encoding: base, key: key, offset: entry.offset, size: entry.size)
             places[key] = place
@@ -83,7 +86,7 @@ final class Operation: @unchecked Sendable {
     var coordinator: ObjectIdentifier?
     /// What it stores, if it is an undelete.
     var restoration: Restoration?
-    /// The bytes that follow its body.
+    /// The bytes that are added to its body.
     var padding = 0
 
     init(number: Int, volume: VolumeID, key: Int, isDelete: Bool, began: Ticks) {
@@ -97,30 +100,32 @@ final class Operation: @unchecked Sendable {
     /// The number that its file is known by.
     var fileNumber: Int { restoration?.number ?? number }
 
-    static func body(of number: Int) -> String {
-        "\(number):" + String(repeating: "x", count: number % 7 == 0 ? 600 : number % 40)
+    var body: String {
+        "\(number):"
+            + String(repeating: "x", count: padding + (number % 7 == 0 ? 600 : number % 40))
     }
 
     var content: NeedleContent {
         if let restoration { return restoration.content }
-        let body = Operation.body(of: number) + String(repeating: "x", count: padding)
         var content = NeedleContent(body: .bytes(ByteBuffer(string: body)))
         content.lastModified = UInt64((World.origin + began) / second)
         return content
     }
 }
 
-/// What has been promised about one volume, and which faults excuse what.
+/// What has been promised about the members of one volume.
 final class History {
     struct Key {
         /// When the last acknowledged change began: whatever had ended by then is superseded.
         var floor: Ticks = 0
         /// Changes that began until then promise nothing.
-        var excusedAt: Ticks = 0
+        var releasedAt: Ticks = 0
         /// The changes that are not superseded.
         var current: [Operation] = []
         /// When a record of it was last damaged.
         var damagedAt: Ticks?
+        /// Why a damaged record may turn out to be a superseded version, once it is repaired.
+        var unread: Excuse?
     }
 
     static let keyCount = 5
@@ -131,8 +136,10 @@ final class History {
     var row: VolumeRow?
     /// Clients know of it.
     var isPublished = false
-    /// It is outside the protocol's guarantees: in compatibility mode, or after more faults than it tolerates.
-    var isUnprotected = true
+    /// Why its members need not have every change at present, if that is so.
+    var suspension: Excuse? = .adoption
+    /// When that was last so.
+    var suspendedAt: Ticks = 0
     /// Replicas that may lack acknowledged changes by a fault, until they are reconciled.
     var rolledBack: Set<DirectoryID> = []
     var lastRollback: Ticks = -1
@@ -149,9 +156,18 @@ final class History {
 
     init(ttl: Ticks) { self.ttl = ttl }
 
-    func excuse(_ key: Int, at now: Ticks) { (keys[key].floor, keys[key].excusedAt) = (0, now) }
+    var isUnprotected: Bool { suspension != nil }
 
-    func excuseAll(at now: Ticks) { for key in keys.indices { excuse(key, at: now) } }
+    /// Whether the members must have an acknowledged change of a key.
+    func isPromised(_ key: Int) -> Bool { !isUnprotected && keys[key].floor > 0 }
+
+    /// Whether the protocol has covered a key without a break.
+    func isProtected(_ key: Int, since time: Ticks) -> Bool {
+        !isUnprotected && max(suspendedAt, keys[key].releasedAt) < time
+    }
+
+    /// Gives up what was promised about a key.
+    func release(_ key: Int, at now: Ticks) { (keys[key].floor, keys[key].releasedAt) = (0, now) }
 }
 
 /// Everything that clients have asked for and were told, for the invariants that speak of members.
@@ -217,11 +233,11 @@ final class Oracle {
 
     /// Returns whether the acknowledgement promises anything.
     func acknowledge(_ operation: Operation) -> Bool {
-        guard let history = volumes[operation.volume], !history.isUnprotected,
-            operation.began > history.keys[operation.key].excusedAt
+        guard let history = volumes[operation.volume],
+            history.isProtected(operation.key, since: operation.began)
         else { return false }
         let floor = max(history.keys[operation.key].floor, operation.began)
-        history.keys[operation.key].floor = floor
+        (history.keys[operation.key].floor, history.keys[operation.key].unread) = (floor, nil)
         history.keys[operation.key].current.removeAll { $0.ended < floor }
         return true
     }

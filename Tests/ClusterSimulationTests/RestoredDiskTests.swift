@@ -1,10 +1,12 @@
 import Allocation
+import Glibc
 import Model
 import ReplicaControl
 import Synchronization
 import Testing
 
 @testable import Cluster
+@testable import DiskSupport
 @testable import Needles
 
 /// Replicas from the past, which must neither win over current ones nor lose changes of their own.
@@ -68,6 +70,68 @@ import Testing
             world.machines[0].start()
             try world.followAdvice(for: id)
             try world.expect(world.contents(id, on: 1) == wanted, "the overwrite")
+        }
+    }
+
+    /// The member's old epoch would make it lose to a snapshot that lacks the change.
+    @Test(arguments: [false, true])
+    func aMemberWhoseDiskLostItsEpochAcknowledgesNothing(atSync: Bool) {
+        World.play(racks: [2], seeds: 1...1) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            let disk = world.machines[0].disk
+            if !atSync { disk.state.withLock { $0.failNextWrite = EIO } }
+            world.machines[0].server?.suspend(id)
+            try world.run(for: second)
+            if atSync { disk.state.withLock { $0.failNextSync = EIO } }
+            try world.expect(try !world.attempt(0, in: id, on: 0), "the write to fail")
+        }
+    }
+
+    /// The first merge appends its version later than the second replica took the newest one.
+    @Test(arguments: [false, true], [[2, 3], [3, 2]])
+    func theNewestVersionWinsOverSeveralMerges(isOlderADelete: Bool, order: [Int]) {
+        World.play(racks: [4], seeds: 1...1) { world in
+            let id = try world.makeVolume(0, on: [0])
+            for number in [2, 3] {
+                world.machines[number].receiveFiles(of: id, from: world.machines[0])
+            }
+            try world.run(for: second)
+            try world.perform(.setReplication(.init(stored: 1)), for: id)
+            try world.run(for: second)
+            world.elect(after: 10 * second)
+            for number in [2, 3] { world.machines[number].start() }
+            try world.run(for: 3 * second)
+            try world.expect(
+                try world.attempt(0, in: id, on: 2, isDelete: isOlderADelete), "a change")
+            try world.put(0, in: id, on: 3)
+            let wanted = world.contents(id, on: 3)
+            for number in order {
+                try world.run(for: 20 * second)
+                try world.perform(.merge(including: world.key(number)), for: id)
+            }
+            try world.waitForOrder(id, on: [0, 1])
+            try world.expect(world.contents(id, on: 1) == wanted, "the last overwrite")
+        }
+    }
+
+    @Test func aRepairedFileLosesAMergeToALaterVersion() {
+        World.play(racks: [3], seeds: 1...1) { world in
+            world.oracle.padding = 10_000
+            let id = try world.makeVolume(0, on: [0])
+            world.machines[2].receiveFiles(of: id, from: world.machines[0])
+            try world.run(for: second)
+            try world.perform(.setReplication(.init(stored: 1)), for: id)
+            world.elect(after: 10 * second)
+            world.machines[2].start()
+            try world.run(for: 3 * second)
+            try world.put(2, in: id, on: 2)
+            let wanted = world.contents(id, on: 2)
+            let isSpoiled = world.machines[0].server?.outage.spoilSector(of: 2, in: id)
+            try world.expect(isSpoiled == true, "a bad sector")
+            for key in [1, 2] { _ = try world.get(key, in: id, on: 0) }
+            try world.wait(for: "a repair") { world.contents(id, on: 0)?[2] == .file(2) }
+            try world.followAdvice(for: id)
+            try world.expect(world.contents(id, on: 0) == wanted, "the overwrite")
         }
     }
 

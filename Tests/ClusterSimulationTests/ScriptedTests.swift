@@ -279,7 +279,6 @@ import Testing
             let id = try world.makeVolume(1, on: [0, 1])
             guard let server = world.machines[0].server else { return }
             world.divergedVolume = id
-            world.oracle.volumes[id]?.excuse(0, at: world.now)
             let operation = world.oracle.begin(id, key: 0, isDelete: false, on: server)
             server.apply(operation, to: try world.volume(id, on: 0)) { _ in }
             try world.wait(for: "the change") { operation.hasEffect }

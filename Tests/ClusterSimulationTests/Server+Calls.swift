@@ -41,8 +41,8 @@ extension Server {
                 return respond(.success(reply))
             }
             let (text, id) = (World.isTelling ? "\(name): \(directive.text)" : "", directive.volume)
-            world.noteArrival(of: directive, at: self)
             if case .reconcile(let plan) = directive.action, status(id)?.epoch == directive.epoch {
+                world.merges.note(plan, of: id, at: self)
                 if plan.savesDisplaced { merging.insert(id) } else { merging.remove(id) }
             }
             do throws(StepError) {

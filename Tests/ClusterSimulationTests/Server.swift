@@ -77,7 +77,10 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             preallocation: Preallocation.Policy(bytes: 1 << 10, groupsBefore: 8),
             space: disk === machine.disk ? space : SpaceGate(),
             onChange: { [weak self] in self?.statusChanged() },
-            now: { [machine] in machine.wallClock })
+            now: { [machine] in
+                machine.world.merges.noteReading(on: machine)
+                return machine.wallClock
+            })
         guard let shards else { return engine }
         engine.rebaseRules = world.plantedRules
         engine.bases = { [machine] name, encoding in

@@ -65,7 +65,7 @@ final class ShardChecker {
         }
     }
 
-    private func excuse(_ file: ShardCensus.File) {
+    private func noteLoss(of file: ShardCensus.File) {
         guard let encoding = file.intact else { return }
         faults[file.id] = world.now
         if self[file.id.volume].intact(encoding).count < encoding.ratio.data {
@@ -73,10 +73,20 @@ final class ShardChecker {
         }
     }
 
+    /// Excuses the files that the remaining shards of an encoding can no longer supply.
+    private func excuseKeys(in encoding: Encoding, of id: VolumeID, by excuse: Excuse) {
+        for record in world.losses.ledger.records(of: id).flatMap(\.records) {
+            guard let place = record.place, place.encoding == encoding, record.content != .damaged,
+                content(at: place, of: id) == .damaged
+            else { continue }
+            world.apply(excuse, toKey: place.key, of: id)
+        }
+    }
+
     /// Notes that a fault may have added, removed or `changed` shards.
     func noteFault(changed: Inode? = nil) {
         for id in censuses.keys.sorted() {
-            for file in recount(id, changed: changed) { excuse(file) }
+            for file in recount(id, changed: changed) { noteLoss(of: file) }
             world.losses.rereadBases(of: id, verifiedAt: nil)
         }
     }
@@ -99,11 +109,15 @@ final class ShardChecker {
             else { continue }
             let isUsed = basesInUse(of: id).contains(encoding)
             if permit.isForced || faults[file.id] ?? -1 >= permit.verifiedAt ?? .max {
-                excuse(file)
+                if !permit.isForced {
+                    excuseKeys(in: encoding, of: id, by: .faultAfterVerification)
+                }
+                noteLoss(of: file)
                 verifiedAt = nil
             } else if let retirement = retirements[encoding.id], permit.verifiedAt == nil {
                 // `checkBases` has made sure that only a disk from the past can still use it.
-                if isUsed { excuse(file) } else { faults[file.id] = world.now }
+                if isUsed { excuseKeys(in: encoding, of: id, by: .shardsDeletedMeanwhile) }
+                if isUsed { noteLoss(of: file) } else { faults[file.id] = world.now }
                 verifiedAt = retirement
             } else if isUsed {
                 world.fail(

@@ -173,7 +173,7 @@ extension Server {
             guard case .extract(let extraction) = operation else {
                 return try seaweedFS.perform(operation)
             }
-            if extraction.acceptsLoss { takeover?.noteForce(from: extraction.sources) }
+            takeover?.noteExtraction(from: extraction.sources, isForced: extraction.acceptsLoss)
             let reply = try seaweedFS.perform(operation)
             takeover?.checkExtraction(on: self)
             return reply

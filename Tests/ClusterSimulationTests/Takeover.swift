@@ -23,14 +23,14 @@ final class Takeover {
     private var attempted: Set<Int> = []
     /// What the first conversion has built.
     private var converted: [Content]?
-    /// Whether a restored disk or a forced command may have undone changes.
-    var isExcused = false
     /// The number of faults in the shards, which have only their parity to show damage.
     var faults = 0
-    /// The disk whose journal alone has the first delete, and the shards that came with it.
-    private var journal: (disk: Ledger.DiskNumber, shards: [Int], delete: Operation)?
-    /// That delete, once it is lost without a trace.
-    private var lostDelete: Operation?
+    /// Whether an operator has had the shards deleted.
+    private var isGivenUp = false
+    /// The sources of the running conversion, if it is forced.
+    private var forcedSources: [ShardLocation]?
+    /// The changes that a conversion was excused from having.
+    private var excused: Set<Int> = []
 
     /// Spreads the shards over all servers, which restart for that; only the last knows of a delete.
     init?(in world: World) {
@@ -51,10 +51,7 @@ final class Takeover {
             var files = ["ecx": index, "vif": Array(settings.utf8)]
             let numbers = shards.indices.filter { $0 % servers.count == position }
             for number in numbers { files[Takeover.suffix(number)] = shards[number] }
-            if machine === last.machine {
-                files["ecj"] = [0, 0, 0, 0, 0, 0, 0, 2]
-                journal = (machine.diskNumber, numbers, acknowledged[1])
-            }
+            if machine === last.machine { files["ecj"] = Takeover.journalEntry(1) }
             machine.stop()
             machine.editNames { names in
                 for (suffix, bytes) in files {
@@ -66,6 +63,10 @@ final class Takeover {
     }
 
     private static func suffix(_ number: Int) -> String { "ec\(number / 10)\(number % 10)" }
+
+    private static func journalEntry(_ key: Int) -> [UInt8] {
+        [0, 0, 0, 0, 0, 0, 0, UInt8(key + 1)]
+    }
 
     private static func split(_ data: [UInt8]) -> [[UInt8]] {
         let size = (data.count + ratio.data - 1) / ratio.data
@@ -153,16 +154,14 @@ final class Takeover {
         return true
     }
 
-    /// Prepares for a forced conversion, in which no spare parity may be left to show damage.
+    /// Prepares for a conversion; a forced one may have no spare parity left to show damage.
     ///
     /// Nothing could then detect a changed cookie or flag, so the damage is undone.
-    func noteForce(from sources: [ShardLocation]) {
-        isExcused = true
-        let usable = files.filter {
-            sources.contains(ShardLocation(number: $0.id.number, server: $0.machine.address))
-        }
+    func noteExtraction(from sources: [ShardLocation], isForced: Bool) {
+        forcedSources = isForced ? sources : nil
         // It takes two spare shards to locate each damaged one.
-        guard Set(usable.map(\.id.number)).count < Takeover.ratio.data + 2 * faults else { return }
+        guard isForced, Set(usableFiles.map(\.id.number)).count < Takeover.ratio.data + 2 * faults
+        else { return }
         for file in files {
             for (place, byte) in file.inode.content.enumerated()
             where byte != shards[file.id.number][place] {
@@ -180,27 +179,44 @@ final class Takeover {
     /// Checks the replica that a conversion has built.
     func checkExtraction(on server: Server) {
         guard let contents = server.contents(id) else { return }
-        if isJournalLostUnnoticed { lostDelete = journal?.delete }
         check(contents)
         converted = converted ?? contents
         world.coverage.count("conversions")
     }
 
-    /// Whether the journal's disk is gone, while copies made by hand stand in for all its shards.
-    private var isJournalLostUnnoticed: Bool {
-        guard let journal, !world.machines.contains(where: { $0.diskNumber == journal.disk })
-        else { return false }
-        return Set(files.map(\.id.number)).isSuperset(of: journal.shards)
-    }
-
     private func check(_ contents: [Content]) {
         for (key, change) in acknowledged.enumerated()
         where contents[key] != (change.isDelete ? .absent : .file(change.number))
-            && !(contents[key] == .absent && attempted.contains(key)) && change !== lostDelete
+            && !(contents[key] == .absent && attempted.contains(key))
+            && !excused.contains(change.number)
         {
+            guard let excuse = excuse(for: contents[key], insteadOf: change) else {
+                return world.fail(2, "a conversion has \(contents[key]) instead of \(change.text)")
+            }
+            world.apply(excuse, toKey: key, of: id)
+            excused.insert(change.number)
+        }
+    }
+
+    private func excuse(for content: Content, insteadOf change: Operation) -> Excuse? {
+        guard change.isDelete else {
             // Even a forced conversion has to record a file that it cannot read as lost.
-            guard !isExcused && faults <= 1 || contents[key] == .absent else { continue }
-            world.fail(2, "a conversion has \(contents[key]) instead of \(change.text)")
+            let missing = Takeover.ratio.total - Set(usableFiles.map(\.id.number)).count
+            return content == .damaged && missing + 2 * faults >= Takeover.ratio.parity
+                ? .damagedShards : nil
+        }
+        let isKnown = usableFiles.contains { file in
+            let journal = file.machine.disk.content(file.path.dropLast(2) + "j") ?? []
+            return journal.firstRange(of: Takeover.journalEntry(change.key)) != nil
+        }
+        return isKnown ? nil : .lostJournal
+    }
+
+    /// The shards that a conversion has to read: all, unless it is forced to do without some.
+    private var usableFiles: [ShardCensus.File] {
+        files.filter {
+            forcedSources?.contains(ShardLocation(number: $0.id.number, server: $0.machine.address))
+                ?? true
         }
     }
 
@@ -219,8 +235,8 @@ final class Takeover {
     }
 
     func checkRemoval(by server: Server, _ permit: Permit) {
-        isExcused = isExcused || permit.isForced
-        guard !isExcused, world.oracle.volumes[id]?.isPublished == false else { return }
+        isGivenUp = isGivenUp || permit.isForced
+        guard !isGivenUp, world.oracle.volumes[id]?.isPublished == false else { return }
         world.fail(3, "\(server.name) deletes SeaweedFS's shards of volume \(id) without a member")
     }
 }

@@ -170,8 +170,7 @@ extension Server {
         guard let volume = volumes[operation.volume], let admission = host.admitWithoutEpoch(volume)
         else { return reply(.failure(StepError(.refused, "no member"))) }
         apply(operation, to: volume) { [world] result in
-            world.oracle.volumes[operation.volume]?.excuse(operation.key, at: world.now)
-            world.losses.noteUnordered(operation)
+            world.noteUnordered(operation)
             admission.end()
             reply(result.map { _ in }.mapError { StepError($0) })
         }
@@ -267,10 +266,7 @@ extension World {
         losses.ledger.acknowledge(change.operation)
         oracle.volumes[id]?.refusedSince = nil
         review(id)
-        guard !isOnItsOwn(server, id) else {
-            oracle.volumes[id]?.excuse(change.operation.key, at: now)
-            return coverage.count("unprotected changes")
-        }
+        guard !isOnItsOwn(server, id) else { return coverage.count("unprotected changes") }
         let isProtected = oracle.acknowledge(change.operation)
         coverage.count(isProtected ? "protected changes" : "unprotected changes")
         if isProtected, !change.wasSent.value, server.status(id)?.phase == .active {
@@ -288,7 +284,6 @@ extension World {
         let count = { @Sendable [self] in
             left.value -= 1
             guard left.value <= 0 else { return }
-            oracle.volumes[operation.volume]?.excuse(operation.key, at: now)
             oracle.end(operation)
             if operation.disks.count == peers.count + 1 { losses.ledger.acknowledge(operation) }
             admission.end()
@@ -296,8 +291,7 @@ extension World {
         guard left.value > 0 else { return count() }
         coverage.count("changes in compatibility mode")
         server.apply(operation, to: change.volume) { [self] _ in
-            oracle.volumes[operation.volume]?.excuse(operation.key, at: now)
-            losses.noteUnordered(operation)
+            noteUnordered(operation)
             count()
         }
         for peer in peers {

@@ -22,7 +22,7 @@ enum Disturbance: CaseIterable, Sendable {
     case shardDamage, shardLoss, shardClone, tableDamage
 
     case restoreWithCatalog, restoreMembers, clone, foreignDisk, lateDisk, retireDirectory
-    case gracefulStop, wrongKey, diskOutage
+    case gracefulStop, wrongKey, diskOutage, badSector
 
     /// Those that have to meet every kind of step.
     static let faults = Array(allCases.prefix { $0 != .create })
@@ -63,6 +63,8 @@ extension World {
         }
         disturbances =
             plant?.disturbances ?? chosen.flatMap { Array(repeating: $0, count: $0.weight) }
+        // A bad sector needs files that span several, which make a run slower.
+        if disturbances.contains(.badSector), rules == nil, chance(50) { oracle.padding = 2000 }
     }
 
     func disturbRepeatedly() {

@@ -102,13 +102,14 @@ extension World {
     /// Decides whether the volume is within the protocol's limits.
     func review(_ id: VolumeID) {
         guard let history = oracle.volumes[id] else { return }
-        var isUnprotected = true
+        var suspension: Excuse? = .adoption
         if let row = history.row, row.stage == .established, row.mode != .compatibility,
             !oracle.isCatalogRestored
         {
             let suspects = row.members.filter(history.rolledBack.contains).compactMap(
                 machine(with:))
-            isUnprotected = soundMembers(of: id).isEmpty || suspects.count { $0.has(id) } > 1
+            let isTolerated = !soundMembers(of: id).isEmpty && suspects.count { $0.has(id) } <= 1
+            suspension = isTolerated ? nil : .noCurrentMember
             for machine in suspects {
                 guard let status = machine.server?.status(id) else { continue }
                 let isReconciled =
@@ -117,28 +118,46 @@ extension World {
                 if isReconciled { history.rolledBack.remove(machine.directory) }
             }
         }
-        if isUnprotected || history.isUnprotected { history.excuseAll(at: now) }
-        history.isUnprotected = isUnprotected
+        if suspension != nil || history.isUnprotected { history.suspendedAt = now }
+        if suspension == nil, let cause = history.suspension { resume(id, history, after: cause) }
+        history.suspension = suspension
     }
 
-    /// A merge is only as good as clocks and tombstones, and takes an outsider's files as they are.
-    func noteArrival(of directive: Directive, at server: Server) {
-        let id = directive.volume
-        guard case .reconcile(let plan) = directive.action, plan.rule != .mirror,
-            let history = oracle.volumes[id], let row = history.row,
-            server.status(id)?.epoch == directive.epoch
-        else { return }
-        coverage.count("merges")
-        let merged = [server.machine] + plan.sources.map { machine(at: $0.address.http) }
-        if merged.contains(where: { row[$0.directory] != .member }) {
-            return history.excuseAll(at: now)
+    /// Excuses the keys that a member has lost while the volume was outside the protocol's limits.
+    private func resume(_ id: VolumeID, _ history: History, after cause: Excuse) {
+        for machine in soundMembers(of: id) {
+            for key in history.keys.indices {
+                let stored = losses.ledger.record(key, on: machine.diskNumber, of: id)?.content
+                guard let content = machine.server?.contents(id)?[key] ?? stored else { continue }
+                if content == .damaged { history.keys[key].unread = cause }
+                guard !oracle.allows(content, key: key, in: history) else { continue }
+                apply(cause, toKey: key, of: id)
+                history.release(key, at: now)
+            }
         }
-        guard merged.contains(where: { history.rolledBack.contains($0.directory) }) else { return }
-        let sound = soundMembers(of: id).compactMap { $0.server?.volumes[id] }
-        for key in history.keys.indices {
-            let isKnown = sound.contains { $0.knowsTimeOfLastChange(of: NeedleKey(key + 1)) }
-            if oracle.haveClocksStepped || !isKnown { history.excuse(key, at: now) }
+    }
+
+    /// Notes that a change which no epoch orders has reached a disk, however late.
+    func noteUnordered(_ change: Operation) {
+        guard let history = oracle.volumes[change.volume] else { return }
+        let isLate = change.ended < history.keys[change.key].floor
+        if isLate { history.release(change.key, at: now) }
+        if losses.ledger.admit(change) || isLate {
+            apply(.changeWithoutEpoch, toKey: change.key, of: change.volume)
         }
+    }
+
+    /// Returns whether a member may have this, if need be because a merge could not know better.
+    private func accepts(_ content: Content, key: Int, of id: VolumeID) -> Bool {
+        guard let history = oracle.volumes[id], !oracle.allows(content, key: key, in: history)
+        else { return true }
+        let excuse = merges.excuse(for: content, key: key, of: id, over: history.keys[key].floor) {
+            oracle.allows($0, key: key, in: history)
+        }
+        guard let excuse = excuse ?? history.keys[key].unread else { return false }
+        apply(excuse, toKey: key, of: id)
+        history.release(key, at: now)
+        return true
     }
 
     /// Whether a replica takes changes by itself although the masters have gone on without it, which no
@@ -161,7 +180,7 @@ extension World {
                 !history.rolledBack.contains(directory) || server.status(id)?.phase == .active
             else { continue }
             for (key, content) in contents.enumerated()
-            where !oracle.allows(content, key: key, in: history) {
+            where !accepts(content, key: key, of: id) {
                 fail(
                     history.keys[key].damagedAt == nil ? invariant : 4,
                     "member \(server.name) of volume \(id) has \(content) under key \(key), "
@@ -172,11 +191,11 @@ extension World {
 
     /// A replica that answers as current has every acknowledged change, unless it has not heard of its exclusion.
     func checkRead(_ content: Content, key: Int, of id: VolumeID, on server: Server) {
-        guard let history = oracle.volumes[id], history.keys[key].floor > 0,
+        guard let history = oracle.volumes[id], history.isPromised(key),
             history.row?[server.machine.directory] == .member, !isOnItsOwn(server, id)
         else { return }
         coverage.count("checked reads")
-        guard !oracle.allows(content, key: key, in: history) else { return }
+        guard !accepts(content, key: key, of: id) else { return }
         fail(
             history.keys[key].damagedAt == nil ? 1 : 4,
             "\(server.name) answers a read of key \(key) of volume \(id) with \(content)")
@@ -214,11 +233,11 @@ extension World {
             let isUnique =
                 row[directory] == nil && !others.contains(content)
                 && !history.keys[key].current.contains { $0.ended >= verifiedAt }
-                && history.keys[key].excusedAt < verifiedAt
+                && history.isProtected(key, since: verifiedAt)
             let isLastIntact =
                 others.allSatisfy { $0 == .damaged }
                 && !history.keys[key].current.contains { $0.hasEffect && $0.number != number }
-                && history.keys[key].floor > 0 && oracle.allows(content, key: key, in: history)
+                && history.isPromised(key) && oracle.allows(content, key: key, in: history)
             guard isUnique || isLastIntact else { continue }
             fail(3, "\(name) deletes volume \(id) with the last copy of file \(number), key \(key)")
         }
@@ -232,8 +251,7 @@ extension World {
             let before = history.beforeRebuild.removeValue(forKey: server.machine.number),
             let volume = server.volumes[id], let contents = server.contents(id)
         else { return }
-        // A damaged last record may look like a torn write, which is a stated limit.
-        guard volume.state.withLock({ $0.end }) >= before.end else { return }
+        let end = volume.state.withLock { $0.end }
         coverage.count("checked rebuilds")
         for (key, content) in contents.enumerated() {
             guard plant == .gap || !volume.mayBeOutdated(NeedleKey(key + 1)), content != .damaged,
@@ -241,6 +259,12 @@ extension World {
                 // Shards may have come back meanwhile.
                 before.contents[key] != .damaged || before.places[key] == nil
             else { continue }
+            // A tombstone's entry has the place of its file, so it may lie anywhere after that.
+            if end < before.end, before.tombstones.contains(key) || before.offsets[key] ?? 0 >= end
+            {
+                apply(.damagedTail, toKey: key, of: id)
+                continue
+            }
             fail(
                 4,
                 "\(server.name) rebuilt its index of volume \(id), and serves \(content) under key "
@@ -347,18 +371,5 @@ extension World {
             lines.append("\(note.obstacle) \(note.errors.map { "\($0): \($1)" }.sorted())")
         }
         return lines.joined(separator: "\n    ")
-    }
-}
-
-extension Volume {
-    /// Returns `false` if a compaction has dropped the key's delete.
-    ///
-    /// A later rebase onto older shards writes a tombstone again, but can date it only by their file.
-    fileprivate func knowsTimeOfLastChange(of key: NeedleKey) -> Bool {
-        guard let (generation, entry) = try? locate(key) else { return false }
-        guard entry.isDeleted, let row = try? generation.data.thin?.table.row(key) else {
-            return true
-        }
-        return (try? summarizedEntry(key))?.summary?.stamp != row.summary.stamp + 1
     }
 }

@@ -110,7 +110,6 @@ extension World {
             server.contents(set.id)?[0] != .damaged
         else { return }
         divergedVolume = set.id
-        oracle.volumes[set.id]?.excuse(0, at: now)
         // It never ends, so that health is not judged before the audit.
         let operation = oracle.begin(set.id, key: 0, isDelete: chance(50), on: server)
         server.apply(operation, to: volume) { _ in }
@@ -164,13 +163,12 @@ extension World {
         guard let history = oracle.volumes[id] else { return }
         let (began, first) = (now, oracle.operations.count)
         let isLive =
-            history.keys[key].floor > 0
+            history.isPromised(key)
             && !history.keys[key].current.contains { $0.isDelete || $0.fileNumber == file.number }
         change(key, of: id, on: server, isDelete: false, restoring: file) { [self] isDone in
             guard isDone else { return }
             coverage.count("undeletes")
-            guard isLive, let history = oracle.volumes[id], !history.isUnprotected,
-                history.keys[key].excusedAt < began,
+            guard isLive, let history = oracle.volumes[id], history.isProtected(key, since: began),
                 !oracle.operations[first...].contains(where: {
                     $0.isDelete && $0.volume == id && $0.key == key
                 })

@@ -31,6 +31,7 @@ final class World: @unchecked Sendable {
     let timeline = Timeline()
     let oracle = Oracle()
     private(set) lazy var losses = LossChecker(self)
+    private(set) lazy var merges = MergeLog(self)
     private(set) lazy var shards = ShardChecker(self)
     /// Changes rules and checks what follows from them; `nil` in a run without disk types.
     var rules: RuleOperator?

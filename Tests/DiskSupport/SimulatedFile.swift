@@ -258,6 +258,7 @@ final class SimulatedFile: DiskFile {
     ) throws(DiskError) {
         let strikes = try disk.begin("copy", path, offset, Int(length))
         guard let source = source as? SimulatedFile,
+            !source.inode.badRange.withLock({ $0.overlaps(sourceOffset..<sourceOffset + length) }),
             let bytes = source.inode.slice(sourceOffset, length)
         else { throw DiskError(call: "copy_file_range", path: path, code: EIO) }
         inode.write(bytes, at: offset)

@@ -1,0 +1,134 @@
+import Allocation
+import Model
+import ReplicaControl
+
+@testable import Cluster
+@testable import Needles
+
+/// What the replicas held when they were merged, which shows why a merge chose an older version.
+final class MergeLog {
+    private struct Participant {
+        let contents: [Content]
+        /// The append time of each key's last change; `nil` once a compaction has dropped it.
+        let times: [Ticks?]
+        let isMember: Bool
+        let isIncomplete: Bool
+        let wasRolledBack: Bool
+    }
+
+    private struct Merge {
+        let participants: [Participant]
+        let usesEpochs: Bool
+        let takesLatest: Bool
+    }
+
+    private unowned let world: World
+    private var merges: [VolumeID: [Merge]] = [:]
+    /// By how much a clock was ahead when it showed each millisecond.
+    private var leads: [Ticks: Ticks] = [:]
+    /// The readings of clocks that were behind.
+    private var lags: [(shown: Ticks, actual: Ticks)] = []
+
+    init(_ world: World) { self.world = world }
+
+    /// Notes that the engine has read a machine's clock.
+    func noteReading(on machine: Machine) {
+        if machine.clockOffset < 0 { lags.append((world.now + machine.clockOffset, world.now)) }
+        guard machine.clockOffset > 0 else { return }
+        let shown = (world.now + machine.clockOffset) / millisecond
+        // A copy with a TTL keeps the time to within a millisecond.
+        for time in shown...shown + 1 { leads[time] = max(leads[time] ?? 0, machine.clockOffset) }
+    }
+
+    /// Notes a reconciliation that is about to begin.
+    func note(_ plan: Reconciliation, of id: VolumeID, at server: Server) {
+        guard plan.savesDisplaced, let history = world.oracle.volumes[id] else { return }
+        let sources = plan.sources.prefix(plan.rule == .mirror ? 1 : .max)
+            .compactMap { world.machine(at: $0.address.http).server }
+        let participants = ([server] + sources).compactMap { server -> Participant? in
+            guard let volume = server.volumes[id], let contents = server.contents(id),
+                let status = server.status(id)
+            else { return nil }
+            return Participant(
+                contents: contents,
+                times: server.outage.bypassed { contents.indices.map(volume.timeOfLastChange) },
+                isMember: history.row?[server.machine.directory] == .member,
+                isIncomplete: status.isIncomplete,
+                wasRolledBack: history.lastRollback >= 0)
+        }
+        if plan.rule != .mirror { world.coverage.count("merges") }
+        world.tell(
+            "the replicas of volume \(id) date their keys \(participants.map { $0.times.map { $0 ?? 0 } })"
+        )
+        merges[id, default: []].append(
+            Merge(
+                participants: participants, usesEpochs: history.row?.mode == .epochs,
+                takesLatest: plan.rule != .mirror || participants.last?.isIncomplete == true))
+    }
+
+    /// Returns why a merge preferred `winner` to a change that began at `began`.
+    ///
+    /// `isRight` accepts the content of that change, and of those that may have followed it.
+    func excuse(
+        for winner: Content, key: Int, of id: VolumeID, over began: Ticks,
+        isRight: (Content) -> Bool
+    ) -> Excuse? {
+        for merge in (merges[id] ?? []).reversed() {
+            let right = merge.participants.filter { isRight($0.contents[key]) }
+            let wrong = merge.participants.filter { !isRight($0.contents[key]) }
+            guard !right.isEmpty, wrong.contains(where: { $0.contents[key] == winner }) else {
+                continue
+            }
+            if right.allSatisfy(\.isIncomplete),
+                wrong.contains(where: { $0.wasRolledBack && !$0.isIncomplete })
+            {
+                return .lostRange
+            }
+            guard merge.takesLatest, let won = wrong.compactMap({ $0.times[key] }).max() else {
+                continue
+            }
+            if right.contains(where: { $0.times[key] == nil }),
+                right.allSatisfy({ $0.times[key] ?? .min <= won })
+            {
+                let isShown = merge.usesEpochs && merge.participants.allSatisfy(\.isMember)
+                if isShown { continue }
+                return .compactedDelete
+            }
+            guard let lost = right.compactMap({ $0.times[key] }).max(), won >= lost else {
+                continue
+            }
+            let actual = won - (leads[won / millisecond] ?? 0)
+            if actual < lost
+                || lags.contains(where: { $0.shown <= lost && $0.actual >= max(actual, began) })
+            {
+                return .mergeByClocks
+            }
+            // The older version's record was indeed appended after the newer change had begun.
+            guard actual >= began else { continue }
+            if case .file(let number) = winner, world.oracle.operations[number].ended == 0 {
+                return .foreignFile
+            }
+            return .copiedVersion
+        }
+        return nil
+    }
+}
+
+extension Volume {
+    /// Returns `nil` if the key was never written, or a compaction has dropped its delete.
+    ///
+    /// A later rebase onto older shards writes a tombstone again, but can date it only by their file.
+    fileprivate func timeOfLastChange(of number: Int) -> Ticks? {
+        let key = NeedleKey(number + 1)
+        guard let (generation, entry) = try? locate(key),
+            let state = (try? summarizedEntry(key)).flatMap({ KeyState(key, $0) })
+        else { return nil }
+        let stamp = originalTimes.time(of: state)
+        if entry.isDeleted, let row = try? generation.data.thin?.table.row(key),
+            stamp == row.summary.stamp + 1
+        {
+            return nil
+        }
+        return Ticks(stamp / 1000) - World.origin
+    }
+}
