@@ -35,6 +35,11 @@ public struct ReplicaPlacement: Sendable, Hashable {
 
     /// The total number of replicas.
     public var copies: Int { 1 + Int(otherDataCenters) + Int(otherRacks) + Int(sameRack) }
+
+    /// The number of members that a volume needs to take changes in an epoch.
+    ///
+    /// A replicated volume needs two, because a rollback of its last disk would lose them.
+    package var writeQuorum: Int { min(2, copies) }
 }
 
 extension ReplicaPlacement {

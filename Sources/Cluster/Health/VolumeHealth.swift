@@ -133,7 +133,8 @@ package struct VolumeHealth: Sendable {
         {
             add(note?.failing.contains(member.directory) == true ? .failing : .inactive, member)
         } else if info.collection != row.collection || info.ttl != row.ttl
-            || info.replication != row.replication && set.members.count >= min(2, set.wanted)
+            || info.replication != row.replication
+                && set.members.count >= row.replication.writeQuorum
         {
             // A lone replica keeps its replication until a second one has joined.
             add(.settingsDiffer, member)

@@ -252,7 +252,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     /// The number of members required to accept writes.
     ///
     /// A replicated volume needs two, so that one rolled-back disk cannot lose acknowledged writes.
-    var quorum: Int { row.mode == .single ? 1 : min(2, wanted) }
+    var quorum: Int { row.mode == .single ? 1 : row.replication.writeQuorum }
 
     /// Returns whether a member accepts writes in the mode and epoch that the catalog records.
     package func isActive(_ member: ObservedReplica) -> Bool {

@@ -62,7 +62,7 @@ package struct Protection: Sendable, Hashable, CustomStringConvertible {
     /// Predicts the protection of replicas that are spread evenly over a number of hosts.
     init(of setting: ReplicaPlacement, hosts: Int) {
         let copies = setting.copies
-        self.init(needed: 1, quorum: min(2, copies)) { unit in
+        self.init(needed: 1, quorum: setting.writeQuorum) { unit in
             let largest: Int
             switch unit {
             case .host: return Protection.shares(of: copies, over: hosts)

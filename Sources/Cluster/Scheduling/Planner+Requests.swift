@@ -422,7 +422,7 @@ extension Planner {
         }
         row.resizeAtOnce()
         var job = Job(.accept, set, [.record(.put(row))])
-        if row.members.count < min(2, set.wanted) {
+        if row.members.count < set.row.replication.writeQuorum {
             job.remark =
                 "it had no second replica at the time; weed status shows whether it still needs one"
         }

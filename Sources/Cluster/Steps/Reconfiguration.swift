@@ -56,7 +56,7 @@ struct Reconfiguration: Sendable {
     private var choice: ContentChoice { ContentChoice(job: job, set: self.set, change: change) }
     /// The number of members that the new epoch needs to accept writes.
     var quorum: Int {
-        self.set.row.mode == .single && added == nil ? 1 : min(2, replication.copies)
+        self.set.row.mode == .single && added == nil ? 1 : replication.writeQuorum
     }
 
     init(_ job: JobRun, _ change: MemberChange) throws(StepError) {
