@@ -23,7 +23,7 @@ package struct Remedies<Map: ClusterMap> {
             return set.hasEnoughShardsToSalvage ? [.decode(force: true)] : [.forget]
         case .shardsLost, .shardsMissing, .shardDamaged, .shardsMisplaced, .converting,
             .unlistedShards:
-            return ShardRemedies(planner, volume).commands(for: issue.kind)
+            return ShardRemedies(planner, volume).command(for: issue.kind).map { [$0] } ?? []
         case .onlyStale: return newestReplica(of: set).map { [.accept($0.server.key)] } ?? []
         case .underReplicated: return completion(of: volume)
         case .inactive: return !set.hasSource && !set.missing.isEmpty ? [.accept(nil)] : []
