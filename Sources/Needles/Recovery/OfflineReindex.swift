@@ -19,6 +19,8 @@ package struct OfflineReindex {
         package var hasLegacyIndex = false
     }
 
+    private typealias OldIndex = (index: NeedleIndex, checkpoint: Checkpoint)
+
     private let paths: VolumePaths
     private let data: DataFile
     private let length: UInt64
@@ -116,7 +118,7 @@ package struct OfflineReindex {
     /// The newest index that verifies and belongs to this revision of the data file.
     private func soundIndex(
         _ generations: [UInt64]
-    ) throws(NeedleError) -> (index: NeedleIndex, checkpoint: Checkpoint)? {
+    ) throws(NeedleError) -> OldIndex? {
         for number in generations {
             do throws(NeedleError) {
                 let index = try NeedleIndex.openVerified(
@@ -137,7 +139,7 @@ package struct OfflineReindex {
     ///
     /// - Returns: The number of damaged or missing bytes whose content is still unknown.
     private mutating func recover(
-        from old: (index: NeedleIndex, checkpoint: Checkpoint)?, _ walk: inout Recovery.Walk,
+        from old: OldIndex?, _ walk: inout Recovery.Walk,
         _ builder: inout IndexBuilder
     ) throws(NeedleError) -> UInt64 {
         if walk.unexplainedEnd > 0 {
@@ -145,46 +147,77 @@ package struct OfflineReindex {
                 "volume \(data.volume): at offset \(walk.end) expected a needle, found "
                     + "\(walk.endReason); no needle follows")
         }
+        // This comes first, because it must see only the keys that the data file has.
         let covered = max(walk.end, old?.checkpoint.watermark ?? 0)
-        var cutOff: UInt64 = 0
-        try legacy?.forEachRow { (row) throws(NeedleError) in
-            guard !row.isDelete, row.offset >= covered else { return }
-            // The `.idx` entry may be corrupt. Count it as a lost record only if its offset
-            // directly follows the known records, or if its key is already indexed.
-            let isKnown = try builder.entry(row.key) != nil
-            guard row.offset == covered || isKnown else { return }
-            cutOff += data.length(size: UInt32(row.size))
-        }
-        if let legacy, !walk.damages.isEmpty {
-            try recovery.addLegacy(legacy, &walk, into: &builder)
-        } else if let legacy {
-            try addUnrecordedDeletes(legacy, end: walk.end, into: &builder)
-        }
+        let cutOff = try bytesOnlyInLegacyIndex(from: covered, builder)
+        try recoverFromLegacyIndex(&walk, &builder)
         if cutOff > 0 {
             walk.damages.append(
                 "volume \(data.volume): its .idx names records from offset \(covered) on, which "
                     + "the data file lacks")
         }
-        let unknown = walk.gapBytes() + walk.unexplainedEnd + cutOff
-        guard let (index, checkpoint) = old else { return unknown }
-        guard checkpoint.watermark <= length + 8 else {
+        return try cutOff + recoverFromIndex(old, &walk, &builder)
+    }
+
+    /// Returns the size of the records that the `.idx` places at or after `start`, the known end.
+    private func bytesOnlyInLegacyIndex(from start: UInt64, _ builder: IndexBuilder)
+        throws(NeedleError) -> UInt64
+    {
+        var bytes: UInt64 = 0
+        try legacy?.forEachRow { (row) throws(NeedleError) in
+            guard !row.isDelete, row.offset >= start else { return }
+            // The `.idx` entry may be corrupt. Count it as a lost record only if its offset
+            // directly follows the known records, or if its key is already indexed.
+            let isKnown = try builder.entry(row.key) != nil
+            if row.offset == start || isKnown { bytes += data.length(size: UInt32(row.size)) }
+        }
+        return bytes
+    }
+
+    private mutating func recoverFromLegacyIndex(
+        _ walk: inout Recovery.Walk, _ builder: inout IndexBuilder
+    ) throws(NeedleError) {
+        guard let legacy else { return }
+        if walk.damages.isEmpty {
+            try addUnrecordedDeletes(legacy, end: walk.end, into: &builder)
+        } else {
+            try recovery.addLegacy(legacy, &walk, into: &builder)
+        }
+    }
+
+    /// Takes what the old index knows of the damage, and returns the bytes that stay unknown.
+    ///
+    /// The index describes the data file up to its watermark.
+    ///
+    /// | Case | Unknown |
+    /// |---|---|
+    /// | There is no usable index. | All damage |
+    /// | The data file is shorter than the watermark. | All damage, and the missing end |
+    /// | The readable records reach the watermark. | The damage after the watermark |
+    /// | They end before it. | Everything after the watermark, unless that is only zeros |
+    private mutating func recoverFromIndex(
+        _ old: OldIndex?, _ walk: inout Recovery.Walk, _ builder: inout IndexBuilder
+    ) throws(NeedleError) -> UInt64 {
+        let allDamage = walk.gapBytes() + walk.unexplainedEnd
+        guard let old else { return allDamage }
+        let watermark = old.checkpoint.watermark
+        // The last record may lack its padding of up to 8 bytes.
+        if watermark > length + 8 {
             walk.damages.append(
                 "volume \(data.volume): the data file has \(length) bytes, and its index shows "
-                    + "that it had \(checkpoint.watermark)")
-            return unknown + checkpoint.watermark - length
+                    + "that it had \(watermark)")
+            return allDamage + watermark - length
         }
-        guard try recovery.salvage(index, &walk, into: &builder) else { return unknown }
-        guard walk.end < checkpoint.watermark else {
-            return walk.gapBytes(behind: checkpoint.watermark) + walk.unexplainedEnd + cutOff
-        }
+        guard try recovery.salvage(old.index, &walk, into: &builder) else { return allDamage }
+        if walk.end >= watermark { return walk.gapBytes(behind: watermark) + walk.unexplainedEnd }
         if walk.unexplainedEnd == 0 {
             walk.damages.append(
-                "volume \(data.volume): the records from offset \(walk.end) to \(checkpoint.watermark) "
-                    + "are missing")
+                "volume \(data.volume): the records from offset \(walk.end) to \(watermark) are missing"
+            )
         }
         // A new record must not reuse the offset of a lost one.
-        walk.end = checkpoint.watermark
-        return try cutOff + (data.isZero(from: walk.end, to: length) ? 0 : length - walk.end)
+        walk.end = watermark
+        return try data.isZero(from: watermark, to: length) ? 0 : length - watermark
     }
 
     /// Applies the deletes that SeaweedFS recorded only in the `.idx`.
