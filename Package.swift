@@ -10,30 +10,33 @@ let strict: [SwiftSetting] = [
     .enableUpcomingFeature("MemberImportVisibility"),
 ]
 
-/// A target under `Sources/`, with the project's settings.
-func library(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .target(name: name, dependencies: dependencies, swiftSettings: strict)
+/// A target with the project's settings, by its path under `Sources/`, which ends in its name.
+func library(_ path: String, _ dependencies: [Target.Dependency], _ settings: SwiftSetting...)
+    -> Target
+{
+    .target(
+        name: String(path.split(separator: "/").last ?? ""), dependencies: dependencies,
+        path: "Sources/\(path)", swiftSettings: strict + settings)
 }
 
 /// A library whose objects are confined to one thread.
 ///
 /// Exclusivity checks would take a third of its time, so only debug builds and tests make them.
-func confined(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
+func confined(_ path: String, _ dependencies: [Target.Dependency]) -> Target {
     let unchecked = SwiftSetting.unsafeFlags(
         ["-enforce-exclusivity=unchecked"], .when(configuration: .release))
-    return .target(
-        name: name, dependencies: dependencies, swiftSettings: strict + [unchecked])
+    return library(path, dependencies, unchecked)
 }
 
 /// A library whose code runs once per command or log entry, and never once per request.
 ///
 /// The optimizer takes most of a build's time, so release builds leave these libraries unoptimized,
 /// though without assertions. Without the last flag, the compiler would check their types twice.
-func cold(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
+func cold(_ path: String, _ dependencies: [Target.Dependency]) -> Target {
     let unoptimized = SwiftSetting.unsafeFlags(
         ["-Onone", "-assert-config", "Release", "-no-emit-module-separately-wmo"],
         .when(configuration: .release))
-    return .target(name: name, dependencies: dependencies, swiftSettings: strict + [unoptimized])
+    return library(path, dependencies, unoptimized)
 }
 
 /// A test target under `Tests/`, with the project's settings.
@@ -51,7 +54,7 @@ let package = Package(
         // MARK: Command line
         .executableTarget(name: "weed", dependencies: ["Program"], swiftSettings: strict),
         cold(
-            "Program",
+            "Commands/Program",
             [
                 "Access", "AdminClient", "Backup", "Bytes", "CRuntime", "ClusterClient",
                 "ClusterCommands", "CommandSupport", "Flags", "HTTPClient", "HTTPServer", "Images",
@@ -60,20 +63,20 @@ let package = Package(
                 "StorageCommands", "Volume",
             ]),
         library(
-            "StorageCommands",
+            "Commands/StorageCommands",
             [
                 "AdminClient", "Backup", "Bytes", "ClusterClient", "ClusterCommands",
                 "CommandSupport", "Flags", "HTTPClient", "Log", "Model", "Needles", "Platform",
                 "ReplicaControl", "Sockets",
             ]),
         cold(
-            "ClusterCommands",
+            "Commands/ClusterCommands",
             [
                 "AdminClient", "Cluster", "ClusterClient", "CommandSupport", "Flags", "HTTPClient",
                 "Log", "Model", "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
         cold(
-            "CommandSupport",
+            "Commands/CommandSupport",
             ["AdminClient", "ClusterClient", "Flags", "Log", "Model", "Platform", "ReplicaControl"]),
 
         // MARK: Servers and clients
@@ -93,80 +96,93 @@ let package = Package(
                 "WireMessages",
             ]),
         library(
-            "Backup",
+            "Commands/Backup",
             [
                 "AdminClient", "Bytes", "Cluster", "ClusterClient", "Log", "Metrics", "Model",
                 "Needles", "Platform", "RPC", "ReplicaControl", "WireMessages",
             ]),
         cold(
-            "AdminClient",
+            "Clients/AdminClient",
             [
                 "Allocation", "Cluster", "ClusterClient", "HTTPClient", "Model", "Platform", "RPC",
                 "ReplicaControl", "Sockets", "WireMessages",
             ]),
         library(
-            "ClusterClient",
+            "Clients/ClusterClient",
             [
                 "Access", "Bytes", "Erasure", "HTTPClient", "HTTPServer", "Log", "Model", "Needles",
                 "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
-        library("MasterClient", ["Log", "Model", "RPC", "ReplicaControl", "WireMessages"]),
+        library("Clients/MasterClient", ["Log", "Model", "RPC", "ReplicaControl", "WireMessages"]),
 
         // MARK: Coordination
-        library("Cluster", ["Allocation", "Model", "ReplicaControl"]),
+        library("Coordination/Cluster", ["Allocation", "Model", "ReplicaControl"]),
         library(
-            "Shards",
+            "Coordination/Shards",
             [
                 "Bytes", "Erasure", "Log", "Model", "Needles", "Platform", "ReplicaControl",
                 "Replication",
             ]),
-        library("Replication", ["Bytes", "Log", "Model", "Needles", "Platform", "ReplicaControl"]),
-        library("Allocation", ["Model", "ReplicaControl"]),
-        library("RaftNode", ["Bytes", "Log", "Model", "Platform", "Raft", "RaftLog", "Sockets"]),
+        library(
+            "Coordination/Replication",
+            ["Bytes", "Log", "Model", "Needles", "Platform", "ReplicaControl"]),
+        library("Coordination/Allocation", ["Model", "ReplicaControl"]),
+        library(
+            "Coordination/RaftNode",
+            ["Bytes", "Log", "Model", "Platform", "Raft", "RaftLog", "Sockets"]),
         cold("RaftLog", ["LMDB", "Model", "Platform", "Raft"]),
-        library("Raft", ["Model"]),
+        library("Coordination/Raft", ["Model"]),
 
         // MARK: Network
         confined(
-            "RPC",
+            "Network/RPC",
             [
                 "Access", "Bytes", "CNGHTTP2", "Log", "Model", "ReplicaControl", "Sockets",
                 "WireMessages",
             ]),
-        confined("HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
-        confined("HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
-        library("Access", ["Digests", "Platform", "Sockets"]),
-        confined("Sockets", ["Bytes", "COpenSSL", "CPosix", "Platform"]),
-        library("ReplicaControl", ["Model"]),
-        .target(name: "WireMessages", exclude: ["Protos"], swiftSettings: strict),
+        confined("Network/HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
+        confined("Network/HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
+        library("Network/Access", ["Digests", "Platform", "Sockets"]),
+        confined("Network/Sockets", ["Bytes", "COpenSSL", "CPosix", "Platform"]),
+        library("Protocol/ReplicaControl", ["Model"]),
+        .target(
+            name: "WireMessages", path: "Sources/Protocol/WireMessages", exclude: ["Protos"],
+            swiftSettings: strict),
 
         // MARK: Storage
         library("Needles", ["Bytes", "CGzip", "LMDB", "Log", "Metrics", "Model", "Platform"]),
-        library("Erasure", ["CISAL", "Model", "Platform"]),
-        library("LMDB", ["CLMDB", "CPosix"]),
+        library("Support/Erasure", ["CISAL", "Model", "Platform"]),
+        library("Support/LMDB", ["CLMDB", "CPosix"]),
 
         // MARK: Support
-        library("Images", ["Bytes", "CImages", "Log", "Metrics", "Model", "Platform"]),
-        cold("Pages", ["Digests", "Log", "Model"]),
-        library("Security", ["Flags", "Platform"]),
-        cold("Flags", []),
-        library("Digests", ["COpenSSL"]),
-        library("Log", ["Platform"]),
-        library("Metrics", []),
-        library("Model", []),
-        .target(name: "Bytes", swiftSettings: strict + [.enableExperimentalFeature("Lifetimes")]),
-        library("Platform", ["CPosix"]),
+        library("Support/Images", ["Bytes", "CImages", "Log", "Metrics", "Model", "Platform"]),
+        cold("Support/Pages", ["Digests", "Log", "Model"]),
+        library("Support/Security", ["Flags", "Platform"]),
+        cold("Support/Flags", []),
+        library("Support/Digests", ["COpenSSL"]),
+        library("Support/Log", ["Platform"]),
+        library("Support/Metrics", []),
+        library("Support/Model", []),
+        .target(
+            name: "Bytes", path: "Sources/Support/Bytes",
+            swiftSettings: strict + [.enableExperimentalFeature("Lifetimes")]),
+        library("Support/Platform", ["CPosix"]),
 
         // MARK: C libraries
-        .target(name: "CGzip", linkerSettings: [.linkedLibrary("z")]),
-        .target(name: "CImages"),
-        .systemLibrary(name: "CISAL", pkgConfig: "libisal", providers: [.apt(["libisal-dev"])]),
+        .target(name: "CGzip", path: "Sources/C/CGzip", linkerSettings: [.linkedLibrary("z")]),
+        .target(name: "CImages", path: "Sources/C/CImages"),
+        .systemLibrary(
+            name: "CISAL", path: "Sources/C/CISAL", pkgConfig: "libisal",
+            providers: [.apt(["libisal-dev"])]),
         .systemLibrary(name: "CLMDB", pkgConfig: "lmdb", providers: [.apt(["liblmdb-dev"])]),
         .systemLibrary(
-            name: "CNGHTTP2", pkgConfig: "libnghttp2", providers: [.apt(["libnghttp2-dev"])]),
-        .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-        .target(name: "CPosix"),
-        .target(name: "CRuntime"),
+            name: "CNGHTTP2", path: "Sources/C/CNGHTTP2", pkgConfig: "libnghttp2",
+            providers: [.apt(["libnghttp2-dev"])]),
+        .systemLibrary(
+            name: "COpenSSL", path: "Sources/C/COpenSSL", pkgConfig: "openssl",
+            providers: [.apt(["libssl-dev"])]),
+        .target(name: "CPosix", path: "Sources/C/CPosix"),
+        .target(name: "CRuntime", path: "Sources/C/CRuntime"),
 
         // MARK: Tests
         tests("AccessTests", ["Access", "Digests", "Sockets"]),

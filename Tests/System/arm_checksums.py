@@ -20,7 +20,7 @@ def main():
     seed = str(random.randrange(1 << 31))
     print(f"seed {seed}")
     clang = Path(shutil.which("swiftc")).resolve().with_name("clang")
-    sources = ROOT / "Sources/CPosix"
+    sources = ROOT / "Sources/C/CPosix"
     with tempfile.TemporaryDirectory() as directory:
         for compiler in ["aarch64-linux-gnu-gcc"], [clang, "--target=aarch64-linux-gnu"]:
             subprocess.run([*compiler, "-O2", "-Wall", "-Werror", "-march=armv8-a", f"-I{sources}", f"-I{sources}/include", "-c",

@@ -71,7 +71,7 @@ class Description(unittest.TestCase):
         self.assertEqual(described("volume"), others | {(path, permissions(enum)[name]) for name, path in cases(enum).items()})
 
     def test_query_parameters(self) -> None:
-        code = source("Master", "Volume", "Images", "Pages")
+        code = source("Master", "Volume", "Support/Images", "Support/Pages")
         for server, module, pattern in [
             ("master", "Master", r'\b(?:(?:parameters|query|self)(?:\[|\.all\()|number\(|parameters, )"(\w+)"'),
             ("volume", "Volume", r'\b(?:query\??(?:\[|\.all\()|first\()"(\w+)"'),
@@ -81,7 +81,7 @@ class Description(unittest.TestCase):
             used = set(re.findall(pattern, source(module)))
             self.assertIn("ttl", used)
             if server == "master":
-                used |= set(cases(body(source("Model"), "struct CollectionRule", "enum Field")))
+                used |= set(cases(body(source("Support/Model"), "struct CollectionRule", "enum Field")))
             self.assertEqual(used - names - {DOCUMENT["components"]["securitySchemes"]["queryToken"]["name"]}, set(), server)
             self.assertEqual({name for name in names - used if f'"{name}"' not in code}, set(), server)
 
@@ -90,13 +90,13 @@ class Description(unittest.TestCase):
         requests = {"UploadForm", "ChunkManifest", "Chunk"}
         names = {field for name in schemas.keys() - requests for field in schemas[name].get("properties", {})}
         pattern = r'\.(?:field|key|object|array|list)\(\s*"(\w+)"'
-        written = set(re.findall(pattern, source("Master", "Volume", "ReplicaControl")))
+        written = set(re.findall(pattern, source("Master", "Volume", "Protocol/ReplicaControl")))
         self.assertIn("fid", written)
         self.assertEqual(written - names, set())
         self.assertEqual(names - set(re.findall(r'"(\w+)"', source("."))), set())
 
     def test_enum_values(self) -> None:
-        code = source("ReplicaControl", "Cluster")
+        code = source("Protocol/ReplicaControl", "Coordination/Cluster")
         for place, declarations in {
             "Cause": ["enum CauseName"],
             "Drain.state": ["enum DrainState"],

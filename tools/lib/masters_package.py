@@ -4,7 +4,7 @@ import os
 import shutil
 import sys
 
-PARTS = ["Sources/Raft", "Sources/Allocation", "Sources/Model", "Sources/ReplicaControl",
+PARTS = ["Sources/Coordination/Raft", "Sources/Coordination/Allocation", "Sources/Support/Model", "Sources/Protocol/ReplicaControl",
          "Tests/RaftSupport", "Tests/Simulation/Masters"]
 FEATURES = """let features: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
@@ -14,10 +14,10 @@ FEATURES = """let features: [SwiftSetting] = [
 PACKAGE = """// swift-tools-version: 6.2
 import PackageDescription
 """ + FEATURES + """let package = Package(name: "weed", targets: [
-    .target(name: "Model", swiftSettings: features),
-    .target(name: "Raft", dependencies: ["Model"], swiftSettings: features),
-    .target(name: "ReplicaControl", dependencies: ["Model"], swiftSettings: features),
-    .target(name: "Allocation", dependencies: ["Model", "ReplicaControl"], swiftSettings: features),
+    .target(name: "Model", path: "Sources/Support/Model", swiftSettings: features),
+    .target(name: "Raft", dependencies: ["Model"], path: "Sources/Coordination/Raft", swiftSettings: features),
+    .target(name: "ReplicaControl", dependencies: ["Model"], path: "Sources/Protocol/ReplicaControl", swiftSettings: features),
+    .target(name: "Allocation", dependencies: ["Model", "ReplicaControl"], path: "Sources/Coordination/Allocation", swiftSettings: features),
     .target(
         name: "RaftSupport", dependencies: ["Raft"], path: "Tests/RaftSupport",
         swiftSettings: features),

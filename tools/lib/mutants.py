@@ -1,6 +1,6 @@
 """Mistakes that could be made in the masters' consensus, each as one change of its source."""
 
-CORE, BOOTSTRAP, LOG = "Sources/Raft/Core/", "Sources/Raft/Bootstrap/", "Sources/RaftLog/"
+CORE, BOOTSTRAP, LOG = "Sources/Coordination/Raft/Core/", "Sources/Coordination/Raft/Bootstrap/", "Sources/RaftLog/"
 
 # name: file, text as it stands (once), text of the mistake, and perhaps a test of Tests/RaftTests that
 # finds it where chance does not: because other lines guard against the same, or it takes too much at once.
@@ -25,7 +25,7 @@ MUTANTS = {
         "let voters = leadership.peers.filter { membership.isVoter($0.id) }",
         "let voters = leadership.peers"),
     "one less than a majority decides": (
-        "Sources/Raft/Membership.swift",
+        "Sources/Coordination/Raft/Membership.swift",
         "public var quorum: Int { voters.count / 2 + 1 }",
         "public var quorum: Int { max(voters.count / 2, 1) }"),
     "entries are acknowledged before they are durable": (

@@ -183,7 +183,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     }
 }
 
-/// weed extension: one problem of a data directory. Sources/Model/DirectoryProblem.swift lists the kinds.
+/// weed extension: one problem of a data directory. Sources/Support/Model/DirectoryProblem.swift lists the kinds.
 public struct MasterPb_DirectoryProblem: WireMessage {
     public var kind: UInt32 = 0
     public var directory = ""
